@@ -193,7 +193,8 @@ class Server:
 
     def lose_disk(self, index):
         """Removes a storage directory, as a disk that is pulled out."""
-        shutil.rmtree(self.disks[index])
+        # In one step: a running server makes new files in a directory that is being emptied.
+        shutil.rmtree(self.disks[index].rename(self.disks[index].with_suffix(".pulled")))
 
     def scrub(self):
         """Asks the running server to reread all its disks now."""

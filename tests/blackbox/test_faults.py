@@ -27,6 +27,8 @@ def fill(server, count=12):
     s3.create_bucket(Bucket="kept")
     for number in range(count):
         s3.put_object(Bucket="kept", Key=f"key-{number}", Body=body(SIZES[number % len(SIZES)], number))
+    # On a busy machine an object is acknowledged without its last shard, and survives one loss less until that is repaired.
+    wait_until(lambda: healed(server), what="all shards in their places")
     return count
 
 
