@@ -169,7 +169,8 @@ impl Client {
                 history.end(begun, Effect::Refused { condition });
                 "refused".to_owned()
             }
-            Err(Failed::Missed(Missed::Refused)) => {
+            // "Disk full" is a promise that nothing was stored.
+            Err(Failed::Missed(Missed::Refused) | Failed::Store(Error::DiskFull)) => {
                 history.forget(begun);
                 "not taken".to_owned()
             }

@@ -24,6 +24,9 @@ const EXTENT_SIZE: u64 = 4 << 20;
 /// Memory for the index of a disk: most of it lies on the disk in every run.
 const INDEX_SIZE: usize = 2 << 10;
 
+/// More than any disk has.
+const SPACE: u64 = 1 << 50;
+
 /// Where nodes listen for each other.
 const PORT: u16 = 7000;
 /// After this time others take over what an absent disk held.
@@ -139,6 +142,17 @@ impl Machine {
     /// Ends what [`Machine::slow_down`] began.
     pub(super) fn speed_up(&self) {
         *self.pauses.slow.lock() = None;
+    }
+
+    /// Leaves its first disk no more space than the metadata keeps in reserve: the node works, and adds nothing.
+    pub(super) fn fill_disk(&self) {
+        let (files, path) = (self.files(), disk_path(0));
+        files.set_capacity(&path, files.used(&path) / 31 * 32);
+    }
+
+    /// Gives all its disks space again.
+    pub(super) fn free_disks(&self) {
+        (0..self.disk_count).for_each(|number| self.files().set_capacity(&disk_path(number), SPACE));
     }
 
     /// The process is gone, and with a power cut what was not synced.

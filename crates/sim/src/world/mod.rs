@@ -28,7 +28,9 @@ mod network;
 mod operator;
 mod panics;
 mod past;
+mod power;
 mod release;
+mod unknown_outcomes;
 mod usurper;
 
 use std::sync::Arc;
@@ -185,9 +187,9 @@ impl World {
         run_steps(sim, &machines, self.span + PATIENCE, |sim| nemesis.act(sim))?;
 
         nemesis.relent(sim);
-        let (relented, last) = (sim.elapsed(), client(CLIENTS));
+        let (relented, last, keeper) = (sim.elapsed(), client(CLIENTS), ledger.clone());
         sim.client("last-look", async move {
-            ledger.look(CONVALESCENCE).await?;
+            keeper.look(CONVALESCENCE).await?;
             last.look(CONVALESCENCE).await?;
             if self.has_past {
                 historian.look(CONVALESCENCE).await?;
@@ -209,6 +211,7 @@ impl World {
                 step(sim, &machines)?;
             }
         }
+        unknown_outcomes::play(sim, &ledger, &dice)?;
         history.lock().check()
     }
 }

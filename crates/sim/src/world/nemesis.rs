@@ -1,8 +1,7 @@
 //! What goes wrong: power, processes, disks and network, one of each kind at a time.
 //!
-//! The kinds are independent of each other. One stops a machine, at a random I/O call, and starts it again. Another
-//! harms one disk, and lets the next come to harm only once everything is whole again: what would exceed the redundancy
-//! is no fault of the store. For the network see `network`.
+//! The kinds are independent of each other: see `power` and `network`. Here one disk is harmed, and the next only once
+//! everything is whole again: what would exceed the redundancy is no fault of the store.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,40 +10,26 @@ use std::time::Duration;
 use env::Failure;
 use parking_lot::Mutex;
 
-use super::clocks::Clocks;
 use super::history::History;
 use super::machine::Machine;
 use super::network::NetworkNemesis;
-use super::release::{Release, Upgrading};
+use super::power::PowerNemesis;
+use super::release::Upgrading;
 use crate::dice::Dice;
 
-/// I/O calls within which the power goes, if they happen in time.
-const CALLS_MAX: [u64; 2] = [40, 400];
-/// How long the power waits for that call.
-const CALLS_SPAN: Duration = Duration::from_secs(2);
-/// Before another leader is elected, in milliseconds.
-const SOON_MILLIS: u64 = 300;
-/// More than any disk has.
-const SPACE: u64 = 1 << 50;
+/// How long a disk hangs at most: longer than anybody waits for it.
+const HUNG_MILLIS: u64 = 20_000;
 
 /// Stops machines and harms disks.
 pub(super) struct Nemesis {
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
     dice: Dice,
-    power: Power,
+    power: PowerNemesis,
     harm: Harm,
     network: NetworkNemesis,
-    clocks: Clocks,
-    upgrading: Arc<Upgrading>,
     /// Whether disks may be harmed.
     harms_disks: bool,
-}
-
-enum Power {
-    Fine { until: Duration },
-    Going { machine: usize, until: Duration },
-    Gone { machine: usize, until: Duration },
 }
 
 enum Harm {
@@ -70,6 +55,8 @@ enum Trouble {
     Errors,
     /// Everything takes long.
     Slow,
+    /// Nothing that is asked of it ends.
+    Hung,
     /// There is no space.
     Full,
     /// The directory is gone.
@@ -87,39 +74,16 @@ impl Nemesis {
     ) -> Self {
         let dice = Dice::new(seed);
         let harms_disks = machines.iter().any(|machine| machine.has_redundancy());
-        let power = Power::Fine { until: dice.millis(500, 6000) };
+        let power = PowerNemesis::new(machines.clone(), history.clone(), upgrading, dice.below(u64::MAX));
         let harm = Harm::None { until: dice.millis(500, 6000), rotten: None };
         let network = NetworkNemesis::new(machines.clone(), dice.below(u64::MAX));
-        // Dice of their own: what happens otherwise does not depend on them.
-        let clocks = Clocks::new(!seed);
-        Self { machines, history, dice, power, harm, network, clocks, upgrading, harms_disks }
+        Self { machines, history, dice, power, harm, network, harms_disks }
     }
 
     /// Does what is due. Call it between any two steps.
     pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>) {
         let now = sim.elapsed();
-        match self.power {
-            Power::Fine { until } if until <= now => {
-                let machine = self.pick_machine();
-                let files = self.machines[machine].files();
-                let calls_max = self.dice.pick(&CALLS_MAX);
-                // Not always at a call: what a disk was asked for last, others have mostly been told.
-                let span = self.dice.pick(&[Duration::ZERO, CALLS_SPAN, CALLS_SPAN]);
-                files.fail_call(files.calls() + self.dice.below(calls_max), Failure::Crash);
-                self.power = Power::Going { machine, until: now + span };
-            }
-            Power::Going { machine, until } if self.machines[machine].files().has_crashed() || until <= now => {
-                self.stop(sim, machine);
-                let millis_max = self.dice.pick(&[SOON_MILLIS, 4000]);
-                self.power = Power::Gone { machine, until: now + self.dice.millis(0, millis_max) };
-            }
-            Power::Gone { machine, until } if until <= now => {
-                self.machines[machine].install(self.upgrading.next());
-                self.start(sim, machine);
-                self.power = Power::Fine { until: now + self.dice.millis(200, 4000) };
-            }
-            _ => {}
-        }
+        self.power.act(sim, &mut self.network);
         match self.harm {
             Harm::None { until, rotten }
                 if self.harms_disks && until <= now && self.bears_harm_since(until, rotten) =>
@@ -129,9 +93,6 @@ impl Nemesis {
             Harm::Done { until, .. } if until <= now => self.end_harm(now),
             _ => {}
         }
-        if let Some(what) = self.clocks.act(now, &self.machines) {
-            self.note(now, &what);
-        }
         if let Some(what) = self.network.act(sim) {
             self.note(now, &what);
         }
@@ -140,25 +101,8 @@ impl Nemesis {
     /// Ends everything that goes wrong.
     pub(super) fn relent(&mut self, sim: &mut turmoil::Sim<'_>) {
         let now = sim.elapsed();
-        if let Power::Going { machine, .. } = self.power {
-            self.stop(sim, machine);
-            self.power = Power::Gone { machine, until: now };
-        }
-        let gone = if let Power::Gone { machine, .. } = self.power { Some(machine) } else { None };
-        for number in 0..self.machines.len() {
-            if self.machines[number].release().is_late() {
-                self.machines[number].install(Release::NEWEST);
-                if gone != Some(number) {
-                    self.stop(sim, number);
-                    self.start(sim, number);
-                }
-            }
-        }
-        if let Some(machine) = gone {
-            self.start(sim, machine);
-        }
+        self.power.relent(sim, &mut self.network);
         self.end_harm(now);
-        self.clocks.relent(&self.machines);
         if let Some(what) = self.network.relent(sim) {
             self.note(now, &what);
         }
@@ -178,38 +122,6 @@ impl Nemesis {
         self.machines.iter().all(|machine| machine.is_whole_since(moment))
     }
 
-    /// A machine to stop: every other time one that leads.
-    fn pick_machine(&self) -> usize {
-        let any = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("below a length");
-        let wants_leader = self.dice.below(2) == 0;
-        let leader = self.machines.iter().position(|machine| machine.is_leader());
-        leader.filter(|_| wants_leader).unwrap_or(any)
-    }
-
-    fn stop(&mut self, sim: &mut turmoil::Sim<'_>, number: usize) {
-        let has_power = self.dice.below(3) == 0;
-        let machine = &self.machines[number];
-        self.note(sim.elapsed(), &format!("{} stops, power: {has_power}", machine.name));
-        sim.crash(machine.name.as_str());
-        machine.lose_process(has_power);
-        if !has_power && let Some(what) = self.clocks.boot(number, machine) {
-            self.note(sim.elapsed(), &what);
-        }
-    }
-
-    fn start(&mut self, sim: &mut turmoil::Sim<'_>, number: usize) {
-        let machine = &self.machines[number];
-        self.note(sim.elapsed(), &format!("{} starts, reaching level {}", machine.name, machine.release().highest));
-        if 1 < self.machines.len() && self.dice.below(4) == 0 {
-            machine.move_away(&self.machines);
-            self.note(sim.elapsed(), &format!("{} is at {}", machine.name, machine.address()));
-        }
-        sim.bounce(machine.name.as_str());
-        if let Some(what) = self.network.greet(sim, number) {
-            self.note(sim.elapsed(), &what);
-        }
-    }
-
     fn harm_disk(&mut self, now: Duration) {
         let number = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("below a length");
         let machine = &self.machines[number];
@@ -219,12 +131,14 @@ impl Nemesis {
             Trouble::Rot,
             Trouble::Errors,
             Trouble::Slow,
+            Trouble::Hung,
             Trouble::Full,
             Trouble::Missing,
             // Without its only disk a machine has forgotten who it is.
             if machine.has_other_disks() { Trouble::Replaced } else { Trouble::Rot },
         ]);
         let files = machine.files();
+        let until = now + self.dice.millis(200, if harm == Trouble::Hung { HUNG_MILLIS } else { 6000 });
         match harm {
             Trouble::Rot => {
                 let count = u32::try_from(20 + self.dice.below(1000)).expect("few");
@@ -234,11 +148,12 @@ impl Nemesis {
             }
             Trouble::Errors => files.fail_path(&path, Failure::Io),
             Trouble::Slow => machine.slow_down(&path, self.dice.millis(50, 3000)),
+            Trouble::Hung => machine.slow_down(&path, until - now),
             Trouble::Full => files.set_capacity(&path, files.used(&path) + self.dice.below(1 << 20)),
             Trouble::Missing | Trouble::Replaced => files.vanish(&path),
         }
         self.note(now, &format!("{harm:?} on {} of {}", path.display(), machine.name));
-        self.harm = Harm::Done { machine: number, path, harm, until: now + self.dice.millis(200, 6000) };
+        self.harm = Harm::Done { machine: number, path, harm, until };
     }
 
     fn end_harm(&mut self, now: Duration) {
@@ -253,8 +168,8 @@ impl Nemesis {
                 }
             }
             Trouble::Errors => files.heal_path(&path),
-            Trouble::Slow => machine.speed_up(),
-            Trouble::Full => files.set_capacity(&path, SPACE),
+            Trouble::Slow | Trouble::Hung => machine.speed_up(),
+            Trouble::Full => machine.free_disks(),
             Trouble::Missing => files.reattach(&path),
             Trouble::Replaced => files.mount(&path),
         }

@@ -5,11 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::machine::Machine;
-use super::usurper::{Usurpation, part};
+use super::usurper::{self, Usurpation, part};
 use crate::dice::Dice;
-
-/// So many machines have an usurper now and then.
-const USURPED: usize = 5;
 
 /// What may happen to the links of one machine to others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +54,7 @@ pub(super) struct NetworkNemesis {
 impl NetworkNemesis {
     pub(super) fn new(machines: Arc<Vec<Arc<Machine>>>, seed: u64) -> Self {
         let dice = Dice::new(seed);
-        let until = if machines.len() == USURPED { dice.millis(200, 1500) } else { dice.millis(500, 8000) };
+        let until = if machines.len() == usurper::MACHINES { dice.millis(200, 1500) } else { dice.millis(500, 8000) };
         Self { machines, dice, state: State::Fine { until } }
     }
 
@@ -65,7 +62,9 @@ impl NetworkNemesis {
     pub(super) fn act(&mut self, sim: &turmoil::Sim<'_>) -> Option<String> {
         let now = sim.elapsed();
         match &mut self.state {
-            State::Fine { until } if self.machines.len() == USURPED && *until <= now && self.dice.below(4) != 0 => {
+            State::Fine { until }
+                if self.machines.len() == usurper::MACHINES && *until <= now && self.dice.below(4) != 0 =>
+            {
                 let usurpation = Usurpation::begin(sim, &self.machines, &self.dice)?;
                 let what = usurpation.describe(&self.machines);
                 self.state = State::Usurped(usurpation);

@@ -1,8 +1,8 @@
 //! How an entry comes back that its leader has lost (Ongaro's thesis, §3.6.2), which takes five nodes.
 //!
 //! A leader is left alone with an heir, which gets its newest entries; the other three elect a usurper. The usurper is
-//! then left alone with the former leader, whose newest entries it replaces, while the heir is elected by the rest, and
-//! has them.
+//! then left alone with the former leader, whose newest entries it replaces. After that the heir is elected by the
+//! rest, and has them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +10,12 @@ use std::time::Duration;
 use super::machine::Machine;
 use crate::dice::Dice;
 
+/// How many machines it takes.
+pub(super) const MACHINES: usize = 5;
 /// How long an election may take before all links are whole again.
 const PATIENCE: Duration = Duration::from_secs(6);
+/// How long the usurper has to replace the entries: longer than a call waits that was lost.
+const HEAD_START: Duration = Duration::from_millis(1300);
 
 /// An usurpation under way.
 pub(super) struct Usurpation {
@@ -19,6 +23,8 @@ pub(super) struct Usurpation {
     /// Who shares a side with the leader: first the heir, then the usurper.
     companion: usize,
     has_usurper: bool,
+    /// Until when the heir reaches nobody.
+    heir_waits: Option<Duration>,
     until: Duration,
 }
 
@@ -29,16 +35,24 @@ impl Usurpation {
         let step = 1 + usize::try_from(dice.below(machines.len() as u64 - 1)).expect("below a length");
         let heir = (leader + step) % machines.len();
         part(sim, machines, &[leader, heir]);
-        Some(Self { leader, companion: heir, has_usurper: false, until: sim.elapsed() + PATIENCE })
+        Some(Self { leader, companion: heir, has_usurper: false, heir_waits: None, until: sim.elapsed() + PATIENCE })
     }
 
     /// Does what is due. False once it is over: then all links are whole.
     pub(super) fn act(&mut self, sim: &turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> bool {
+        if self.heir_waits.take_if(|until| *until <= sim.elapsed()).is_some() {
+            part(sim, machines, &[self.leader, self.companion]);
+        }
         let is_apart = |number: &usize| *number != self.leader && *number != self.companion;
         let elected = (0..machines.len()).filter(is_apart).find(|number| machines[*number].is_leader());
         match elected {
             Some(usurper) if !self.has_usurper => {
                 part(sim, machines, &[self.leader, usurper]);
+                let heir = machines[self.companion].name.as_str();
+                for other in machines.iter().filter(|other| other.name != heir) {
+                    sim.partition(heir, other.name.as_str());
+                }
+                self.heir_waits = Some(sim.elapsed() + HEAD_START);
                 (self.companion, self.has_usurper, self.until) = (usurper, true, sim.elapsed() + PATIENCE);
                 true
             }

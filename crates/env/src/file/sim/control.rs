@@ -65,6 +65,12 @@ impl SimFiles {
         self.world.state.lock().faults.cancel();
     }
 
+    /// Makes every sync of a file fail until the process ends, while writes go on: the kernel takes what its devices do
+    /// not.
+    pub fn fail_syncs(&self) {
+        self.world.state.lock().faults.fail_syncs();
+    }
+
     /// Makes every call on `prefix` and below fail until [`SimFiles::heal_path`]: a dead device. Outlives power cuts.
     pub fn fail_path(&self, prefix: &Path, failure: Failure) {
         self.world.state.lock().faults.fail_path(prefix, failure);

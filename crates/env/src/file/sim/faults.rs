@@ -35,6 +35,7 @@ pub(super) struct Faults {
     capacities: BTreeMap<PathBuf, u64>,
     /// File systems without `fallocate`.
     unreserving: BTreeSet<PathBuf>,
+    fails_syncs: bool,
     crashed: bool,
 }
 
@@ -69,6 +70,15 @@ impl Faults {
 
     pub(super) fn fail_path(&mut self, prefix: &Path, failure: Failure) {
         self.failing.insert(prefix.to_path_buf(), failure);
+    }
+
+    pub(super) fn fail_syncs(&mut self) {
+        self.fails_syncs = true;
+    }
+
+    /// How a sync of a file fails that nothing else is wrong with.
+    pub(super) fn of_sync(&self) -> Option<Failure> {
+        self.fails_syncs.then_some(Failure::Io)
     }
 
     pub(super) fn heal_path(&mut self, prefix: &Path) {
@@ -110,6 +120,7 @@ impl Faults {
     pub(super) fn restart(&mut self) {
         self.cancel();
         self.hanging.clear();
+        self.fails_syncs = false;
         self.crashed = false;
     }
 }

@@ -238,7 +238,7 @@ impl File for SimFile {
     fn sync_data(&self) -> io::Result<()> {
         let (mut state, verdict) = self.files.arrive(&self.path)?;
         let mut contents = self.contents.lock();
-        match verdict {
+        match verdict.or(state.faults.of_sync()) {
             None => {
                 contents.sync();
                 Ok(())
