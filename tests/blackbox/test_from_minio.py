@@ -3,10 +3,11 @@
 import os
 import re
 import subprocess
+import urllib.request
 
 import pytest
 
-from stonecrop import ROOT, binary, free_port, health, wait_until
+from stonecrop import ROOT, binary, free_port, health, s3_client, wait_until
 
 WRONG_USE = 2
 OF_KUBERNETES = {
@@ -30,6 +31,35 @@ def clean_environment(more=()):
 def test_variables_of_kubernetes_stop_no_server(make_server):
     server = make_server(environment=OF_KUBERNETES).start()
     server.client().list_buckets()
+    server.stop()
+
+
+def test_the_environment_file_of_minio_is_all_that_a_server_needs(make_server, tmp_path):
+    server = make_server()
+    (tmp_path / "password").write_bytes(b"minio-password\r\n")
+    counting = {
+        "MINIO_ROOT_USER": "minio-root",
+        "MINIO_ROOT_PASSWORD_FILE": str(tmp_path / "password"),
+        "MINIO_VOLUMES": f"{tmp_path}/drive{{1...4}}",
+        "MINIO_ADDRESS": f"localhost:{server.port}",
+        "MINIO_OPTS": f"--console-address localhost:{server.admin_port}",
+        "MINIO_REGION": "us-east-1",
+        "MINIO_DOMAIN": "s3.example.com",
+        "MINIO_SERVER_URL": "https://s3.example.com/",
+        "MINIO_DEFAULT_BUCKETS": "photos:download",
+    }
+    server.environment = counting | {"MINIO_BROWSER": "off"}
+    server.command = lambda: [str(binary()), "server"]
+    server.start()
+    s3_client(server.endpoint, "minio-root", "minio-password").put_object(Bucket="photos", Key="k", Body=b"found")
+    by_host = urllib.request.Request(f"{server.endpoint}/k", headers={"Host": "photos.s3.example.com"})
+    assert urllib.request.urlopen(by_host, timeout=30).read() == b"found"
+    assert urllib.request.urlopen(f"http://127.0.0.1:{server.admin_port}/metrics", timeout=30).status == 200
+    assert sorted(path.name for path in tmp_path.glob("drive*")) == ["drive1", "drive2", "drive3", "drive4"]
+    assert "for clients at https://s3.example.com\n" in server.output()
+    [read] = [line for line in server.log().splitlines() if "MINIO_VOLUMES" in line]
+    assert all(name in read for name in counting)
+    assert "MINIO_BROWSER" in server.log() and "minio-password" not in server.log()
     server.stop()
 
 

@@ -10,6 +10,7 @@ use crate::kept_secret::Origin;
 /// What there is to say.
 pub(crate) struct Banner<'a> {
     pub(crate) address: SocketAddr,
+    pub(crate) public_url: Option<&'a str>,
     pub(crate) has_tls: bool,
     pub(crate) region: &'a str,
     /// Disks and redundancy, as one sentence.
@@ -25,12 +26,14 @@ pub(crate) struct Banner<'a> {
 impl Banner<'_> {
     /// The text for standard output. The secret is in it only when it was generated just now.
     pub(crate) fn text(&self) -> String {
-        let Self { address, has_tls, region, redundancy, credentials, origin, kept_in, join } = self;
+        let Self { address, public_url, has_tls, region, redundancy, credentials, origin, kept_in, join } = self;
         // A client on this machine cannot connect to "any address".
         let host = if address.ip().is_unspecified() { "127.0.0.1".to_owned() } else { host_of(*address) };
         let scheme = if *has_tls { "https" } else { "http" };
-        let endpoint = format!("{scheme}://{host}:{}", address.port());
-        let head = format!("Stonecrop {} serves S3 on {endpoint}\n{redundancy}\n", env!("CARGO_PKG_VERSION"));
+        let own = format!("{scheme}://{host}:{}", address.port());
+        let endpoint = public_url.unwrap_or(&own);
+        let public = public_url.map(|url| format!(", for clients at {url}")).unwrap_or_default();
+        let head = format!("Stonecrop {} serves S3 on {own}{public}\n{redundancy}\n", env!("CARGO_PKG_VERSION"));
         let invitation = join.map_or(String::new(), |(address, token)| {
             format!(
                 "\nTo add a node within a day (more tokens: stonecrop admin token):\n\n  \
@@ -82,6 +85,7 @@ mod tests {
         let credentials = KeyPair::parse("ACCESS", "SECRET-KEY").unwrap();
         let banner = Banner {
             address: SocketAddr::from(([0, 0, 0, 0], 9000)),
+            public_url: None,
             has_tls: false,
             region: "us-east-1",
             redundancy: "1 disk".to_owned(),

@@ -156,6 +156,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let kept_in = directories.iter().map(|directory| directory.join(ROOT.file_name).display().to_string()).next();
     announce(&Banner {
         address,
+        public_url: config.addresses.public_url.as_deref(),
         has_tls: acceptor.is_some(),
         region: &config.s3.region,
         redundancy: redundancy(&stack.cluster.health(), &stack.cluster.verdict()),

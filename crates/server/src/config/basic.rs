@@ -31,18 +31,25 @@ pub(super) struct BasicSettings {
     #[arg(long, alias = "console-address", value_name = "IP:PORT|off", env = "STONECROP_ADMIN_ADDRESS")]
     admin_address: Option<String>,
 
+    /// URL at which clients reach S3, if a proxy or a port mapping is in between; the start tells it [default: that of
+    /// --address].
+    #[arg(long, value_name = "URL", env = "STONECROP_PUBLIC_URL")]
+    public_url: Option<String>,
+
     /// Data and parity shards of each stripe, `k+m` [default: by the number of disks; fixed at the first start].
     #[arg(long, value_name = "K+M", env = "STONECROP_ERASURE")]
     erasure: Option<String>,
 }
 
 /// Where the server listens.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Addresses {
     /// For S3.
     pub(crate) s3: SocketAddr,
     /// For metrics and commands of operators; `None` serves none.
     pub(crate) admin: Option<SocketAddr>,
+    /// Where clients reach S3, if not where it listens: scheme, host and port.
+    pub(crate) public_url: Option<String>,
 }
 
 impl BasicSettings {
@@ -59,7 +66,11 @@ impl BasicSettings {
 
     pub(super) fn check(self, cluster: &mut ClusterConfig, files: &dyn Files) -> Result<Addresses, Error> {
         cluster.disks = check_disks(expand(self.disks.unwrap_or_default(), files)?, files)?;
-        let addresses = Addresses { s3: check_address(self.address)?, admin: check_admin_address(self.admin_address)? };
+        let addresses = Addresses {
+            s3: check_address(self.address)?,
+            admin: check_admin_address(self.admin_address)?,
+            public_url: self.public_url.map(check_public_url).transpose()?,
+        };
         let takes =
             "--erasure takes data and parity shards such as 4+2, with 1 to 255 data shards and at most 256 in all";
         let profile = self.erasure.map(|value| value.parse().map_err(|_| Error::value(takes, value)));
@@ -105,6 +116,20 @@ fn parse_address(text: &str) -> Option<SocketAddr> {
         let resolved: Vec<SocketAddr> = text.to_socket_addrs().ok()?.collect();
         resolved.iter().find(|address| address.is_ipv4()).or(resolved.first()).copied()
     })
+}
+
+fn check_public_url(value: String) -> Result<String, Error> {
+    let url = value.trim().trim_end_matches('/');
+    let authority = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).unwrap_or_default();
+    // It is printed for people to paste into a shell.
+    let is_plain = authority.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
+    if is_plain && authority.parse::<http::uri::Authority>().is_ok() {
+        return Ok(url.to_owned());
+    }
+    Err(Error::value(
+        "--public-url (MINIO_SERVER_URL) takes a URL without a path such as https://s3.example.com",
+        value,
+    ))
 }
 
 fn check_admin_address(value: Option<String>) -> Result<Option<SocketAddr>, Error> {

@@ -10,7 +10,7 @@ use super::{Error, Settings};
 use crate::cli::ServerArguments;
 
 /// What they are called, and the settings that they set.
-const KNOWN: [(&str, &str); 12] = [
+const KNOWN: [(&str, &str); 13] = [
     ("MINIO_ROOT_USER", "access_key"),
     ("MINIO_ROOT_USER_FILE", "access_key_file"),
     ("MINIO_ROOT_PASSWORD", "secret_key"),
@@ -20,6 +20,7 @@ const KNOWN: [(&str, &str); 12] = [
     ("MINIO_REGION", "region"),
     ("MINIO_REGION_NAME", "region"),
     ("MINIO_SITE_REGION", "region"),
+    ("MINIO_SERVER_URL", "public_url"),
     ("MINIO_DOMAIN", "domain"),
     ("MINIO_VOLUMES", "disks"),
     ("MINIO_DEFAULT_BUCKETS", "create_bucket"),

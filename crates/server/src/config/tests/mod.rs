@@ -37,7 +37,7 @@ fn flags_override_the_file_and_the_file_the_defaults() {
 
 #[test]
 fn wrong_settings_are_refused_by_name() {
-    let cases: [(&[&str], &str, &str); 25] = [
+    let cases: [(&[&str], &str, &str); 28] = [
         (&[], "", "no storage directory"),
         (&["a", "./a"], "", "given twice"),
         (&["a", "--erasure", "4"], "", "--erasure"),
@@ -47,6 +47,9 @@ fn wrong_settings_are_refused_by_name() {
         (&["a", "--access-key", "abc", "--secret-key", "short"], "", "8 to 128"),
         (&["a", "--address", "localhost"], "", "--address"),
         (&["a"], "admin_address = 'on'", "--admin-address"),
+        (&["a"], "public_url = 's3.example.com'", "--public-url"),
+        (&["a"], "public_url = 'https://example.com/s3'", "--public-url"),
+        (&["a"], "public_url = 'https://$(id)'", "--public-url"),
         (&["a", "--scrub-days", "0"], "", "--scrub-days"),
         (&["a", "--lifecycle-day", "86401"], "", "--lifecycle-day"),
         (&["a", "--access-log-delivery", "86401"], "", "--access-log-delivery"),
