@@ -1,21 +1,26 @@
 """Runs one scenario against a cluster under load, and judges it by what its clients saw."""
 
 import collections
+import contextlib
 import dataclasses
 import shutil
 import subprocess
+import sys
 import time
 
 import history
 from cluster import SDK_RETRIES, Cluster
 from load import Load
-from scenarios import FEW_CLIENTS, MAY_STOP, NEED_NAMESPACES, NONE_MAY_FAIL, SCENARIOS, Chaos
+from scenarios import FEW_CLIENTS, KEEP_LEADER, MAY_STOP, NEED_NAMESPACES, NONE_MAY_FAIL, SCENARIOS, Chaos
+from stonecrop import wait_until
 
 NODES, DISKS = 4, 4
 GAP_SECONDS_MAX = 10
 # Of a request through another node than the one whose trouble goes unnoticed: far more than a hedge, for a machine with
 # more to do, and far less than calls between nodes may take.
 UNNOTICED_SECONDS_MAX = 4
+# Clients that repeat a request until a cluster has had the time to start again.
+PERSISTENT = {"roams": True, "retries": {"mode": "legacy", "max_attempts": 10}}
 
 
 @dataclasses.dataclass
@@ -42,20 +47,36 @@ def obstacle(name):
     return f"no iptables here: {probe.stderr.strip()}" if probe.returncode != 0 else None
 
 
-def run(name, seconds, directory, loopback=False):
+@contextlib.contextmanager
+def busy_machine(count):
+    """So many processes compute meanwhile."""
+    processes = [subprocess.Popen([sys.executable, "-c", "while True: pass"]) for _ in range(count)]
+    try:
+        yield
+    finally:
+        for process in processes:
+            process.kill()
+            process.wait()
+
+
+def run(name, seconds, directory, loopback=False, repeats=False):
     """Starts a cluster, and breaks it as the scenario says with phases of `seconds`."""
     cluster = Cluster(directory, loopback).up(NODES, DISKS)
-    return play(name, SCENARIOS[name], Chaos(cluster, seconds))
+    wait_until(lambda: len(cluster.voters()) == 3, 60, "three voters")
+    return play(name, SCENARIOS[name], Chaos(cluster, seconds), repeats=repeats)
 
 
-def play(name, scenario, chaos, examine=lambda _: []):
+def play(name, scenario, chaos, examine=lambda _: [], repeats=False):
     """Plays a scenario to a cluster under load, heals it, reads everything, and has `examine` say what else is wrong with it.
 
+    With `repeats` clients try node after node, and no request may fail.
     The cluster is left as it is when anything was wrong, with the history beside its directory.
     """
     cluster = chaos.cluster
     clients = 4 if name in FEW_CLIENTS else 8
-    load = chaos.load = Load(cluster, clients, **(SDK_RETRIES if name in NONE_MAY_FAIL else {})).start()
+    retries = PERSISTENT if repeats else SDK_RETRIES if name in NONE_MAY_FAIL else {}
+    load = chaos.load = Load(cluster, clients, **retries).start()
+    first_term, _ = cluster.office()
     violations = []
     chaos.phase("calm")
     try:
@@ -72,9 +93,12 @@ def play(name, scenario, chaos, examine=lambda _: []):
         violations.append(str(error))
     whole_seconds = time.monotonic() - healed
     keys, unread = load.read_everything()
-    violations += unread + history.check(list(load.operations)) + forbidden(name, under_load)
-    violations += noticed(chaos.unnoticed, under_load) + examine(cluster)
-    summary = describe(name, under_load, keys, whole_seconds, violations)
+    violations += unread + history.check(list(load.operations)) + forbidden(name, under_load, bool(retries))
+    violations += noticed(None if repeats else chaos.unnoticed, under_load) + examine(cluster)
+    elections = cluster.office()[0] - first_term
+    if elections and name in KEEP_LEADER:
+        violations.append(f"{elections} elections without a cause")
+    summary = describe(name, under_load, keys, whole_seconds, elections, violations)
     if violations:
         kept = cluster.directory.with_suffix(".history")
         kept.write_text("".join(f"{operation}\n" for operation in load.operations))
@@ -84,18 +108,18 @@ def play(name, scenario, chaos, examine=lambda _: []):
     return Outcome(summary, violations)
 
 
-def forbidden(name, operations):
+def forbidden(name, operations, were_repeated):
     """What no client may see in a scenario, whatever its history says."""
     # A client error that no client caused, such as a bucket not found; a node whose clock jumps tells clients so.
     refused = [operation for operation in operations if operation.outcome == history.FAILED and operation.note[:1] == "4"]
     allowed = "403 RequestTimeTooSkewed" if name == "clock-jumps" else "never"
     found = [f"refused: {operation}" for operation in refused if not operation.note.startswith(allowed)]
-    if name in NONE_MAY_FAIL:
+    if were_repeated:
         # A retried conditional write may be refused because of its own first attempt, or of what became of that: answered,
         # and not failed.
         failed = [operation for operation in operations if operation.outcome in (history.FAILED, history.UNKNOWN)]
-        answered = ("412", "404")
-        found += [f"failed in spite of retries: {operation}" for operation in failed if operation.note[:3] not in answered]
+        answered = ("412", "404", allowed)
+        found += [f"failed in spite of retries: {operation}" for operation in failed if not operation.note.startswith(answered)]
     gap = history.longest_gap(operations, history.WRITES)
     if name not in MAY_STOP and GAP_SECONDS_MAX < gap:
         found.append(f"no write was acknowledged for {gap:.1f} s")
@@ -110,11 +134,11 @@ def noticed(node, operations):
     return [f"waited for node {node}: {operation}" for operation in waited if operation.node != node]
 
 
-def describe(name, operations, keys, whole_seconds, violations):
+def describe(name, operations, keys, whole_seconds, elections, violations):
     outcomes = collections.Counter(operation.outcome for operation in operations)
     return (
         f"{name}: {len(operations)} operations on {keys} keys, {outcomes[history.UNKNOWN]} unknown, "
         f"{outcomes[history.FAILED]} failed, longest gap of writes {history.longest_gap(operations, history.WRITES):.1f} s, "
         f"of reads {history.longest_gap(operations, ('get',)):.1f} s, whole after {whole_seconds:.0f} s, "
-        f"{len(violations)} violations"
+        f"{elections} elections, {len(violations)} violations"
     )

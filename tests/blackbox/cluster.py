@@ -117,6 +117,9 @@ class Cluster:
     def members(self):
         return [node["id"] for node in self.overview()["nodes"]]
 
+    def voters(self):
+        return [node["id"] for node in self.overview()["nodes"] if node["votes"]]
+
     def disk(self, node, number):
         """The identity of the disk in a node's directory."""
         path = str(self.directory / f"node{node}/disk{number}")

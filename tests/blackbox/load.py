@@ -8,6 +8,7 @@ import time
 
 from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError, EndpointConnectionError, HTTPClientError
 
+from cluster import AllNodes
 from history import ABSENT, FAILED, OK, REFUSED, UNKNOWN, Operation, parse, render
 
 BUCKET = "chaos"
@@ -20,7 +21,9 @@ PAUSE_SECONDS = 0.02
 class Load:
     """Clients that go on until `stop`; keys change every few seconds, so that old ones rest and are read at the end."""
 
-    def __init__(self, cluster, clients=8, seed=1, **settings):
+    def __init__(self, cluster, clients=8, seed=1, roams=False, **settings):
+        # Whether each attempt goes to another node, as behind a load balancer.
+        self.roams = roams
         self.cluster, self.seed, self.settings = cluster, seed, settings
         self.operations = collections.deque()
         self.stopping = threading.Event()
@@ -33,6 +36,8 @@ class Load:
         for node in self.cluster.nodes:
             if node not in self.connections:
                 self.connections[node] = self.cluster.client(node, **settings)
+                if self.roams:
+                    AllNodes(self.cluster).spread(self.connections[node])
 
     def start(self):
         self.connect()
@@ -65,6 +70,7 @@ class Load:
 
     def read_everything(self):
         """Reads each key and lists all through every node; what is found joins the history."""
+        self.roams, self.connections = False, {}
         self.connect()
         reader = Client(self, len(self.threads))
         keys = sorted({operation.key for operation in self.operations if operation.kind != "list"})

@@ -34,6 +34,10 @@ class Chaos:
         leader = self.cluster.leader()
         return max(node for node in self.cluster.nodes if node != leader)
 
+    def voter(self):
+        """The last node that votes and does not lead."""
+        return max(set(self.cluster.voters()) - {self.cluster.leader()})
+
     def forget(self, node):
         """Throws a node away for good, with its disks."""
         self.cluster.run("discard", node)
@@ -54,6 +58,24 @@ def kill_node(chaos):
     chaos.cluster.run("kill", node)
     chaos.phase(f"node {node} killed")
     chaos.cluster.run("restart", node)
+
+
+def kill_voter(chaos):
+    """kill -9 of a voter that does not lead: every commit needs the only other one, and the leader stays"""
+    node = chaos.voter()
+    chaos.cluster.run("kill", node)
+    chaos.phase(f"voter {node} killed")
+    chaos.cluster.run("restart", node)
+
+
+def move_voter(chaos):
+    """a voter that does not lead starts again at another address: it tells the others"""
+    chaos.cluster.run("move", chaos.voter())
+
+
+def move_all(chaos):
+    """all nodes start again at other addresses, and know that of one: they find each other"""
+    chaos.cluster.run("move", *chaos.cluster.nodes)
 
 
 def freeze_leader(chaos):
@@ -211,6 +233,20 @@ def slow_disks(chaos):
     node = chaos.follower()
     with injected(chaos, node, "delay_exit=300000"):
         chaos.phase(f"disks of node {node} are slow")
+
+
+def slow_leader(chaos):
+    """every fdatasync of the leader takes 2 s longer, more than others wait for a heartbeat: it stays the leader"""
+    node = chaos.cluster.leader()
+    with injected(chaos, node, "delay_exit=2000000"):
+        chaos.phase(f"disks of leader {node} are slow")
+
+
+def hanging_disks(chaos):
+    """no fdatasync of a voter ends for at least 15 seconds: the others go on without it"""
+    node = chaos.voter()
+    with injected(chaos, node, "delay_enter=3600s"):
+        chaos.phase(f"disks of node {node} hang", max(15, chaos.seconds))
 
 
 def failing_disks(chaos):
@@ -378,6 +414,7 @@ def during(change, fault):
 PLAIN = [
     kill_leader, kill_node, freeze_leader, freeze_follower, isolate_leader, isolate_node, one_way, partial, split, flapping,
     lossy_network, rolling_restart, power_off, wipe_disk, replace_disk, lose_four_disks, disk_gone, swapped_disks, bit_rot, slow_disks,
+    kill_voter, move_voter, move_all, slow_leader, hanging_disks,
     failing_disks, unreadable_disks, clock_jumps, add_node, replace_node, lose_node_for_good, client_suite, object_suite,
 ]
 FAULTS_DURING_CHANGES = [isolate_leader, one_way, freeze_leader, kill_leader, kill_node, power_off, slow_disks, failing_disks, wipe_disk]
@@ -386,9 +423,14 @@ SCENARIOS = {function.__name__.replace("_", "-"): function for function in PLAIN
 # Those in which the clients that write the history are few, and leave room for others.
 FEW_CLIENTS = {"client-suite", "object-suite"}
 # Those in which no write can be acknowledged for a while.
-MAY_STOP = {name for name in SCENARIOS if name.startswith("split") or name.endswith("power-off")}
+MAY_STOP = {name for name in SCENARIOS if name in ("split", "move-all") or name.endswith("power-off")}
 # Those in which clients retry as SDKs do by default, and no request may fail.
 NONE_MAY_FAIL = {"rolling-restart", "finished", "taken-back"}
+# Those in which nothing gives cause for an election.
+KEEP_LEADER = {
+    "kill-node", "kill-voter", "move-voter", "freeze-follower", "wipe-disk", "disk-gone", "slow-disks", "slow-leader", "hanging-disks",
+    "failing-disks", "unreadable-disks", "clock-jumps",
+}
 NEED_NAMESPACES = {
     name for name in SCENARIOS
     if any(word in name for word in ("isolate", "one-way", "partial", "split", "flapping", "lossy"))

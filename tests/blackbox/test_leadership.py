@@ -1,11 +1,10 @@
 """Who leads, and for how long: a dead leader is replaced soon, a healthy one stays."""
 
-import subprocess
-import sys
 import time
 
 import pytest
 
+from chaos import busy_machine
 from cluster import Cluster
 from stonecrop import wait_until
 
@@ -18,13 +17,9 @@ def three(tmp_path):
     cluster = Cluster(tmp_path, loopback=True).up(3, 2)
     cluster.client(1).create_bucket(Bucket="busy")
     # Until then only the first node votes.
-    wait_until(lambda: len(voters(cluster)) == 3, 60, "three voters")
+    wait_until(lambda: len(cluster.voters()) == 3, 60, "three voters")
     yield cluster
     cluster.run("down")
-
-
-def voters(cluster):
-    return [node["id"] for node in cluster.overview()["nodes"] if node["votes"]]
 
 
 def test_a_dead_leader_is_replaced_within_the_time_that_is_promised(three):
@@ -49,12 +44,8 @@ def test_a_follower_that_wakes_up_unseats_nobody(three):
 
 def test_a_busy_machine_elects_nobody_without_a_cause(three):
     office = three.office()
-    burn = [subprocess.Popen([sys.executable, "-c", "while True: pass"]) for _ in range(4)]
-    try:
+    with busy_machine(4):
         client, until = three.client(office[1]), time.monotonic() + 20
         while time.monotonic() < until:
             client.put_object(Bucket="busy", Key="k", Body=bytes(100_000))
-    finally:
-        for process in burn:
-            process.kill()
     assert three.office() == office
