@@ -1,6 +1,6 @@
 //! Fetching the snapshot of another node: [`prolly::sync`] over all trees, with the network left to the caller.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,6 +81,7 @@ impl Progress {
 fn goals_of(header: &SnapshotHeader, base: &Base) -> Result<(Vec<TreeId>, Vec<Goal>)> {
     let trees = header.trees()?;
     let relatives: BTreeMap<TreeId, TreeId> = trees.iter().filter_map(|tree| Some((tree.id, tree.relative?))).collect();
+    let related: BTreeSet<TreeId> = relatives.iter().flat_map(|(copy, relative)| [*copy, *relative]).collect();
     // A local tree that cannot be opened is fetched like one that is not there.
     let local_root = |id| base.tree(id).map_or_else(|_| *base.ground().empty_tree().root(), |tree| *tree.root());
     let goal = |OfferedTree { id, root: remote, .. }| {
@@ -91,7 +92,7 @@ fn goals_of(header: &SnapshotHeader, base: &Base) -> Result<(Vec<TreeId>, Vec<Go
         {
             (nearest, local) = (relative, local_root(relative));
         }
-        (id, Goal { local, remote })
+        (id, Goal { local, remote, is_related: related.contains(&id) })
     };
     Ok(trees.into_iter().map(goal).unzip())
 }

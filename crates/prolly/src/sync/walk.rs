@@ -22,6 +22,11 @@ const WANTS_MAX: usize = 256;
 const WANTED_BYTES_MAX: usize = 1 << 20;
 /// Local records named for one page. The boundary rule makes longer pages, and longer local ranges, very rare.
 const LOCAL_RECORDS_MAX: usize = 512;
+/// Leaves of related trees are remembered while fewer pages than this are, at about 80 bytes each: enough for some
+/// 15 million records. What is not remembered is fetched again for each tree that has it.
+const REMEMBERED_LEAVES_MAX: usize = 1 << 20;
+/// The same for their spilled values, which must leave space for the leaves.
+const REMEMBERED_BLOBS_MAX: usize = REMEMBERED_LEAVES_MAX / 4;
 
 /// A tree to arrive at, from one that is here.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +35,8 @@ pub struct Goal {
     pub local: RootRef,
     /// The tree elsewhere.
     pub remote: RootRef,
+    /// Whether other goals have pages in common with it, which are then fetched and written once.
+    pub is_related: bool,
 }
 
 /// Fetches trees: says what to ask for, takes the answers, writes the pages. Goes depth first, so that it holds some
@@ -47,7 +54,8 @@ pub struct Walk {
     next_id: u64,
     /// Roots that have arrived.
     roots: Vec<Option<RootRef>>,
-    /// Inner pages that were written, with everything below them: another walk need not fetch them again.
+    /// Inner pages that were written, with everything below them, and leaves and values of related goals: none of them
+    /// is fetched again.
     written: BTreeMap<Hash, Place>,
 }
 
@@ -125,7 +133,7 @@ impl Walk {
 
     fn begin(&mut self) {
         for number in (0..self.goals.len()).rev() {
-            let Goal { local, remote } = self.goals[number];
+            let Goal { local, remote, .. } = self.goals[number];
             let RootRef { hash, location, level, .. } = remote;
             self.roots[number] = match self.written.get(&hash) {
                 _ if hash == local.hash => Some(local),
@@ -158,6 +166,19 @@ impl Walk {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         while batch.len() < WANTS_MAX {
             let Some(want) = self.pending.last().copied() else { break };
+            if let Parent::Goal(goal) = want.parent
+                && self.goals[goal].is_related
+            {
+                // It waits for the goals before it: only what has been written can be shared.
+                if !batch.is_empty() {
+                    break;
+                }
+                if let Some(&Place { location, spills }) = self.written.get(&want.hash) {
+                    self.roots[goal] = Some(RootRef { location, spills, ..self.goals[goal].remote });
+                    self.pending.pop();
+                    continue;
+                }
+            }
             bytes += want.location.length as usize;
             if !batch.is_empty() && WANTED_BYTES_MAX < bytes {
                 break;
@@ -233,8 +254,12 @@ impl Walk {
                 if Hash::of_blob(&value) != want.hash {
                     return Err(wrong("a value with another hash was sent"));
                 }
-                let location = sink.put_blob(&want.hash, &value)?;
-                self.settle(want.parent, Place { location, spills: false }, sink)
+                let place = Place { location: sink.put_blob(&want.hash, &value)?, spills: false };
+                let (goal, ..) = self.bounds(want.parent);
+                if self.goals[goal].is_related && self.written.len() < REMEMBERED_BLOBS_MAX {
+                    self.written.insert(want.hash, place);
+                }
+                self.settle(want.parent, place, sink)
             }
             (Kind::Blob, _) => Err(wrong("no value was sent for a value")),
             (Kind::Page, part) => {
@@ -286,10 +311,10 @@ impl Walk {
 
     /// Writes a page that has everything it names, and settles that in its parent.
     fn close(&mut self, open: OpenPage, sink: &mut dyn PageSink) -> Result<()> {
-        let OpenPage { page, parent, places, .. } = open;
+        let OpenPage { page, parent, places, goal, .. } = open;
         let page = page.relocated(&places).unwrap_or(page);
         let place = Place { location: sink.put_page(&page)?, spills: page.spills() };
-        if 0 < page.level() {
+        if 0 < page.level() || (self.goals[goal].is_related && self.written.len() < REMEMBERED_LEAVES_MAX) {
             self.written.insert(*page.hash(), place);
         }
         self.settle(parent, place, sink)

@@ -12,7 +12,7 @@ fn walk(here: &World, goals: Vec<Goal>) -> Walk {
 }
 
 fn goal(local: &Tree, remote: &Tree) -> Goal {
-    Goal { local: *local.root(), remote: *remote.root() }
+    Goal { local: *local.root(), remote: *remote.root(), is_related: false }
 }
 
 /// Carries messages until everything is here; the bytes of all of them, and the roots.
@@ -148,7 +148,7 @@ fn what_is_gone_is_said_to_be() {
 #[test]
 fn trees_of_other_parameters_are_refused() {
     let (here, there) = (world(), World::new());
-    let goal = Goal { local: *here.empty().root(), remote: *there.empty().root() };
+    let goal = Goal { local: *here.empty().root(), remote: *there.empty().root(), is_related: false };
     let refused = Walk::new(Arc::clone(&here.schema), here.pages(), vec![goal]);
     assert!(matches!(refused, Err(Error::ParamsDiffer)));
 }
