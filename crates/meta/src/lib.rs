@@ -32,4 +32,4 @@ pub use consensus::{Consensus, ConsensusFuture, Reading};
 pub use error::{CodecError, Error, Result};
 pub use outcome::{InvalidManifest, ObjectDeleted, ObjectPut, Outcome, Refusal, Reply};
 pub use summary::{RecordSummaries, Summary};
-pub use view::{BucketId, Cursor, Edit, Edits, InMemory, TreeId, View};
+pub use view::{BucketId, Cursor, Difference, Differences, Edit, Edits, InMemory, TreeId, View};

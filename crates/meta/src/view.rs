@@ -1,8 +1,9 @@
 //! What the state machine and the queries see of the state: trees of records, and the edits that change them.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use bytes::Bytes;
+pub use prolly::diff::Change as Difference;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -90,9 +91,35 @@ pub trait View: Send + Sync {
     /// As [`View::get`].
     fn summary(&self, tree: TreeId, range: (Bound<&[u8]>, Bound<&[u8]>)) -> Result<Summary>;
 
+    /// The records with these keys that differ between two trees. Reads both, unless the implementation knows what
+    /// they share.
+    ///
+    /// # Errors
+    ///
+    /// As [`View::get`].
+    fn diff(&self, before: TreeId, after: TreeId, keys: Range<Vec<u8>>) -> Result<Differences<'_>> {
+        let mut cursors = [self.cursor(before)?, self.cursor(after)?];
+        cursors.iter_mut().try_for_each(|cursor| cursor.seek(&keys.start))?;
+        let mut heads = [None, None];
+        let mut next = move || loop {
+            for (head, cursor) in heads.iter_mut().zip(&mut cursors).filter(|(head, _)| head.is_none()) {
+                *head = cursor.next()?.filter(|(key, _)| key[..] < keys.end[..]);
+            }
+            let Some(key) = heads.iter().flatten().map(|(key, _)| key).min().cloned() else { return Ok(None) };
+            let [before, after] = heads.each_mut().map(|head| Some(head.take_if(|(found, _)| *found == key)?.1));
+            if before != after {
+                return Ok(Some(Difference { key, before, after }));
+            }
+        };
+        Ok(Box::new(std::iter::from_fn(move || next().transpose())))
+    }
+
     /// Which commands, rules and formats are in use: see [`level`](crate::level). Never blocks.
     fn level(&self) -> Level;
 }
+
+/// What [`View::diff`] finds, in order of key. What follows an error means nothing.
+pub type Differences<'a> = Box<dyn Iterator<Item = Result<Difference>> + 'a>;
 
 /// What of a view is in memory, for lookups that must not block. All but single records is
 /// [`crate::Error::NotInMemory`].
@@ -161,16 +188,17 @@ pub enum Edit {
         /// The tree to forget.
         tree: TreeId,
     },
-    /// Makes a tree that was never used with the records that another has now. Takes constant time.
+    /// Makes or replaces a tree with the records that another has now. Takes constant time.
     CopyTree {
         /// The tree to copy, as it is before any other edit of the command.
         from: TreeId,
-        /// The new tree.
+        /// The copy.
         to: TreeId,
     },
 }
 
-/// The effect of one command. Each (tree, key) occurs at most once, so the order within does not matter.
+/// The effect of one command. Each (tree, key) occurs at most once, so the order matters only among copies: a
+/// tree is copied before it is replaced.
 pub type Edits = Vec<Edit>;
 
 impl Edit {

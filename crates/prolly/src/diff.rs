@@ -72,6 +72,21 @@ impl Walk {
         Ok(())
     }
 
+    /// Moves a walk that has not begun before the first record whose key is at least `key`.
+    fn seek(&mut self, key: &[u8]) -> Result<()> {
+        while let Next::Page(link, level) = self.next() {
+            self.enter(link, level)?;
+            let (page, index) = self.steps.last_mut().expect("a page was entered");
+            *index = page.search(key).0;
+            if *index == page.count() {
+                // All of this page lies before the key.
+                self.skip();
+                break;
+            }
+        }
+        Ok(())
+    }
+
     fn skip(&mut self) {
         self.root = None;
         while let Some((page, index)) = self.steps.last_mut() {
@@ -104,6 +119,13 @@ impl Diff {
     pub(crate) fn new(before: &Tree, after: &Tree) -> Self {
         let (before, after) = (Walk::new(before), Walk::new(after));
         Diff { before, after, before_key: Vec::new(), after_key: Vec::new() }
+    }
+
+    /// Passes over the keys below `start`, before the first step.
+    pub(crate) fn starting_at(mut self, start: &[u8]) -> Result<Self> {
+        self.before.seek(start)?;
+        self.after.seek(start)?;
+        Ok(self)
     }
 
     fn step(&mut self) -> Result<Option<Change>> {

@@ -171,6 +171,15 @@ impl Tree {
         Ok(Diff::new(self, other))
     }
 
+    /// As [`Tree::diff`], for the keys from `start` on.
+    ///
+    /// # Errors
+    ///
+    /// As [`Tree::diff`], and what the page store reports.
+    pub fn diff_from(&self, other: &Tree, start: &[u8]) -> Result<Diff> {
+        self.diff(other)?.starting_at(start)
+    }
+
     pub(crate) fn check_params(&self, other: &Tree) -> Result<()> {
         let same = self.root.params_hash == other.root.params_hash;
         if same { Ok(()) } else { Err(Error::ParamsDiffer) }

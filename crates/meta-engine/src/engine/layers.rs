@@ -1,17 +1,18 @@
 //! One consistent state: the overlay of recent changes over the durable trees.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use env::Bug;
 use meta::level::Level;
-use meta::{Cursor, Edit, RecordSummaries, Summary, TreeId, View};
+use meta::{Cursor, Differences, Edit, RecordSummaries, Summary, TreeId, View};
 use prolly::{Summarize, Tree};
 
 use super::base::Base;
 use super::effects::EffectsHash;
+use super::layers_diff::LayersDiff;
 use crate::error::{Error, Result};
 use crate::log::LogId;
 use crate::overlay::{self, Change, MapCursor, Overlay, TreeOverlay, Underlay, Weight};
@@ -62,7 +63,7 @@ impl Layers {
     }
 
     /// The overlays' changes of `tree`, newest first, and the tree below them unless it is hidden.
-    fn of_tree(&self, mut tree: TreeId) -> Result<(Vec<&TreeOverlay>, Option<Tree>)> {
+    pub(super) fn of_tree(&self, mut tree: TreeId) -> Result<(Vec<&TreeOverlay>, Option<Tree>)> {
         let mut changes = Vec::with_capacity(2);
         for overlay in self.overlays() {
             if let Some(overlay) = overlay.tree(tree) {
@@ -203,6 +204,11 @@ impl View for Layers {
         Ok(sum.plus(&sum_below(as_slice(&start), range.1)?))
     }
 
+    fn diff(&self, before: TreeId, after: TreeId, keys: Range<Vec<u8>>) -> meta::Result<Differences<'_>> {
+        let mut diff = LayersDiff::new(self, before, after, keys)?;
+        Ok(Box::new(std::iter::from_fn(move || diff.next().map_err(meta::Error::from).transpose())))
+    }
+
     fn level(&self) -> Level {
         self.marks.level
     }
@@ -222,21 +228,21 @@ fn as_slice(bound: &Bound<Bytes>) -> Bound<&[u8]> {
 }
 
 /// The changes of the overlays in one order; of a key, the newest.
-struct Changes {
+pub(super) struct Changes {
     /// Newest first.
     overlays: Vec<MapCursor<Bytes, Change>>,
 }
 
 impl Changes {
-    fn new(overlays: &[&TreeOverlay]) -> Self {
+    pub(super) fn new(overlays: &[&TreeOverlay]) -> Self {
         Self { overlays: overlays.iter().map(|overlay| overlay.changes.cursor()).collect() }
     }
 
-    fn seek(&mut self, key: &[u8]) {
+    pub(super) fn seek(&mut self, key: &[u8]) {
         self.overlays.iter_mut().for_each(|overlay| overlay.seek(key));
     }
 
-    fn peek_key(&mut self) -> Option<&Bytes> {
+    pub(super) fn peek_key(&mut self) -> Option<&Bytes> {
         let keys = self.overlays.iter_mut().filter_map(|overlay| overlay.peek().map(|(key, _)| key));
         keys.min()
     }
@@ -267,7 +273,7 @@ impl Changes {
         Some(removed)
     }
 
-    fn next(&mut self) -> Option<(Bytes, Option<Bytes>)> {
+    pub(super) fn next(&mut self) -> Option<(Bytes, Option<Bytes>)> {
         let key = self.peek_key()?.clone();
         let mut newest = None;
         for overlay in &mut self.overlays {

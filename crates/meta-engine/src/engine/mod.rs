@@ -26,6 +26,7 @@ mod core;
 mod effects;
 mod fold;
 mod layers;
+mod layers_diff;
 mod open;
 mod peer_restore;
 #[cfg(test)]

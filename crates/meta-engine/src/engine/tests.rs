@@ -128,6 +128,13 @@ fn check_queries(view: &dyn View, model: &MemoryView, probes: &[u32]) {
                 assert_eq!(cursors.0.next().unwrap(), cursors.1.next().unwrap());
             }
         }
+        let other = all_trees()[probes[0] as usize % all_trees().len()];
+        for keys in [low.to_vec()..high.to_vec(), Vec::new()..low.to_vec(), high.to_vec()..vec![u8::MAX]] {
+            let differences = |view: &dyn View| -> Vec<_> {
+                view.diff(tree, other, keys.clone()).unwrap().map(|found| found.unwrap()).collect()
+            };
+            assert!(differences(view) == differences(model), "{tree:?} and {other:?} in {keys:?}");
+        }
         let ranges = [
             (Bound::Included(&low[..]), Bound::Excluded(&high[..])),
             (Bound::Excluded(&low[..]), Bound::Included(&high[..])),

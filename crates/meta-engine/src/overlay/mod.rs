@@ -15,6 +15,9 @@ pub(crate) use self::map::{MapCursor, PersistentMap, Weight};
 
 /// What a record of the overlay costs beside key and value: entry, counters, its share of the nodes.
 const ENTRY_OVERHEAD: usize = 160;
+/// What a change counts again for each copy of its tree. It takes no more memory, but is folded and compared once for
+/// each: so many copies bring the next flush forward.
+const COPIED_CHANGE_SIZE: usize = 32;
 
 /// The newest value of a key, or that it was removed.
 #[derive(Clone, Default)]
@@ -128,9 +131,10 @@ impl Overlay {
     }
 
     fn replace(&mut self, tree: TreeId, underlay: Underlay, changes: PersistentMap<Bytes, Change>) {
-        let overlay = TreeOverlay { underlay, changes, size: ENTRY_OVERHEAD };
+        let size = ENTRY_OVERHEAD + changes.len() * COPIED_CHANGE_SIZE;
+        let overlay = TreeOverlay { underlay, changes, size };
         let replaced = self.trees.update(tree, |value| std::mem::replace(value, overlay));
-        self.size = (self.size + ENTRY_OVERHEAD).saturating_sub(replaced.size);
+        self.size = (self.size + size).saturating_sub(replaced.size);
     }
 
     fn change(&mut self, tree: TreeId, key: Bytes, change: Change) {
