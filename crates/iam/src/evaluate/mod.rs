@@ -101,6 +101,21 @@ pub fn evaluate<'a>(
     }
 }
 
+/// Whether what `request` asks for may be refused for some objects of `bucket` although it is allowed for others: by a
+/// denial, by `NotResource`, or by a condition on the object. In doubt it says yes.
+pub fn may_exclude_objects(
+    request: &AccessRequest<'_>,
+    bucket: &str,
+    identity: &IdentityPolicies<'_>,
+    resource: &ResourcePolicies<'_>,
+) -> bool {
+    let caller = WithPrincipal { principal: request.principal, context: request.context };
+    let asked =
+        Asked { principal: request.principal, action: request.action, resource: request.resource, context: &caller };
+    let shared = identity.granted.iter().chain(identity.session.unwrap_or_default()).map(Arc::as_ref);
+    shared.chain(identity.boundary).chain(resource.policy).any(|policy| policy.may_exclude_objects(&asked, bucket))
+}
+
 /// Values of the request together with those that are about the caller.
 struct WithPrincipal<'a> {
     principal: &'a Principal,
@@ -240,12 +255,12 @@ fn ask_owner<'a>(asked: &Asked<'_>, resource: &ResourcePolicies<'a>) -> Option<(
 }
 
 /// A bucket's policy gives away only what belongs to the bucket's owner, and a public one not to strangers when that is
-/// restricted.
+/// restricted. It grants no action of our own: `s3:*` may write it, and must not thereby delete snapshots.
 fn policy_counts(asked: &Asked<'_>, resource: &ResourcePolicies<'_>, policy: &Policy) -> bool {
     let owns_object = responsible(asked, resource) == resource.owner;
     let at_home = asked.principal.canonical_id() == Some(resource.owner) || asked.principal.is_service();
     let restricted = resource.block.restrict_public_buckets && !at_home && policy.is_public();
-    owns_object && !restricted
+    owns_object && !restricted && !asked.action.name().starts_with("stonecrop:")
 }
 
 fn ask_acls<'a>(asked: &Asked<'_>, resource: &ResourcePolicies<'a>) -> Option<(Naming, Allowed<'a>)> {

@@ -104,6 +104,11 @@ impl Policy {
         about.flat_map(Statement::keys).any(is_sought)
     }
 
+    /// Whether a statement may keep the caller from some objects of `bucket`.
+    pub(crate) fn may_exclude_objects(&self, asked: &Asked<'_>, bucket: &str) -> bool {
+        self.statements.iter().any(|statement| statement.may_exclude_objects(asked, bucket))
+    }
+
     /// The first statement that denies what is asked.
     pub(crate) fn denies(&self, asked: &Asked<'_>) -> Option<&Statement> {
         let denials = self.statements.iter().filter(|statement| statement.effect == Effect::Deny);
@@ -147,6 +152,21 @@ impl Statement {
             && self.resources.cover(asked.resource, context)
             && self.conditions.iter().all(|condition| condition.holds(context));
         if fits { naming } else { Naming::None }
+    }
+
+    fn may_exclude_objects(&self, asked: &Asked<'_>, bucket: &str) -> bool {
+        let names_caller =
+            self.principals.as_ref().is_none_or(|principals| principals.naming(asked.principal) != Naming::None);
+        if !(self.actions.contains(asked.action) && names_caller && self.resources.may_cover_objects_of(bucket)) {
+            return false;
+        }
+        let is_by_object =
+            self.keys().any(|key| matches!(key, ConditionKey::ExistingObjectTag(_) | ConditionKey::VersionId));
+        is_by_object
+            || match self.effect {
+                Effect::Allow => matches!(self.resources, Resources::AllBut(_)),
+                Effect::Deny => self.conditions.iter().all(|condition| condition.holds(asked.context)),
+            }
     }
 
     fn is_public(&self) -> bool {

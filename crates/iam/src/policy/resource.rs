@@ -55,6 +55,20 @@ impl Resources {
         }
     }
 
+    /// Whether the statement may be about any object of `bucket`. In doubt it says yes.
+    pub(super) fn may_cover_objects_of(&self, bucket: &str) -> bool {
+        let Self::Only(patterns) = self else { return true };
+        let may_start_with = |pattern: &Pattern, start: &str| {
+            pattern.literal_head().starts_with(start)
+                || (!pattern.is_fixed() && start.starts_with(pattern.literal_head()))
+        };
+        patterns.iter().any(|pattern| match pattern {
+            ResourcePattern::Any => true,
+            ResourcePattern::S3(pattern) => may_start_with(pattern, &format!("{bucket}/")),
+            ResourcePattern::Arn(pattern) => may_start_with(pattern, &format!("{S3_PREFIX}{bucket}/")),
+        })
+    }
+
     /// The patterns in it.
     pub(super) fn patterns(&self) -> impl Iterator<Item = &Pattern> {
         let patterns: &[ResourcePattern] = match self {
