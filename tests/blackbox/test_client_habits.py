@@ -42,7 +42,8 @@ def test_empty_files_hold_up_nobody(server, s3, bucket, tmp_path):
 
 def test_a_copy_is_finished_though_its_client_has_gone(server, s3, bucket):
     content = body(24 * MIB, 1)
-    s3.put_object(Bucket=bucket, Key="source", Body=content)
+    # Encrypted, so that the bytes have to be copied.
+    s3.put_object(Bucket=bucket, Key="source", Body=content, ServerSideEncryption="AES256")
     upload = s3.create_multipart_upload(Bucket=bucket, Key="parts")["UploadId"]
     source = {"x-amz-copy-source": f"/{bucket}/source"}
     for path in (f"/{bucket}/copy", f"/{bucket}/parts?partNumber=1&uploadId={upload}"):

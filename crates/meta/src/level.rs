@@ -9,7 +9,7 @@
 //! |---|---|---|
 //! | 1 | 0.1 | everything that has no level of its own |
 //! | 2 | 0.2 | the command `RaiseLevel`; field 6 of the state record; what has certainly passed, in entries of the log |
-//! | 3 | 0.3 | manifests in the index by write; snapshots of buckets |
+//! | 3 | 0.3 | manifests in the index by write; snapshots, restores and forks of buckets; copies of records |
 //!
 //! The first change after a release adds a level: a row here, and [`HIGHEST`]. Further ones join its row until that
 //! release is published; then the row never changes. How each kind of change is made, `docs/formats/compatibility.md`

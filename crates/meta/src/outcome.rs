@@ -72,7 +72,7 @@ pub enum Refusal {
     NoSuchBucket,
     /// The name is taken; whether by the same owner decides the S3 code.
     #[error("bucket {:?} exists", .0.name)]
-    BucketExists(BucketRecord),
+    BucketExists(Box<BucketRecord>),
     /// The bucket still holds objects.
     #[error("bucket is not empty")]
     BucketNotEmpty,
@@ -200,7 +200,8 @@ pub enum Refusal {
     /// The bucket has snapshots, which would not be found any more.
     #[error("the bucket has snapshots")]
     HasSnapshots,
-    /// A bucket has at most [`SNAPSHOT_COUNT_MAX`](crate::command::SNAPSHOT_COUNT_MAX) snapshots.
+    /// A bucket has at most [`SNAPSHOT_COUNT_MAX`](crate::command::SNAPSHOT_COUNT_MAX) snapshots, and a cluster
+    /// [`SNAPSHOT_TOTAL_MAX`](crate::command::SNAPSHOT_TOTAL_MAX).
     #[error("the bucket has as many snapshots as it may")]
     TooManySnapshots,
     /// Not all manifests are in the index by write yet: they are gathered after an upgrade.
@@ -209,6 +210,12 @@ pub enum Refusal {
     /// A record names a write that is said to have no name: whoever looked has made a mistake, and must look no more.
     #[error("write {:032x} has a name", .0.0)]
     StillNamed(WriteId),
+    /// The lock of the snapshot has not certainly ended.
+    #[error("the snapshot is locked")]
+    SnapshotLocked,
+    /// The buckets do not descend from the same one, or the snapshot is another bucket's.
+    #[error("the buckets are not related")]
+    Unrelated,
 }
 
 impl Refusal {
@@ -236,6 +243,7 @@ impl Refusal {
             | Self::HasSnapshots
             | Self::TooManySnapshots
             | Self::Preparing
+            | Self::SnapshotLocked
             | Self::QuotaExceeded => true,
             Self::NoSuchBucket
             | Self::InvalidName
@@ -252,6 +260,7 @@ impl Refusal {
             | Self::VersioningLocked
             | Self::Versioned
             | Self::IsSnapshot
+            | Self::Unrelated
             | Self::StillNamed(_)
             | Self::ConfigurationTooLarge { .. } => false,
         }

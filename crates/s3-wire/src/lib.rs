@@ -12,6 +12,7 @@ mod error;
 mod error_code;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+pub mod past;
 pub mod timestamp;
 pub mod uri;
 pub mod xml;

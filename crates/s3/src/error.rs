@@ -7,7 +7,7 @@ use http::header::{ALLOW, LAST_MODIFIED};
 use identity::LookUpError;
 pub use s3_wire::ErrorCode;
 use s3_wire::timestamp;
-use store::bucket::SNAPSHOT_COUNT_MAX;
+use store::bucket::{SNAPSHOT_COUNT_MAX, SNAPSHOT_TOTAL_MAX};
 use store::{BodyError, DeleteMarker};
 
 use crate::response::{DELETE_MARKER, VERSION_ID};
@@ -135,8 +135,15 @@ impl From<store::Error> for Error {
                 Self::with_message(ErrorCode::BucketNotEmpty, message)
             }
             Store::IsSnapshot => Self::with_message(ErrorCode::MethodNotAllowed, "A snapshot does not change."),
+            Store::SnapshotLocked => {
+                Self::with_message(ErrorCode::AccessDenied, "The snapshot is locked, and nobody can shorten its lock.")
+            }
+            Store::NoSuchSnapshot => {
+                Self::with_message(ErrorCode::NoSuchBucket, "The bucket has no snapshot of this name.")
+            }
             Store::TooManySnapshots => {
-                let message = format!("A bucket has at most {SNAPSHOT_COUNT_MAX} snapshots. Delete one first.");
+                let message =
+                    format!("A bucket has at most {SNAPSHOT_COUNT_MAX} snapshots, and a cluster {SNAPSHOT_TOTAL_MAX}.");
                 Self::with_message(ErrorCode::TooManyBuckets, message)
             }
             Store::InvalidPart { number } => Self::new(ErrorCode::InvalidPart).detail("PartNumber", number.to_string()),

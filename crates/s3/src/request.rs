@@ -169,6 +169,44 @@ impl Request {
         self.limit(name, u16::MAX)
     }
 
+    /// Reads a query parameter that must be there.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidArgument`.
+    pub(crate) fn required(&self, name: &'static str) -> Result<&str> {
+        self.query
+            .get_non_empty(name)
+            .ok_or_else(|| Error::invalid_argument(format!("The parameter {name} is missing"), name, ""))
+    }
+
+    /// Refuses the parameters of one of our own operations that are not `known`, or are there twice: a misspelt
+    /// `prefix` must not restore a whole bucket.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidArgument`.
+    pub(crate) fn check_parameters(&self, known: &[&str]) -> Result<()> {
+        let is_known =
+            |name: &str| known.contains(&name) || name.starts_with("stonecrop-") || name.starts_with("X-Amz-");
+        match self.query.pairs().iter().find(|(name, _)| !is_known(name) || self.query.get_single(name).is_none()) {
+            Some((name, _)) => Err(Error::invalid_argument("The parameter is unknown or repeated", "parameter", name)),
+            None => Ok(()),
+        }
+    }
+
+    /// Reads a query parameter that has no value.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidArgument` if it has one.
+    pub(crate) fn flag(&self, name: &'static str) -> Result<bool> {
+        match self.query.get_non_empty(name) {
+            Some(value) => Err(Error::invalid_argument(format!("The parameter {name} takes no value"), name, value)),
+            None => Ok(self.query.has(name)),
+        }
+    }
+
     /// Whether listed keys are to be percent-encoded.
     ///
     /// # Errors

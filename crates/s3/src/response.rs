@@ -46,6 +46,14 @@ pub(crate) fn xml_text(document: String) -> Response {
     response
 }
 
+/// A response with a JSON document.
+pub(crate) fn json(document: &impl serde::Serialize) -> Response {
+    let document = serde_json::to_vec(document).expect("answers are plain values, which always encode");
+    let mut response = Response::new(Body::from(document));
+    set(response.headers_mut(), CONTENT_TYPE, "application/json");
+    response
+}
+
 /// Sets a header whose value the caller knows to be one.
 pub(crate) fn set(headers: &mut HeaderMap, name: HeaderName, value: &str) {
     let value = HeaderValue::try_from(value).expect("values made by this server are visible ASCII");

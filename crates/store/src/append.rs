@@ -72,14 +72,14 @@ impl Store {
         if !request.lock.is_empty() {
             return Err(Error::NoObjectLock);
         }
-        let encryption = record.encryption.as_ref().map(|it| ObjectEncryption::of(it, bucket.id)).transpose()?;
+        let encryption = record.encryption.as_ref().map(|it| ObjectEncryption::of(it, bucket.origin)).transpose()?;
         let method = encryption.map(|encryption| encryption.method);
         check_encryption(method.as_ref(), request.protection.as_ref().filter(|_| append.names_encryption))?;
         let part_count = u16::try_from(record.parts.len()).unwrap_or(PART_NUMBER_MAX);
         if PART_NUMBER_MAX <= part_count || record.parts.last().is_some_and(|part| part.number == PART_NUMBER_MAX) {
             return Err(Error::TooManyParts);
         }
-        let encryptor = self.keys().part_encryptor(record.encryption.as_ref(), bucket.id, None).await?;
+        let encryptor = self.keys().part_encryptor(record.encryption.as_ref(), bucket.origin, None).await?;
         if let RecordBody::Inline(bytes) = &record.body
             && !bytes.is_empty()
         {

@@ -7,10 +7,10 @@ use cluster::{Capacity, Cluster};
 use env::UnixMillis;
 pub use meta::BucketId;
 use meta::command::{
-    ChangeBucketConfiguration, CreateBucket, DeleteBucket, DropSnapshot, SetBucketConfiguration, SetBucketLock,
-    SetBucketQuota, SetBucketVersioning, SetLifecycle, TakeSnapshot,
+    ChangeBucketConfiguration, CreateBucket, DeleteBucket, DropReason, DropSnapshot, SetBucketConfiguration,
+    SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle,
 };
-pub use meta::command::{SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR};
+pub use meta::command::{SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX};
 use meta::record::BucketRecord;
 pub use meta::record::{BucketLock, ConfigurationKind, DefaultRetention, Hlc, Quota, RetentionPeriod, Versioning};
 use meta::{Command, Reading, query};
@@ -45,6 +45,8 @@ pub struct Bucket {
     pub quota: Option<Quota>,
     /// The bucket that this is a snapshot of: then nothing in it changes.
     pub snapshot_of: Option<BucketId>,
+    /// The bucket that it descends from by snapshots and forks, or itself. The keys of its objects are bound to that.
+    pub origin: BucketId,
     /// Index of a state that shows it like this: what is read in it is as new, or newer.
     pub found_at: u64,
 }
@@ -82,9 +84,10 @@ pub struct Usage {
 }
 
 impl Bucket {
-    fn of(bucket: query::Bucket, found_at: u64) -> Self {
-        let BucketRecord { name, created, owner, region, configured, versioning, lock, quota, snapshot_of, .. } =
-            bucket.record;
+    pub(crate) fn of(bucket: query::Bucket, found_at: u64) -> Self {
+        let BucketRecord {
+            name, created, owner, region, configured, versioning, lock, quota, snapshot_of, origin, ..
+        } = bucket.record;
         Self {
             id: bucket.id,
             name,
@@ -96,13 +99,9 @@ impl Bucket {
             lock,
             quota,
             snapshot_of,
+            origin: origin.unwrap_or(bucket.id),
             found_at,
         }
-    }
-
-    /// The bucket that the keys of its objects are bound to.
-    pub(crate) fn key_scope(&self) -> BucketId {
-        self.snapshot_of.unwrap_or(self.id)
     }
 }
 
@@ -130,26 +129,24 @@ impl Buckets<'_> {
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`.
+    /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`, `SnapshotLocked`.
     pub async fn delete(self, bucket: &Bucket) -> Result<()> {
         let command = match bucket.snapshot_of {
-            Some(_) => Command::DropSnapshot(DropSnapshot { snapshot: bucket.id }),
+            Some(_) => Command::DropSnapshot(DropSnapshot { snapshot: bucket.id, reason: DropReason::Requested }),
             None => Command::DeleteBucket(DeleteBucket { bucket: bucket.id }),
         };
         self.metadata.propose(command).await?;
         Ok(())
     }
 
-    /// Keeps a bucket as it is now, as a bucket of its own that never changes. Takes the same time however large it is.
-    /// The caller has checked the name.
+    /// Deletes a bucket with all its objects, in one step.
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`, `BucketExists`, `TooManySnapshots`, `UpgradeUnfinished`.
-    pub async fn take_snapshot(self, bucket: &Bucket, name: &str) -> Result<Bucket> {
-        let command = TakeSnapshot { bucket: bucket.id, name: name.to_owned() };
-        self.metadata.propose(Command::TakeSnapshot(command)).await?;
-        self.find(&format!("{}{SNAPSHOT_SEPARATOR}{name}", bucket.name)).await
+    /// `NoSuchBucket`, `HasSnapshots`, `SnapshotLocked`, `Locked` if it has object lock, `UpgradeUnfinished`.
+    pub async fn remove(self, bucket: &Bucket) -> Result<()> {
+        self.metadata.propose(Command::RemoveBucket(DeleteBucket { bucket: bucket.id })).await?;
+        Ok(())
     }
 
     /// The bucket that a snapshot is of, as it is today.

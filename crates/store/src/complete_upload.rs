@@ -53,6 +53,7 @@ impl Uploads<'_> {
     /// `NoSuchUpload`, `InvalidPart`, `InvalidPartOrder`, `EntityTooSmall`, `EntityTooLarge` (5 TiB),
     /// `ChecksumMismatch`, `InvalidRequest`, `Key`, `PreconditionFailed`, `NoSuchKey`.
     pub async fn complete(self, bucket: &Bucket, upload: &UploadId, request: CompleteRequest) -> Result<PutResult> {
+        let origin = bucket.origin;
         let (bucket, reading) = (bucket.id, self.store.metadata().read_since(bucket.found_at).await?);
         let id = meta::record::UploadId::parse(&upload.token).ok_or(Error::NoSuchUpload)?;
         let key = upload.key.clone();
@@ -70,7 +71,7 @@ impl Uploads<'_> {
             None => None,
         };
         let encryption = found.as_ref().and_then(|(record, _)| record.encryption.as_ref());
-        let encryption = encryption.map(|record| ObjectEncryption::of(record, bucket)).transpose()?;
+        let encryption = encryption.map(|record| ObjectEncryption::of(record, origin)).transpose()?;
         if encryption.as_ref().is_some_and(|encryption| encryption.method == Method::Customer) {
             self.store.keys().decrypt_keys(encryption.as_ref(), request.customer_key.as_ref()).await?;
         }

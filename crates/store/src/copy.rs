@@ -92,7 +92,7 @@ pub struct Copied {
 impl Store {
     /// Copies an object. A copy of an object onto itself must change something (the caller checks that).
     ///
-    /// The bytes are copied: shards have one owner until manifests are counted.
+    /// Only the record is copied where that gives the same object (`copy_record`), otherwise the bytes.
     ///
     /// # Errors
     ///
@@ -106,6 +106,9 @@ impl Store {
         key: &str,
         request: CopyRequest,
     ) -> Result<Copied> {
+        if let Some(copied) = self.copy_record(source, bucket, key, &request).await? {
+            return Ok(copied);
+        }
         let _turn = self.begin_copy().await?;
         let reader = self.open_source(source, None).await?;
         if request.expected_tags.is_some_and(|expected| expected != reader.object.tags) {
@@ -189,7 +192,7 @@ impl Uploads<'_> {
     }
 }
 
-fn with_own(
+pub(crate) fn with_own(
     mut copied: BTreeMap<String, String>,
     own: BTreeMap<&'static str, Option<String>>,
 ) -> BTreeMap<String, String> {

@@ -46,6 +46,12 @@ pub enum Error {
     /// The bucket has as many snapshots as it may: `TooManyBuckets`.
     #[error("the bucket has as many snapshots as it may")]
     TooManySnapshots,
+    /// The lock of the snapshot has not certainly ended: `AccessDenied`.
+    #[error("the snapshot is locked")]
+    SnapshotLocked,
+    /// The bucket has no snapshot of this name: `NoSuchBucket`.
+    #[error("the snapshot does not exist")]
+    NoSuchSnapshot,
     /// A part named in a completion does not exist or has another entity tag or checksum.
     #[error("part {number} does not exist or differs")]
     InvalidPart {
@@ -261,6 +267,8 @@ impl From<Refusal> for Error {
             Refusal::BucketNotEmpty => Self::BucketNotEmpty,
             Refusal::SnapshotExists => Self::BucketExists,
             Refusal::HasSnapshots => Self::HasSnapshots,
+            Refusal::SnapshotLocked => Self::SnapshotLocked,
+            Refusal::Unrelated => Self::InvalidRequest("The buckets are not forks or snapshots of the same bucket"),
             Refusal::IsSnapshot => Self::IsSnapshot,
             Refusal::TooManySnapshots => Self::TooManySnapshots,
             Refusal::InvalidName => Self::InvalidRequest("the name or key is empty or too long"),

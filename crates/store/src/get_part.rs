@@ -86,7 +86,7 @@ impl Uploads<'_> {
             let part = Part::of(self.find_part(bucket, upload, number).await?, number)?;
             let size = part.within.end - part.within.start;
             let range = range.map_or(Ok(0..size), |range| range.resolve(size))?;
-            let encryption = part.record.encryption.as_ref().map(|record| ObjectEncryption::of(record, bucket.id));
+            let encryption = part.record.encryption.as_ref().map(|record| ObjectEncryption::of(record, bucket.origin));
             let encryption = encryption.transpose()?;
             if encryption.as_ref().is_some_and(|encryption| encryption.method == Method::Customer) {
                 return Err(Error::InvalidRequest("Parts that are encrypted with a customer's key cannot be read"));

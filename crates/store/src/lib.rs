@@ -9,9 +9,9 @@
 //! check.
 //!
 //! [`Store`] has the operations on objects, and leads to the types for everything else: `Buckets` (`bucket`), `Uploads`
-//! (`upload`, `complete_upload`, `get_part`), `Listings` (`list`, `version`), `Annotations` (`annotation`) and
-//! `ObjectSettings` (`object_settings`). They read and change records through `metadata`; bytes pass through
-//! `body_store`.
+//! (`upload`, `complete_upload`, `get_part`), `Listings` (`list`, `version`), `Annotations` (`annotation`),
+//! `ObjectSettings` (`object_settings`) and `Past` (`past`). They read and change records through `metadata`; bytes
+//! pass through `body_store`.
 //!
 //! Invariants: an acknowledged object is durable on at least `k + ⌈m/2⌉` disks; a body is byte-identical to one
 //! committed version or it ends in an error; memory grows with stripes in flight, never with object size; a shard
@@ -29,6 +29,7 @@ pub mod lifecycle;
 pub mod list;
 pub mod object;
 pub mod object_settings;
+pub mod past;
 pub mod put;
 pub mod rename;
 pub mod upload;
@@ -44,6 +45,7 @@ mod body_store;
 mod body_writer;
 mod budget;
 mod commit;
+mod copy_record;
 mod decrypt;
 mod digests;
 mod download;

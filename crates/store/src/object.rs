@@ -209,7 +209,7 @@ fn find(
         },
     };
     if let Some(record) = record {
-        return Ok(Ok(Found { record, is_versioned, key_scope: in_bucket.snapshot_of.unwrap_or(bucket) }));
+        return Ok(Ok(Found { record, is_versioned, key_scope: in_bucket.origin.unwrap_or(bucket) }));
     }
     let marker = if is_versioned { query::hiding_marker(view, bucket, key)? } else { None };
     Ok(Err(marker.map_or(Error::NoSuchKey, |marker| Error::KeyDeleted(DeleteMarker::of(&marker)))))

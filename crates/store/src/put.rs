@@ -116,7 +116,7 @@ impl Store {
         request: PutRequest,
         body: Box<dyn body::Body>,
     ) -> Result<PreparedPut> {
-        let encryptor = self.keys().new_encryptor(request.protection.as_ref(), bucket.id).await?;
+        let encryptor = self.keys().new_encryptor(request.protection.as_ref(), bucket.origin).await?;
         let write = self.metadata().begin_write();
         let algorithm = request.expected.checksum.algorithm().unwrap_or(CHECKSUM_DEFAULT);
         let plan = BodyPlan {

@@ -19,6 +19,7 @@ use crate::list::Listings;
 use crate::maintenance::{Maintenance, Queues};
 use crate::metadata::Metadata;
 use crate::object_settings::ObjectSettings;
+use crate::past::Past;
 use crate::shards::Shards;
 use crate::upload::Uploads;
 
@@ -127,6 +128,11 @@ impl Store {
     /// Where buckets are made, found, configured and removed.
     pub fn buckets(&self) -> Buckets<'_> {
         Buckets { metadata: self.metadata(), cluster: self.cluster() }
+    }
+
+    /// Where snapshots are taken, and buckets are restored, forked, compared and merged.
+    pub fn past(&self) -> Past<'_> {
+        Past { metadata: self.metadata() }
     }
 
     /// Where the keys and the versions of a bucket are listed.

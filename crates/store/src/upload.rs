@@ -158,7 +158,7 @@ impl Uploads<'_> {
     ///
     /// `NoSuchBucket`.
     pub async fn create(self, bucket: &Bucket, key: &str, request: CreateUploadRequest) -> Result<Upload> {
-        let encryptor = self.store.keys().new_encryptor(request.protection.as_ref(), bucket.id).await?;
+        let encryptor = self.store.keys().new_encryptor(request.protection.as_ref(), bucket.origin).await?;
         let record = UploadRecord {
             storage_class: request.storage_class,
             checksum: request.checksum,
@@ -173,7 +173,7 @@ impl Uploads<'_> {
         let command = CreateUpload { bucket: bucket.id, key: key.to_owned(), upload: record.clone() };
         let reply = self.store.metadata().propose(Command::CreateUpload(Box::new(command))).await?;
         let Reply::UploadCreated(id) = reply else { return Err(Error::unexpected_reply()) };
-        Upload::of((key.to_owned(), id), record, bucket.id)
+        Upload::of((key.to_owned(), id), record, bucket.origin)
     }
 
     /// Stores a part, replacing one with the same number.
@@ -195,7 +195,7 @@ impl Uploads<'_> {
         let algorithm = part_algorithm(&record, &expected.checksum)?;
         let declared = expected.checksum.algorithm().unwrap_or(algorithm);
         let encryptor =
-            self.store.keys().part_encryptor(record.encryption.as_ref(), bucket.id, customer_key.as_ref()).await?;
+            self.store.keys().part_encryptor(record.encryption.as_ref(), bucket.origin, customer_key.as_ref()).await?;
         let write = self.store.metadata().begin_write();
         let name = SegmentName::Part { number, write_id: write.write_id().0 };
         let plan = PartPlan {
@@ -230,6 +230,7 @@ impl Uploads<'_> {
     /// `NoSuchBucket`, `NoSuchUpload`.
     pub async fn list_parts(self, bucket: &Bucket, upload: &UploadId, after: u16, limit: usize) -> Result<PartPage> {
         let (id, record) = self.find(bucket, upload).await?;
+        let origin = bucket.origin;
         let (bucket, reading) = (bucket.id, self.store.metadata().read_since(bucket.found_at).await?);
         let page =
             self.store.metadata().ask(reading, move |view| query::list_parts(view, bucket, id, after, limit)).await?;
@@ -241,7 +242,7 @@ impl Uploads<'_> {
             modified: part.modified.millis(),
         });
         Ok(PartPage {
-            upload: Upload::of((upload.key.clone(), id), record, bucket)?,
+            upload: Upload::of((upload.key.clone(), id), record, origin)?,
             parts: parts.collect(),
             truncated: page.truncated,
         })
@@ -253,6 +254,7 @@ impl Uploads<'_> {
     ///
     /// `NoSuchBucket`.
     pub async fn list(self, bucket: &Bucket, request: &ListUploadsRequest) -> Result<UploadPage> {
+        let origin = bucket.origin;
         let (bucket, request, reading) =
             (bucket.id, request.clone(), self.store.metadata().read_since(bucket.found_at).await?);
         let page = self
@@ -277,7 +279,7 @@ impl Uploads<'_> {
         for entry in page.entries {
             match entry {
                 UploadEntry::Upload { key, id, record } => {
-                    listed.uploads.push(Upload::of((key, id), *record, bucket)?);
+                    listed.uploads.push(Upload::of((key, id), *record, origin)?);
                 }
                 UploadEntry::CommonPrefix(prefix) => listed.common_prefixes.push(prefix),
             }

@@ -86,6 +86,11 @@ impl Lifecycle {
         }
     }
 
+    /// Sets all rules to `Disabled`.
+    pub fn disable(&mut self) {
+        self.rules.iter_mut().for_each(|rule| rule.is_enabled = false);
+    }
+
     /// The document as clients get it.
     pub fn answer(&self) -> String {
         self.document().finish()

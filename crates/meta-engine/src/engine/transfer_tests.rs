@@ -196,7 +196,7 @@ fn take_snapshots(opened: &Opened, first: u64, count: u64) -> u64 {
     }
     for snapshot in 0..10 {
         (0..5).for_each(|key| drop(apply(put(key * 97, count + snapshot * 10 + key + 1))));
-        apply(Command::TakeSnapshot(TakeSnapshot { bucket: BucketId(0), name: format!("s{snapshot}") }));
+        apply(Command::TakeSnapshot(TakeSnapshot::manual(BucketId(0), format!("s{snapshot}"))));
     }
     index
 }
@@ -207,6 +207,11 @@ fn who_has_a_bucket_fetches_of_its_snapshots_only_what_is_different() {
     let (from, behind, new) = (open(1), open(2), open(3));
     let next = take_snapshots(&from, 1, 2000);
     assert_eq!(take_snapshots(&behind, 1, 2000), next);
+    block_on(from.engine.flush()).unwrap();
+    let (alone, road) = (open(4), Road::new(&from, u64::MAX));
+    drop(block_on(alone.engine.fetch_snapshot(&header(&from), &road)).unwrap());
+    let without_snapshots = road.bytes.load(Ordering::SeqCst);
+    drop(road);
     take_snapshots(&from, next, 2000);
     [&from, &behind].into_iter().for_each(|opened| block_on(opened.engine.flush()).unwrap());
     let fetched = [&new, &behind].map(|opened| {
@@ -218,7 +223,8 @@ fn who_has_a_bucket_fetches_of_its_snapshots_only_what_is_different() {
     });
     let [whole, rest] = fetched;
     assert!(rest * 4 < whole, "{rest} bytes for ten snapshots, {whole} for everything");
-    [from, behind, new].iter().for_each(|opened| block_on(opened.engine.close()));
+    assert!(whole < 2 * without_snapshots, "a new node fetches {whole} bytes, {without_snapshots} without snapshots");
+    [from, behind, new, alone].iter().for_each(|opened| block_on(opened.engine.close()));
 }
 
 #[test]

@@ -40,7 +40,7 @@ pub(super) fn put(draft: &mut Draft<'_>, command: &PutAnnotation) -> Decision<Re
     match draft.read::<ObjectRecord>(key.tree(), &annotation_key)? {
         Some(replaced) => {
             // It would be lost as if it was deleted.
-            lock::check_removal(draft, &object, Governance::Observed)?;
+            lock::check_removal(draft, &key, &object, Governance::Observed)?;
             retire(draft, &key, annotation_key, &command.name, &replaced)?;
         }
         None if ANNOTATION_COUNT_MAX <= object.annotations => return Err(Refusal::TooManyAnnotations.into()),
@@ -71,7 +71,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAnnotation) -> Decis
         // Nothing to remember: a second proposal that finds one has its one effect then.
         return Ok(Reply::ObjectDeleted(ObjectDeleted { version: shown, ..ObjectDeleted::default() }));
     };
-    lock::check_removal(draft, &object, command.governance)?;
+    lock::check_removal(draft, &key, &object, command.governance)?;
     retire(draft, &key, annotation_key, &command.name, &record)?;
     let annotations = object.annotations.checked_sub(1);
     let annotations = annotations.ok_or(Error::Inconsistent("the annotations of a version were counted wrong"))?;
@@ -120,26 +120,37 @@ pub(super) fn enter(
     annotation: &NewAnnotation,
 ) -> Decision<ObjectPut> {
     let tree_key = keys::annotation(key.name, version, name);
+    let mut record = annotation.record.clone();
+    if let Body::Striped(segments) = &mut record.body {
+        for segment in segments {
+            *segment = manifest::stamped(segment, draft.now());
+            manifest::adopt(draft, segment, key.tree(), &tree_key)?;
+        }
+    }
+    attach(draft, (key, version), name, record)
+}
+
+/// Puts the records of an annotation whose segments are adopted or shared.
+pub(super) fn attach(
+    draft: &mut Draft<'_>,
+    (key, version): (&Key<'_>, VersionName),
+    name: &str,
+    record: ObjectRecord,
+) -> Decision<ObjectPut> {
+    let tree_key = keys::annotation(key.name, version, name);
     let mut modified = draft.date();
     // The body lies under the date, and only the log's clock is unique.
     while modified != draft.now() && draft.holds(key.tree(), &keys::annotation_body(modified, name))? {
         modified = modified.next();
     }
-    let mut record = ObjectRecord { modified, annotations: 0, ..annotation.record.clone() };
+    let mut record = ObjectRecord { modified, annotations: 0, ..record };
     record.body = match record.body {
-        Body::Striped(segments) => {
-            let segments: Vec<_> = segments.iter().map(|segment| manifest::stamped(segment, draft.now())).collect();
-            for segment in &segments {
-                manifest::adopt(draft, segment, key.tree(), &tree_key)?;
-            }
-            Body::Striped(segments)
-        }
         Body::Inline(bytes) => {
             let body = BodyRecord { bytes, unknown: UnknownFields::default() };
             draft.put(key.tree(), keys::annotation_body(record.modified, name), &body);
             Body::Apart
         }
-        Body::Apart => Body::Apart,
+        body @ (Body::Striped(_) | Body::Apart) => body,
     };
     draft.grow(key, signed(record.size), 0);
     draft.put_annotation(key.tree(), tree_key, &record);

@@ -3,7 +3,7 @@
 use super::check_name;
 use super::draft::{Decision, Draft};
 use super::lifecycle_index_build;
-use super::{manifest, snapshot};
+use super::{fork, manifest, snapshot};
 use crate::command::{
     CONFIGURATION_SIZE_MAX, ChangeBucketConfiguration, CreateBucket, DeleteBucket, DrainUploads,
     SetBucketConfiguration, SetBucketVersioning,
@@ -21,12 +21,19 @@ use crate::view::{BucketId, TreeId, decode};
 const NAME_SIZE_MAX: usize = 255;
 
 pub(super) fn create(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<Reply> {
+    let (id, record) = enter(draft, command)?;
+    draft.put(TreeId::Catalog, keys::bucket(id), &record);
+    Ok(Reply::BucketCreated(id))
+}
+
+/// Gives a new bucket its name, id and configurations. Returns its record, which the caller puts.
+pub(super) fn enter(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<(BucketId, BucketRecord)> {
     check_name(&command.name, NAME_SIZE_MAX)?;
     let name_key = keys::bucket_name(&command.name);
     if let Some(name) = draft.read::<BucketNameRecord>(TreeId::Catalog, &name_key)? {
         let existing: Option<BucketRecord> = draft.read(TreeId::Catalog, &keys::bucket(name.id))?;
         return match existing {
-            Some(record) => Err(Refusal::BucketExists(record).into()),
+            Some(record) => Err(Refusal::BucketExists(Box::new(record)).into()),
             None => Err(Error::Inconsistent("a bucket's name has no bucket").into()),
         };
     }
@@ -50,11 +57,11 @@ pub(super) fn create(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<
         lifecycle: None,
         copied: None,
         snapshot_of: None,
+        origin: None,
         unknown: UnknownFields::default(),
     };
     draft.put(TreeId::Catalog, name_key, &BucketNameRecord { id, unknown: UnknownFields::default() });
-    draft.put(TreeId::Catalog, keys::bucket(id), &record);
-    Ok(Reply::BucketCreated(id))
+    Ok((id, record))
 }
 
 pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<Reply> {
@@ -63,14 +70,34 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<
     if draft.view().cursor(objects)?.next()?.is_some() {
         return Err(Refusal::BucketNotEmpty.into());
     }
-    snapshot::check_none(draft, command.bucket)?;
+    leave(draft, command, &record)
+}
+
+/// Deletes a bucket with all its objects. A walk finds the writes that nothing else names.
+pub(super) fn remove(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<Reply> {
+    let record = draft.require_bucket(command.bucket)?;
+    // Manifests that are not gathered would go with their records.
+    draft.require_source(command.bucket)?;
+    if record.lock.is_some() {
+        return Err(Refusal::Locked.into());
+    }
+    draft.state.unnamed_since = Some(draft.now());
+    leave(draft, command, &record)
+}
+
+/// Removes all that belongs to a bucket.
+fn leave(draft: &mut Draft<'_>, command: &DeleteBucket, record: &BucketRecord) -> Decision<Reply> {
+    snapshot::leave_none(draft, command.bucket)?;
+    if let Some(origin) = record.origin {
+        fork::leave(draft, origin, command.bucket)?;
+    }
     draft.remove(TreeId::Catalog, keys::bucket_name(&record.name));
     remove_documents(draft, command.bucket)?;
-    lifecycle_index_build::drain(draft, command.bucket, &record);
+    lifecycle_index_build::drain(draft, command.bucket, record);
     if record.quota.is_some() {
         draft.remove(TreeId::Internal, keys::usage(command.bucket));
     }
-    draft.drop_tree(objects);
+    draft.drop_tree(TreeId::Objects(command.bucket));
     let uploads = TreeId::Uploads(command.bucket);
     if draft.view().cursor(uploads)?.next()?.is_none() {
         draft.drop_tree(uploads);

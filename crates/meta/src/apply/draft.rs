@@ -1,6 +1,6 @@
 //! The effect of one command while it is being decided.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use env::{Bug, UnixMillis};
@@ -14,7 +14,7 @@ use crate::outcome::{Refusal, Reply};
 use crate::record::{
     BucketRecord, DueRecord, Hlc, ObjectRecord, Record, RememberedReply, ResultRecord, ResultSlotRecord,
 };
-use crate::record::{StateRecord, UnknownFields};
+use crate::record::{StateRecord, UnknownFields, WriteId};
 use crate::view::{BucketId, Edit, Edits, TreeId, View, read};
 
 /// Results of puts and deletions that are remembered. A proposer may propose a command again until this many others
@@ -72,6 +72,8 @@ pub(super) struct Draft<'a> {
     annotations: BTreeMap<(TreeId, Vec<u8>), Option<Bytes>>,
     /// What is added to a bucket with a quota.
     pub(super) growth: Option<Growth>,
+    /// Writes that this command has marked as shared, which its reads do not see.
+    pub(super) shared: BTreeSet<WriteId>,
 }
 
 impl<'a> Draft<'a> {
@@ -86,6 +88,7 @@ impl<'a> Draft<'a> {
             dues: BTreeMap::new(),
             annotations: BTreeMap::new(),
             growth: None,
+            shared: BTreeSet::new(),
         })
     }
 
@@ -212,6 +215,23 @@ impl<'a> Draft<'a> {
             self.edits.push(Edit::Put { tree: TreeId::Internal, key: keys::state().into(), value: state });
         }
         self.edits
+    }
+
+    /// The record of a bucket or snapshot that must exist, and whose records may be copied.
+    pub(super) fn require_source(&self, bucket: BucketId) -> Decision<BucketRecord> {
+        let record = self.read(TreeId::Catalog, &keys::bucket(bucket))?.ok_or(Refusal::NoSuchBucket)?;
+        if self.state.ungathered.is_some() { Err(Refusal::Preparing.into()) } else { Ok(record) }
+    }
+
+    /// How many keys of the catalog start with `prefix`, up to `limit`.
+    pub(super) fn count(&self, prefix: &[u8], limit: u64) -> Result<u64> {
+        let mut cursor = self.view.cursor(TreeId::Catalog)?;
+        cursor.seek(prefix)?;
+        let mut count = 0;
+        while count < limit && cursor.next()?.is_some_and(|(key, _)| key.starts_with(prefix)) {
+            count += 1;
+        }
+        Ok(count)
     }
 
     /// The record of a bucket that must exist, and may change.

@@ -313,7 +313,7 @@ fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, n
                 VersionRecord::Object(_) => false,
             };
             let kept = match &version {
-                VersionRecord::Object(object) => lock::check_removal(draft, object, Governance::Observed).is_err(),
+                VersionRecord::Object(object) => lock::check_removal(draft, key, object, Governance::Observed).is_err(),
                 VersionRecord::Marker(_) => false,
             };
             if !kept && (alone || is_over(draft, key, lifecycle, &tree_key, &version)?) {

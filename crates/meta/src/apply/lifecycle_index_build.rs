@@ -19,29 +19,47 @@ use crate::view::{BucketId, Cursor, TreeId, decode};
 
 pub(super) fn set(draft: &mut Draft<'_>, command: &SetLifecycle) -> Decision<Reply> {
     let record = draft.require_bucket(command.bucket)?;
-    drain(draft, command.bucket, &record);
+    let record = replace(draft, command.bucket, record, command.lifecycle.as_ref())?;
+    draft.put(TreeId::Catalog, keys::bucket(command.bucket), &record);
+    Ok(Reply::Done)
+}
+
+/// Replaces the rules of a bucket. Returns its record, which the caller puts.
+pub(super) fn replace(
+    draft: &mut Draft<'_>,
+    bucket: BucketId,
+    record: BucketRecord,
+    lifecycle: Option<&command::Lifecycle>,
+) -> Decision<BucketRecord> {
+    drain(draft, bucket, &record);
     let mut generation = None;
-    let [document_key, rules_key] =
-        [LIFECYCLE_DOCUMENT, LIFECYCLE_RULES].map(|kind| keys::configuration(command.bucket, kind));
-    match &command.lifecycle {
+    let [document_key, rules_key] = [LIFECYCLE_DOCUMENT, LIFECYCLE_RULES].map(|kind| keys::configuration(bucket, kind));
+    match lifecycle {
         Some(command::Lifecycle { document, rules }) => {
             bucket::check_size(document)?;
-            bucket::put_configuration(draft, command.bucket, LIFECYCLE_DOCUMENT, document);
+            bucket::put_configuration(draft, bucket, LIFECYCLE_DOCUMENT, document);
             draft.put(TreeId::Catalog, rules_key, rules);
-            generation = (!rules.rules.is_empty()).then_some(draft.now());
+            generation = (!rules.rules.is_empty()).then(|| begin(draft, bucket));
         }
         None => {
             draft.remove(TreeId::Catalog, document_key);
             draft.remove(TreeId::Catalog, rules_key);
         }
     }
-    if let Some(generation) = generation {
-        let start = LifecycleIndex::Building(Bytes::from(keys::objects_start()));
-        put_state(draft, command.bucket, generation, start);
-    }
-    let record = BucketRecord { configured: draft.now(), lifecycle: generation, ..record };
-    draft.put(TreeId::Catalog, keys::bucket(command.bucket), &record);
-    Ok(Reply::Done)
+    Ok(BucketRecord { configured: draft.now(), lifecycle: generation, ..record })
+}
+
+/// Has the index of a bucket built anew, whose objects are others now. Returns its record, which the caller puts.
+pub(super) fn renew(draft: &mut Draft<'_>, bucket: BucketId, record: BucketRecord) -> BucketRecord {
+    drain(draft, bucket, &record);
+    BucketRecord { lifecycle: record.lifecycle.map(|_| begin(draft, bucket)), ..record }
+}
+
+/// Begins an index, and returns its generation.
+fn begin(draft: &mut Draft<'_>, bucket: BucketId) -> Hlc {
+    let generation = draft.now();
+    put_state(draft, bucket, generation, LifecycleIndex::Building(Bytes::from(keys::objects_start())));
+    generation
 }
 
 /// Has the index of a bucket's rules be removed, if it has any.

@@ -5,19 +5,22 @@
 //! ([`Draft::proven`]).
 
 use super::draft::{Decision, Draft};
+use super::version::Key;
 use crate::command::SetBucketLock;
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
 use crate::record::{BucketRecord, Governance, ObjectRecord, Retention, VersionLock, Versioning};
 use crate::view::TreeId;
 
-/// Refuses to remove a version while its lock keeps it.
+/// Refuses to remove a version while its lock keeps it. Locks that a fork has inherited bind only if it has object
+/// lock itself.
 pub(super) fn check_removal(
     draft: &Draft<'_>,
+    key: &Key<'_>,
     object: &ObjectRecord,
     governance: Governance,
 ) -> std::result::Result<(), Refusal> {
-    let kept = object.lock.keeps(draft.proven(), governance);
+    let kept = key.has_lock && object.lock.keeps(draft.proven(), governance);
     if kept { Err(Refusal::Locked) } else { Ok(()) }
 }
 

@@ -4,10 +4,10 @@
 //! stripe of it that misses shards has an entry in the repair index (I7; retired segments have none), and its write is
 //! not pinned.
 //!
-//! **When shards are deleted.** Any number of records may name a write, in trees that are copies of each other, and
-//! nothing counts them. Whoever takes a name away ([`drop_name`]) retires the write if it was first named after the
-//! tree was last copied: nobody else has it then. Otherwise it stays, until a walk over all names finds it without one
-//! (`past`). A write gets its first name once, and every other one by a copy of a tree that names it, so that one
+//! **When shards are deleted.** Any number of records may name a write, and nothing counts them. Whoever takes a name
+//! away ([`drop_name`]) retires the write if it is not marked as shared and was first named after the tree was last
+//! copied: nobody else has it then. Otherwise it stays, until a walk over all names finds it without one (`unnamed`).
+//! A write gets its first name once, and every other one by a copy of a tree or a record that names it, so that one
 //! without a name never gets another.
 
 use std::collections::BTreeSet;
@@ -118,11 +118,29 @@ pub(super) fn move_name(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, 
     let mut record = WriteRecord::named_by(tree, key.to_vec());
     if owns_manifests(draft) {
         let before = require_write(draft, segment.write_id)?;
+        if before.is_shared || draft.shared.contains(&segment.write_id) {
+            // One command may move several of its names, and the index has a place for one.
+            return Ok(());
+        }
         // From before that level, the record that moves has it.
         record.manifest = Some(before.manifest.unwrap_or_else(|| segment.clone()));
         record.first_named = before.first_named;
     }
     draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
+    Ok(())
+}
+
+/// Marks the write of a segment that the record under `key` of `tree` is about to name as well. A command does so
+/// before it moves or drops any name: what the copy replaces may have the same write.
+pub(super) fn share(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
+    let before = require_write(draft, segment.write_id)?;
+    if before.manifest.is_none() {
+        return Err(Error::Inconsistent("a write that is copied has no manifest"));
+    }
+    if draft.shared.insert(segment.write_id) {
+        let record = WriteRecord { tree, key: key.to_vec().into(), is_shared: true, ..before };
+        draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
+    }
     Ok(())
 }
 
@@ -138,9 +156,9 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
         retire(draft, segment);
         return Ok(());
     }
-    let WriteRecord { manifest, first_named, .. } = require_write(draft, segment.write_id)?;
+    let WriteRecord { manifest, first_named, is_shared, .. } = require_write(draft, segment.write_id)?;
     let may_be_copied = copied.is_some_and(|copied| first_named.is_none_or(|first_named| first_named < copied));
-    if may_be_copied {
+    if may_be_copied || is_shared || draft.shared.contains(&segment.write_id) {
         draft.state.unnamed_since = Some(draft.now());
     } else {
         retire(draft, manifest.as_ref().unwrap_or(segment));

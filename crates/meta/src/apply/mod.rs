@@ -4,13 +4,16 @@
 //! `bucket`, `object`, `append`, `rename`, `annotation`, `upload`, `repair` and `internal` decide one family of
 //! commands each; `manifest` holds what commits have in common: which manifests are admitted, and what follows from
 //! naming or dropping a segment; `version` holds where the versions of a key are; `lock` what keeps them from being
-//! removed; `lifecycle` what expires them when their time has come; `quota` how many there may be. `snapshot` copies
-//! buckets, and `unnamed` retires what nothing names any more when the copies are gone.
+//! removed; `lifecycle` what expires them when their time has come; `quota` how many there may be. `snapshot`,
+//! `restore` and `fork` copy trees, `copy` single records, and `unnamed` retires what nothing names any more when the
+//! copies are gone.
 
 mod annotation;
 mod append;
 mod bucket;
+mod copy;
 mod draft;
+mod fork;
 mod internal;
 mod lifecycle;
 mod lifecycle_index_build;
@@ -20,6 +23,7 @@ mod object;
 mod quota;
 mod rename;
 mod repair;
+mod restore;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -90,6 +94,12 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::GatherManifests(command) => unnamed::gather(&mut draft, command),
         Command::RetireUnnamed(command) => unnamed::retire(&mut draft, command),
         Command::EndWalk(command) => unnamed::end_walk(&mut draft, command),
+        Command::SetSnapshot(command) => snapshot::set(&mut draft, command),
+        Command::RestoreBucket(command) => restore::restore(&mut draft, command),
+        Command::ForkBucket(command) => fork::create(&mut draft, command),
+        Command::RemoveBucket(command) => bucket::remove(&mut draft, command),
+        Command::CopyObject(command) => copy::object(&mut draft, command),
+        Command::CopyKey(command) => copy::key(&mut draft, command),
     };
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));
     match decision {

@@ -43,6 +43,8 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
             | Command::AppendObject(_)
             | Command::PutAnnotation(_)
             | Command::PutAnnotated(_)
+            | Command::CopyObject(_)
+            | Command::CopyKey(_)
     );
     if puts && (exceeds(bytes, bytes_after, quota.bytes) || exceeds(objects, objects_after, quota.objects)) {
         return Err(Refusal::QuotaExceeded.into());
@@ -58,11 +60,7 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetBucketQuota) -> Decision<R
     let record = draft.require_bucket(command.bucket)?;
     let key = keys::usage(command.bucket);
     match (&record.quota, &command.quota) {
-        (None, Some(_)) => {
-            let held = query::bucket_usage(draft.view(), command.bucket)?;
-            let usage = UsageRecord { bytes: held.bytes, objects: held.objects, unknown: UnknownFields::default() };
-            draft.put(TreeId::Internal, key, &usage);
-        }
+        (None, Some(_)) => count_as(draft, command.bucket, command.bucket)?,
         (Some(_), None) => draft.remove(TreeId::Internal, key),
         (Some(_), Some(_)) | (None, None) => {}
     }
@@ -71,4 +69,12 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetBucketQuota) -> Decision<R
         draft.put(TreeId::Catalog, keys::bucket(command.bucket), &record);
     }
     Ok(Reply::Done)
+}
+
+/// Begins the count of `bucket` with what `source` holds.
+pub(super) fn count_as(draft: &mut Draft<'_>, bucket: BucketId, source: BucketId) -> Decision<()> {
+    let held = query::bucket_usage(draft.view(), source)?;
+    let usage = UsageRecord { bytes: held.bytes, objects: held.objects, unknown: UnknownFields::default() };
+    draft.put(TreeId::Internal, keys::usage(bucket), &usage);
+    Ok(())
 }

@@ -1,35 +1,61 @@
 //! Snapshots: a bucket as it was, as a bucket of its own whose tree is a copy.
 
+use env::UnixMillis;
+
 use super::check_name;
 use super::draft::{Decision, Draft};
-use crate::command::{DropSnapshot, SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, TakeSnapshot};
-use crate::error::{Error, Result};
+use crate::command::{
+    DropReason, DropSnapshot, FORK_BASE, SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX, SetSnapshot,
+    SnapshotTerm, TakeSnapshot,
+};
+use crate::error::Error;
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
-use crate::record::{BucketRecord, Hlc, SnapshotRecord, UnknownFields};
+use crate::record::{BucketRecord, Hlc, SnapshotKind, SnapshotRecord, UnknownFields};
 use crate::view::{BucketId, TreeId};
 
 /// Most bytes of the name that a snapshot has among those of its bucket.
 const NAME_SIZE_MAX: usize = 255;
+/// Snapshots beyond the limits that restores may take: a bucket that is full of locked ones can still be restored.
+const UNDO_RESERVE: u64 = 100;
 
 pub(super) fn take(draft: &mut Draft<'_>, command: &TakeSnapshot) -> Decision<Reply> {
-    check_name(&command.name, NAME_SIZE_MAX)?;
     let bucket = draft.require_bucket(command.bucket)?;
-    if draft.state.ungathered.is_some() {
-        return Err(Refusal::Preparing.into());
+    let id = enter(draft, command, &bucket, command.bucket)?;
+    let bucket = BucketRecord { copied: Some(draft.now()), ..bucket };
+    draft.put(TreeId::Catalog, keys::bucket(command.bucket), &bucket);
+    Ok(Reply::BucketCreated(id))
+}
+
+/// Makes a snapshot of `bucket` with the objects of `source`. The caller notes in both that they were copied.
+pub(super) fn enter(
+    draft: &mut Draft<'_>,
+    command: &TakeSnapshot,
+    bucket: &BucketRecord,
+    source: BucketId,
+) -> Decision<BucketId> {
+    check_name(&command.name, NAME_SIZE_MAX)?;
+    draft.require_source(source)?;
+    let name = format!("{}{SNAPSHOT_SEPARATOR}{}", bucket.name, command.name);
+    if name.rsplit_once(SNAPSHOT_SEPARATOR) != Some((&bucket.name, &command.name)) {
+        return Err(Refusal::InvalidName.into());
     }
     let name_key = keys::snapshot(command.bucket, &command.name);
-    if draft.holds(TreeId::Catalog, &name_key)? {
+    // A bucket from before there were snapshots may have the name, and would hide this one.
+    if draft.holds(TreeId::Catalog, &name_key)? || draft.holds(TreeId::Catalog, &keys::bucket_name(&name))? {
         return Err(Refusal::SnapshotExists.into());
     }
-    if SNAPSHOT_COUNT_MAX <= count(draft, command.bucket)? {
+    let reserve = if command.kind == SnapshotKind::Undo { UNDO_RESERVE } else { 0 };
+    let count = draft.count(&keys::snapshots_of(command.bucket), u64::MAX)?;
+    if SNAPSHOT_COUNT_MAX + reserve <= count || SNAPSHOT_TOTAL_MAX + reserve <= draft.state.snapshots {
         return Err(Refusal::TooManySnapshots.into());
     }
     let id = BucketId(draft.state.next_bucket);
     draft.state.next_bucket += 1;
-    draft.copy_tree(TreeId::Objects(command.bucket), TreeId::Objects(id));
+    draft.state.snapshots += 1;
+    draft.copy_tree(TreeId::Objects(source), TreeId::Objects(id));
     let snapshot = BucketRecord {
-        name: format!("{}{SNAPSHOT_SEPARATOR}{}", bucket.name, command.name),
+        name,
         created: draft.date(),
         configured: Hlc::ZERO,
         lock: None,
@@ -37,45 +63,91 @@ pub(super) fn take(draft: &mut Draft<'_>, command: &TakeSnapshot) -> Decision<Re
         lifecycle: None,
         copied: None,
         snapshot_of: Some(command.bucket),
+        origin: bucket.origin.or(Some(command.bucket)),
         ..bucket.clone()
     };
     draft.put(TreeId::Catalog, keys::bucket(id), &snapshot);
-    draft.put(TreeId::Catalog, name_key, &SnapshotRecord { id, unknown: UnknownFields::default() });
-    let bucket = BucketRecord { copied: Some(draft.now()), ..bucket };
-    draft.put(TreeId::Catalog, keys::bucket(command.bucket), &bucket);
-    Ok(Reply::BucketCreated(id))
+    let [expires, locked_until] = [command.expiry_millis, command.lock_millis].map(|span| Some(after(draft, span?)));
+    let record = SnapshotRecord { id, kind: command.kind, expires, locked_until, unknown: UnknownFields::default() };
+    draft.put(TreeId::Catalog, name_key, &record);
+    Ok(id)
+}
+
+pub(super) fn set(draft: &mut Draft<'_>, command: &SetSnapshot) -> Decision<Reply> {
+    let (_, key, mut record) = require(draft, command.snapshot)?;
+    match command.term {
+        SnapshotTerm::Lock(span) if Some(after(draft, span)) < record.locked_until => {
+            return Err(Refusal::SnapshotLocked.into());
+        }
+        SnapshotTerm::Lock(span) => record.locked_until = Some(after(draft, span)),
+        SnapshotTerm::Expiry(span) => {
+            record.expires = span.map(|span| after(draft, span));
+            if record.kind == SnapshotKind::Scheduled {
+                record.kind = SnapshotKind::Manual;
+            }
+        }
+    }
+    draft.put(TreeId::Catalog, key, &record);
+    Ok(Reply::Done)
 }
 
 pub(super) fn drop(draft: &mut Draft<'_>, command: &DropSnapshot) -> Decision<Reply> {
-    let record: Option<BucketRecord> = draft.read(TreeId::Catalog, &keys::bucket(command.snapshot))?;
-    let record = record.ok_or(Refusal::NoSuchBucket)?;
-    let source = record.snapshot_of.ok_or(Refusal::NoSuchBucket)?;
-    let (_, name) = record.name.rsplit_once(SNAPSHOT_SEPARATOR).ok_or(Error::Inconsistent("a snapshot has no name"))?;
-    draft.remove(TreeId::Catalog, keys::snapshot(source, name));
-    draft.remove(TreeId::Catalog, keys::bucket(command.snapshot));
-    draft.drop_tree(TreeId::Objects(command.snapshot));
-    draft.state.unnamed_since = Some(draft.now());
-    if count(draft, source)? == 1 {
-        // Nobody else has what the bucket has: whatever it drops from now on is nobody's.
-        let bucket = BucketRecord { copied: None, ..draft.require_bucket(source)? };
-        draft.put(TreeId::Catalog, keys::bucket(source), &bucket);
+    let (id, key, record) = require(draft, command.snapshot)?;
+    let bucket = draft.require_bucket(id)?;
+    let is_due = match command.reason {
+        DropReason::Requested => true,
+        DropReason::Expired => record.is_expired(draft.proven()),
+        DropReason::Unscheduled { configured } => {
+            record.kind == SnapshotKind::Scheduled && bucket.configured == configured
+        }
+    };
+    if !is_due {
+        return Err(Refusal::NotDue.into());
+    }
+    remove(draft, key, &record)?;
+    let was_last = draft.count(&keys::snapshots_of(id), 2)? == 1;
+    if was_last && bucket.origin.is_none() && draft.count(&keys::forks_of(id), 1)? == 0 {
+        // It has no relative left: whatever it drops from now on is nobody's, unless it is marked as shared.
+        draft.put(TreeId::Catalog, keys::bucket(id), &BucketRecord { copied: None, ..bucket });
     }
     Ok(Reply::Done)
 }
 
-/// Refuses to delete a bucket whose snapshots nobody would find any more.
-pub(super) fn check_none(draft: &Draft<'_>, bucket: BucketId) -> Decision<()> {
-    if count(draft, bucket)? == 0 { Ok(()) } else { Err(Refusal::HasSnapshots.into()) }
+/// Refuses to delete a bucket that has snapshots, but for the one that a fork began with, which this removes.
+pub(super) fn leave_none(draft: &mut Draft<'_>, bucket: BucketId) -> Decision<()> {
+    let key = keys::snapshot(bucket, FORK_BASE);
+    match (draft.count(&keys::snapshots_of(bucket), 2)?, draft.read::<SnapshotRecord>(TreeId::Catalog, &key)?) {
+        (0, _) => Ok(()),
+        (1, Some(base)) if base.kind == SnapshotKind::ForkBase => remove(draft, key, &base),
+        _ => Err(Refusal::HasSnapshots.into()),
+    }
 }
 
-/// How many snapshots a bucket has.
-fn count(draft: &Draft<'_>, bucket: BucketId) -> Result<usize> {
-    let prefix = keys::snapshots_of(bucket);
-    let mut cursor = draft.view().cursor(TreeId::Catalog)?;
-    cursor.seek(&prefix)?;
-    let mut count = 0;
-    while cursor.next()?.is_some_and(|(key, _)| key.starts_with(&prefix)) {
-        count += 1;
+/// The one way in which a snapshot ends.
+fn remove(draft: &mut Draft<'_>, key: Vec<u8>, record: &SnapshotRecord) -> Decision<()> {
+    if record.is_locked(draft.proven()) {
+        return Err(Refusal::SnapshotLocked.into());
     }
-    Ok(count)
+    draft.remove(TreeId::Catalog, key);
+    draft.remove(TreeId::Catalog, keys::bucket(record.id));
+    draft.drop_tree(TreeId::Objects(record.id));
+    draft.state.snapshots =
+        draft.state.snapshots.checked_sub(1).ok_or(Error::Inconsistent("snapshots were counted wrong"))?;
+    draft.state.unnamed_since = Some(draft.now());
+    Ok(())
+}
+
+/// The bucket of a snapshot that must exist, its key in the catalog, and the record there.
+fn require(draft: &Draft<'_>, snapshot: BucketId) -> Decision<(BucketId, Vec<u8>, SnapshotRecord)> {
+    let record: BucketRecord = draft.read(TreeId::Catalog, &keys::bucket(snapshot))?.ok_or(Refusal::NoSuchBucket)?;
+    let bucket = record.snapshot_of.ok_or(Refusal::NoSuchBucket)?;
+    let (_, name) = record.name.rsplit_once(SNAPSHOT_SEPARATOR).ok_or(Error::Inconsistent("a snapshot has no name"))?;
+    let key = keys::snapshot(bucket, name);
+    let record = draft.read(TreeId::Catalog, &key)?.ok_or(Error::Inconsistent("a snapshot is not listed"))?;
+    Ok((bucket, key, record))
+}
+
+/// The end of a period that begins now.
+fn after(draft: &Draft<'_>, millis: u64) -> UnixMillis {
+    UnixMillis(draft.date().millis().0.saturating_add(millis))
 }

@@ -29,13 +29,15 @@ pub(super) struct Key<'a> {
     pub(super) quota: Option<Quota>,
     /// When its tree was last copied.
     pub(super) copied: Option<Hlc>,
+    /// Whether its bucket has object lock.
+    pub(super) has_lock: bool,
 }
 
 impl<'a> Key<'a> {
     /// A key of the bucket with this record and these rules.
     pub(super) fn of(bucket: BucketId, record: &BucketRecord, name: &'a str, lifecycle: Option<&'a Lifecycle>) -> Self {
         let BucketRecord { versioning, quota, copied, .. } = *record;
-        Self { bucket, versioning, name, lifecycle, quota, copied }
+        Self { bucket, versioning, name, lifecycle, quota, copied, has_lock: record.lock.is_some() }
     }
 
     /// The tree with all its versions.
@@ -88,7 +90,7 @@ pub(super) fn displace_current(
         }
     };
     if let Some(removed) = &replaced.object {
-        lock::check_removal(draft, removed, Governance::Observed)?;
+        lock::check_removal(draft, key, removed, Governance::Observed)?;
         draft.grow(key, -signed(removed.size), 0);
     }
     Ok(replaced)
@@ -156,7 +158,7 @@ pub(super) fn remove(
     governance: Governance,
 ) -> Decision<()> {
     if let VersionRecord::Object(object) = record {
-        lock::check_removal(draft, object, governance)?;
+        lock::check_removal(draft, key, object, governance)?;
         let ends_current = tree_key == key.current();
         draft.grow(key, -signed(object.size), -i64::from(ends_current));
         retire(draft, key, object)?;
@@ -224,7 +226,7 @@ fn promote(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: Vec<u8>, mut object: 
 /// delete marker there, before which the null version, if it is another one, is removed like that of
 /// [`displace_current`].
 pub(super) fn take_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<Replaced> {
-    lock::check_removal(draft, object, Governance::Observed)?;
+    lock::check_removal(draft, key, object, Governance::Observed)?;
     lifecycle::leave_current(draft, key, object);
     draft.grow(key, -signed(object.size), -1);
     draft.remove(key.tree(), key.current());
@@ -234,7 +236,7 @@ pub(super) fn take_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &Object
         _ => Replaced::default(),
     };
     if let Some(removed) = &replaced.object {
-        lock::check_removal(draft, removed, Governance::Observed)?;
+        lock::check_removal(draft, key, removed, Governance::Observed)?;
         draft.grow(key, -signed(removed.size), 0);
     }
     Ok(replaced)

@@ -4,6 +4,7 @@
 
 mod annotation;
 mod bucket;
+mod copy;
 mod internal;
 mod object;
 mod snapshot;
@@ -22,6 +23,7 @@ pub use self::bucket::{
     CONFIGURATION_SIZE_MAX, ChangeBucketConfiguration, CreateBucket, DeleteBucket, Expire, Lifecycle,
     SetBucketConfiguration, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle, StepLifecycle,
 };
+pub use self::copy::{CopyDetails, CopyKey, CopyObject};
 pub use self::internal::{
     AdvanceIntentEpoch, DocumentState, FreeRetired, PinWrite, RaiseLevel, RepairDone, RepairedStripe, ReportMissing,
     SetDocument, SetDocuments, SetTable, UnpinWrite,
@@ -31,7 +33,8 @@ pub use self::object::{
     RenameCondition, RenameObject, SetObjectDetail, StripeBody,
 };
 pub use self::snapshot::{
-    DropSnapshot, EndWalk, GatherManifests, RetireUnnamed, SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, TakeSnapshot,
+    DropReason, DropSnapshot, EndWalk, FORK_BASE, ForkBucket, GatherManifests, RestoreBucket, RetireUnnamed,
+    SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX, SetSnapshot, SnapshotTerm, TakeSnapshot,
 };
 pub use self::upload::{AbortUpload, CompleteUpload, CompletedPart, CreateUpload, DrainUploads, PutPart};
 
@@ -119,6 +122,18 @@ pub enum Command {
     RetireUnnamed(RetireUnnamed),
     /// Answers [`Reply::Done`](crate::Reply::Done).
     EndWalk(EndWalk),
+    /// Answers [`Reply::Done`](crate::Reply::Done).
+    SetSnapshot(SetSnapshot),
+    /// Answers [`Reply::BucketCreated`](crate::Reply::BucketCreated) with the snapshot of the state before.
+    RestoreBucket(Box<RestoreBucket>),
+    /// Answers [`Reply::BucketCreated`](crate::Reply::BucketCreated).
+    ForkBucket(ForkBucket),
+    /// Deletes a bucket with all its objects. Answers [`Reply::Done`](crate::Reply::Done).
+    RemoveBucket(DeleteBucket),
+    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut).
+    CopyObject(Box<CopyObject>),
+    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut) or [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
+    CopyKey(Box<CopyKey>),
 }
 
 impl Command {
@@ -131,6 +146,8 @@ impl Command {
             Self::ChangeBucketConfiguration(command) => command.change.value.is_some(),
             Self::SetObjectDetail(_) | Self::StripeBody(_) | Self::AppendObject(_) | Self::RenameObject(_) => true,
             Self::PutAnnotation(_) | Self::PutAnnotated(_) | Self::TakeSnapshot(_) => true,
+            Self::ForkBucket(_) | Self::CopyObject(_) => true,
+            Self::CopyKey(command) => command.source.is_some(),
             Self::SetLifecycle(command) => command.lifecycle.is_some(),
             _ => false,
         }
@@ -145,7 +162,13 @@ impl Command {
             | Self::DropSnapshot(_)
             | Self::GatherManifests(_)
             | Self::RetireUnnamed(_)
-            | Self::EndWalk(_) => level::OWN_MANIFESTS,
+            | Self::EndWalk(_)
+            | Self::SetSnapshot(_)
+            | Self::RestoreBucket(_)
+            | Self::ForkBucket(_)
+            | Self::RemoveBucket(_)
+            | Self::CopyObject(_)
+            | Self::CopyKey(_) => level::OWN_MANIFESTS,
             Self::CreateBucket(_)
             | Self::DeleteBucket(_)
             | Self::PutObject(_)
@@ -214,6 +237,8 @@ impl Command {
             | Self::RaiseLevel(_)
             | Self::GatherManifests(_)
             | Self::RetireUnnamed(_)
+            | Self::CopyObject(_)
+            | Self::CopyKey(_)
             | Self::EndWalk(_) => true,
             // A part, or a body, that was replaced and freed since must not come back: nothing remembers it.
             Self::PutPart(_)
@@ -233,8 +258,12 @@ impl Command {
             | Self::SetBucketLock(_)
             | Self::SetLifecycle(_)
             | Self::SetBucketQuota(_)
-            // Another snapshot may have the name meanwhile.
+            | Self::SetSnapshot(_)
+            // Another snapshot or bucket may have the name meanwhile.
             | Self::TakeSnapshot(_)
+            | Self::RestoreBucket(_)
+            | Self::ForkBucket(_)
+            | Self::RemoveBucket(_)
             | Self::DropSnapshot(_) => false,
         }
     }

@@ -10,6 +10,8 @@ const BUCKET_NAME: u8 = 0x01;
 const BUCKET: u8 = 0x02;
 /// Catalog: snapshot of a bucket by name.
 const SNAPSHOT: u8 = 0x04;
+/// Catalog: fork by its origin.
+const FORK: u8 = 0x05;
 
 /// Bucket by name.
 pub(crate) fn bucket_name(name: &str) -> Vec<u8> {
@@ -59,5 +61,19 @@ pub(crate) fn snapshot(bucket: BucketId, name: &str) -> Vec<u8> {
 pub(crate) fn snapshots_of(bucket: BucketId) -> Vec<u8> {
     let mut key = vec![SNAPSHOT];
     key.extend_from_slice(&bucket.0.to_be_bytes());
+    key
+}
+
+/// A fork among all that descend from `origin`.
+pub(crate) fn fork(origin: BucketId, fork: BucketId) -> Vec<u8> {
+    let mut key = forks_of(origin);
+    key.extend_from_slice(&fork.0.to_be_bytes());
+    key
+}
+
+/// What the keys of all forks start with that descend from `origin`.
+pub(crate) fn forks_of(origin: BucketId) -> Vec<u8> {
+    let mut key = vec![FORK];
+    key.extend_from_slice(&origin.0.to_be_bytes());
     key
 }

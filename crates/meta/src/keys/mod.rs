@@ -13,7 +13,7 @@ mod uploads;
 use crate::record::{Hlc, UploadId};
 
 pub(crate) use self::catalog::{
-    bucket, bucket_documents, bucket_name, buckets, configuration, parse_bucket, snapshot, snapshots_of,
+    bucket, bucket_documents, bucket_name, buckets, configuration, fork, forks_of, parse_bucket, snapshot, snapshots_of,
 };
 pub(crate) use self::internal::{
     STATE_KEY, document, draining, draining_buckets, due, dues, fence, lifecycle, lifecycles, parse_document,
@@ -23,8 +23,8 @@ pub(crate) use self::internal::{
 };
 pub(crate) use self::objects::{
     annotation, annotation_body, annotation_prefix, body, is_annotation, is_object, is_version, names_writes,
-    null_version, object, objects_start, parse_annotation, parse_object, parse_version, version, version_prefix,
-    versions_of,
+    naming_ranges, null_version, object, objects_start, parse_annotation, parse_object, parse_version, version,
+    version_prefix, versions_of,
 };
 pub(crate) use self::uploads::{
     is_part, is_upload, parse_part, parse_upload, part, parts_of, upload, upload_prefix, uploads_of, uploads_start,

@@ -1,5 +1,7 @@
 //! Keys of the trees of objects: versions, their bodies and annotations.
 
+use std::ops::Range;
+
 use super::{TERMINATOR, escape, escaped, parse_stamp, push_stamp, unescape};
 use crate::record::{Hlc, VersionId, VersionName};
 
@@ -15,6 +17,8 @@ const NULL_VERSION: u8 = 0x13;
 pub(super) const ANNOTATION: u8 = 0x14;
 /// Objects: body of a small annotation.
 const ANNOTATION_BODY: u8 = 0x15;
+/// The kinds whose records may name writes. Shards that only another kind named would be deleted.
+const NAMING: [u8; 3] = [OBJECT, VERSION, ANNOTATION];
 
 /// Current version of an object key. A prefix of object keys gives a prefix of tree keys.
 pub(crate) fn object(key: &str) -> Vec<u8> {
@@ -130,7 +134,12 @@ pub(crate) fn is_annotation(key: &[u8]) -> bool {
 
 /// Whether the record under a tree key may name writes.
 pub(crate) fn names_writes(key: &[u8]) -> bool {
-    is_object(key) || is_version(key) || is_annotation(key)
+    key.first().is_some_and(|kind| NAMING.contains(kind))
+}
+
+/// The ranges of the keys that [`names_writes`] accepts.
+pub(crate) fn naming_ranges() -> [Range<Vec<u8>>; 3] {
+    NAMING.map(|kind| vec![kind]..vec![kind + 1])
 }
 
 /// The body of a small annotation, which was put at this time under this name: no other was.

@@ -118,7 +118,8 @@ pub fn list_buckets(view: &dyn View, prefix: &str, after: &str, limit: usize) ->
     Ok(page)
 }
 
-/// Of each snapshot, the tree that is most like it: that of the snapshot taken before it, or of its bucket.
+/// Of snapshots and forks, an older tree that exists and is much like it: that of the snapshot taken before it, or of
+/// its bucket; for a fork that of the oldest relative.
 ///
 /// # Errors
 ///
@@ -127,14 +128,17 @@ pub fn nearest_relatives(view: &dyn View) -> Result<BTreeMap<TreeId, TreeId>> {
     let prefix = keys::buckets();
     let mut cursor = view.cursor(TreeId::Catalog)?;
     cursor.seek(&prefix)?;
-    let (mut newest, mut relatives) = (BTreeMap::new(), BTreeMap::new());
+    let (mut newest, mut oldest, mut relatives) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     while let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix)) {
         // Ids ascend with time.
         let Some(id) = keys::parse_bucket(&key) else { continue };
         let record: BucketRecord = decode(TreeId::Catalog, &key, &value)?;
-        if let Some(source) = record.snapshot_of {
-            let before = newest.insert(source, id).unwrap_or(source);
-            relatives.insert(TreeId::Objects(id), TreeId::Objects(before));
+        let nearest = match record.snapshot_of {
+            Some(source) => newest.insert(source, id).unwrap_or(source),
+            None => *oldest.entry(record.origin.unwrap_or(id)).or_insert(id),
+        };
+        if nearest != id {
+            relatives.insert(TreeId::Objects(id), TreeId::Objects(nearest));
         }
     }
     Ok(relatives)
@@ -152,7 +156,7 @@ pub fn draining_buckets(view: &dyn View, limit: usize) -> Result<Vec<BucketId>> 
 }
 
 /// A bucket whose name exists.
-fn require(view: &dyn View, id: BucketId) -> Result<Bucket> {
+pub(super) fn require(view: &dyn View, id: BucketId) -> Result<Bucket> {
     let record = bucket_by_id(view, id)?.ok_or(Error::Inconsistent("a bucket's name has no bucket"))?;
     Ok(Bucket { id, record })
 }

@@ -2,6 +2,7 @@
 
 mod annotation;
 mod bucket;
+mod changes;
 mod internal;
 mod lifecycle;
 mod list_objects;
@@ -10,6 +11,7 @@ mod list_versions;
 mod manifests;
 mod name_walk;
 mod object;
+mod snapshot;
 #[cfg(test)]
 mod tests;
 mod upload;
@@ -28,6 +30,7 @@ pub use bucket::{
     Bucket, BucketPage, bucket, bucket_by_id, bucket_configuration, draining_buckets, list_buckets, nearest_relatives,
     snapshots,
 };
+pub use changes::{ChangePage, ChangedKey, KeySelection, changed_keys, differ, is_same_key};
 pub use internal::{
     RepairEntry, are_manifests_gathered, document, documents, group_fence, intent_epochs, is_blank, is_referenced,
     last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, retired_segments, segment_of,
@@ -41,6 +44,7 @@ pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, 
 pub use manifests::Manifests;
 pub use name_walk::NameWalk;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};
+pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshots_by_age};
 pub use upload::{PartPage, completed_upload, list_parts, part, parts, upload};
 pub(crate) use version::{decode_version, locate_null_version, locate_version, newest_versions, visit_versions};
 pub use version::{hiding_marker, version, version_without_body};

@@ -1,8 +1,11 @@
 //! Finding writes that nothing names any more.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 
-use super::draining_buckets;
+use bytes::Bytes;
+
+use super::{draining_buckets, nearest_relatives};
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::record::{BucketRecord, Hlc, PartRecord, StateRecord, WriteId, WriteRecord};
@@ -13,6 +16,8 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 ///
 /// It takes as many writes of the index as fit into memory, and strikes out those that it finds a name of. What is left
 /// has none, and never gets one. Whoever has not reached the end of the index begins another walk behind the last.
+///
+/// Of a copy it reads only the records that a relative lacks, all of whose names it has seen before.
 pub struct NameWalk {
     seen: Hlc,
     /// Ascending.
@@ -20,9 +25,34 @@ pub struct NameWalk {
     /// Of each, whether a name was found.
     is_named: Vec<bool>,
     is_last: bool,
-    /// Trees that are left, and the key in the first of them from which on it is to be read.
-    trees: VecDeque<TreeId>,
-    from: Vec<u8>,
+    /// What is left to read.
+    stretches: VecDeque<Stretch>,
+}
+
+/// A range of one tree.
+struct Stretch {
+    tree: TreeId,
+    keys: Range<Vec<u8>>,
+    /// A tree that is read before this one.
+    relative: Option<TreeId>,
+}
+
+/// Keys and values.
+type Records<'a> = Box<dyn Iterator<Item = Result<(Bytes, Option<Bytes>)>> + 'a>;
+
+impl Stretch {
+    /// Its records, but for those that the relative has too. Keys that only the relative has come without a value.
+    fn records<'a>(&self, view: &'a dyn View) -> Result<Records<'a>> {
+        if let Some(relative) = self.relative {
+            let differences = view.diff(relative, self.tree, self.keys.clone())?;
+            return Ok(Box::new(differences.map(|found| found.map(|found| (found.key, found.after)))));
+        }
+        let (mut cursor, end) = (view.cursor(self.tree)?, self.keys.end.clone());
+        cursor.seek(&self.keys.start)?;
+        let mut next =
+            move || Ok(cursor.next()?.filter(|(key, _)| key[..] < end[..]).map(|(key, value)| (key, Some(value))));
+        Ok(Box::new(std::iter::from_fn(move || next().transpose())))
+    }
 }
 
 impl NameWalk {
@@ -50,7 +80,7 @@ impl NameWalk {
             }
         }
         let is_named = vec![false; writes.len()];
-        Ok(Self { seen: state.clock, writes, is_named, is_last, trees: trees_with_names(view)?, from: Vec::new() })
+        Ok(Self { seen: state.clock, writes, is_named, is_last, stretches: stretches_with_names(view)? })
     }
 
     /// Reads `limit` more records; returns whether any are left. A record that cannot be read ends the walk.
@@ -60,32 +90,38 @@ impl NameWalk {
     /// [`crate::Error`] when the state cannot be read.
     pub fn step(&mut self, view: &dyn View, limit: usize) -> Result<bool> {
         let mut left = limit;
-        while let Some(tree) = self.trees.front().copied() {
-            let mut cursor = view.cursor(tree)?;
-            cursor.seek(&self.from)?;
-            loop {
+        while let Some(stretch) = self.stretches.front() {
+            let tree = stretch.tree;
+            for record in stretch.records(view)? {
+                let (key, value) = record?;
                 if left == 0 {
+                    self.stretches[0].keys.start = key.to_vec();
                     return Ok(true);
                 }
-                let Some((key, value)) = cursor.next()? else { break };
                 left -= 1;
-                match tree {
-                    TreeId::Objects(_) if keys::names_writes(&key) => {
-                        let found = super::decode_version(tree, &key, &value)?;
-                        found.segments().iter().for_each(|segment| self.strike_out(segment.write_id));
-                    }
-                    TreeId::Uploads(_) if keys::is_part(&key) => {
-                        let part: PartRecord = decode(tree, &key, &value)?;
-                        self.strike_out(part.segment.write_id);
-                    }
-                    _ => {}
+                if let Some(value) = value {
+                    self.read(tree, &key, &value)?;
                 }
-                self.from = keys::just_above(key.to_vec());
             }
-            self.trees.pop_front();
-            self.from.clear();
+            self.stretches.pop_front();
         }
         Ok(false)
+    }
+
+    /// Strikes out what one record names.
+    fn read(&mut self, tree: TreeId, key: &[u8], value: &Bytes) -> Result<()> {
+        match tree {
+            TreeId::Objects(_) if keys::names_writes(key) => {
+                let found = super::decode_version(tree, key, value)?;
+                found.segments().iter().for_each(|segment| self.strike_out(segment.write_id));
+            }
+            TreeId::Uploads(_) if keys::is_part(key) => {
+                let part: PartRecord = decode(tree, key, value)?;
+                self.strike_out(part.segment.write_id);
+            }
+            _ => {}
+        }
+        Ok(())
     }
 
     fn strike_out(&mut self, write_id: WriteId) {
@@ -110,23 +146,30 @@ impl NameWalk {
     ///
     /// Panics if something was not read.
     pub fn unnamed(&self) -> impl Iterator<Item = WriteId> {
-        assert!(self.trees.is_empty(), "only a whole walk proves that there is no name");
+        assert!(self.stretches.is_empty(), "only a whole walk proves that there is no name");
         self.writes.iter().zip(&self.is_named).filter(|(_, is_named)| !**is_named).map(|(write_id, _)| *write_id)
     }
 }
 
-/// All trees whose records name writes.
-fn trees_with_names(view: &dyn View) -> Result<VecDeque<TreeId>> {
-    let mut trees = VecDeque::new();
+/// All ranges of all trees whose records name writes.
+fn stretches_with_names(view: &dyn View) -> Result<VecDeque<Stretch>> {
+    let uploads = |bucket| Stretch { tree: TreeId::Uploads(bucket), keys: Vec::new()..vec![u8::MAX], relative: None };
+    let relatives = nearest_relatives(view)?;
+    let (mut stretches, mut earlier) = (VecDeque::new(), BTreeSet::new());
     let prefix = keys::buckets();
     let mut cursor = view.cursor(TreeId::Catalog)?;
     cursor.seek(&prefix)?;
     while let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix)) {
         let Some(bucket) = keys::parse_bucket(&key) else { continue };
         let _: BucketRecord = decode(TreeId::Catalog, &key, &value)?;
-        trees.extend([TreeId::Objects(bucket), TreeId::Uploads(bucket)]);
+        let tree = TreeId::Objects(bucket);
+        // Any tree that was read before will do, so that a wrong relative costs only time.
+        let relative = relatives.get(&tree).copied().filter(|relative| earlier.contains(relative));
+        earlier.insert(tree);
+        stretches.extend(keys::naming_ranges().map(|keys| Stretch { tree, keys, relative }));
+        stretches.push_back(uploads(bucket));
     }
     let draining: Vec<BucketId> = draining_buckets(view, usize::MAX)?;
-    trees.extend(draining.into_iter().map(TreeId::Uploads));
-    Ok(trees)
+    stretches.extend(draining.into_iter().map(uploads));
+    Ok(stretches)
 }

@@ -32,10 +32,13 @@ pub struct BucketRecord {
     pub quota: Option<Quota>,
     /// When its lifecycle rules were set, which names their index; `None` if it has none that are enabled.
     pub lifecycle: Option<Hlc>,
-    /// When its objects were last copied into a snapshot that may still be there.
+    /// When its objects were last copied into or from a tree that may still be there.
     pub copied: Option<Hlc>,
     /// The bucket that this is a snapshot of: then it never changes.
     pub snapshot_of: Option<BucketId>,
+    /// The bucket that it descends from by snapshots and forks, which may be gone; `None` if it was created empty.
+    /// Buckets of one origin are *relatives*.
+    pub origin: Option<BucketId>,
     /// Fields that newer software wrote.
     pub unknown: UnknownFields,
 }
@@ -51,6 +54,7 @@ const QUOTA: u8 = 7;
 const LIFECYCLE: u8 = 8;
 const COPIED: u8 = 9;
 const SNAPSHOT_OF: u8 = 10;
+const ORIGIN: u8 = 11;
 
 impl Record for BucketRecord {
     const KIND: u8 = 0x02;
@@ -68,6 +72,7 @@ impl Record for BucketRecord {
         fields.option(LIFECYCLE, self.lifecycle.as_ref());
         fields.option(COPIED, self.copied.as_ref());
         fields.option(SNAPSHOT_OF, self.snapshot_of.as_ref().map(|bucket| &bucket.0));
+        fields.option(ORIGIN, self.origin.as_ref().map(|bucket| &bucket.0));
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -87,6 +92,7 @@ impl Record for BucketRecord {
         let lifecycle = fields.option(LIFECYCLE)?;
         let copied = fields.option(COPIED)?;
         let snapshot_of = fields.option(SNAPSHOT_OF)?.map(BucketId);
+        let origin = fields.option(ORIGIN)?.map(BucketId);
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             name,
@@ -100,6 +106,7 @@ impl Record for BucketRecord {
             lifecycle,
             copied,
             snapshot_of,
+            origin,
             unknown,
         })
     }
@@ -189,32 +196,6 @@ pub(crate) struct BucketNameRecord {
 
 impl Record for BucketNameRecord {
     const KIND: u8 = 0x01;
-
-    fn encode(&self) -> Bytes {
-        let mut fields = FieldWriter::new();
-        fields.value(0, &self.id.0);
-        fields.finish(Self::KIND, &self.unknown)
-    }
-
-    fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
-        let mut fields = FieldReader::open(Self::KIND, encoded)?;
-        let id = BucketId(fields.value(0)?);
-        let unknown = fields.finish(encoded)?;
-        Ok(Self { id, unknown })
-    }
-}
-
-/// Which bucket a snapshot is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SnapshotRecord {
-    /// The bucket, which has the objects as they were.
-    pub(crate) id: BucketId,
-    /// Fields that newer software wrote.
-    pub(crate) unknown: UnknownFields,
-}
-
-impl Record for SnapshotRecord {
-    const KIND: u8 = 0x04;
 
     fn encode(&self) -> Bytes {
         let mut fields = FieldWriter::new();

@@ -39,6 +39,8 @@ pub struct StateRecord {
     /// This write and those above it may have their manifests in the records that name them, as they are from before
     /// [`level::OWN_MANIFESTS`]; `None` once all are in the index by write.
     pub ungathered: Option<WriteId>,
+    /// Number of snapshots of all buckets.
+    pub snapshots: u64,
     /// Fields that newer software wrote.
     pub unknown: UnknownFields,
 }
@@ -56,6 +58,7 @@ impl Default for StateRecord {
             level: level::FIRST,
             unnamed_since: None,
             ungathered: None,
+            snapshots: 0,
             unknown: UnknownFields::default(),
         }
     }
@@ -110,6 +113,8 @@ pub struct WriteRecord {
     pub manifest: Option<Segment>,
     /// When it was first named, by the log's clock; `None` of writes from before that level.
     pub first_named: Option<Hlc>,
+    /// Whether a record that names it was ever copied on its own: then any tree may name it, and more than once.
+    pub is_shared: bool,
     /// Fields that newer software wrote.
     pub unknown: UnknownFields,
 }
@@ -117,7 +122,14 @@ pub struct WriteRecord {
 impl WriteRecord {
     /// What is known at the first levels: the record that names the write.
     pub(crate) fn named_by(tree: TreeId, key: impl Into<Bytes>) -> Self {
-        Self { tree, key: key.into(), manifest: None, first_named: None, unknown: UnknownFields::default() }
+        Self {
+            tree,
+            key: key.into(),
+            manifest: None,
+            first_named: None,
+            is_shared: false,
+            unknown: UnknownFields::default(),
+        }
     }
 
     /// Whether the manifest is on the retire list: no object and no part has it any more.
@@ -167,6 +179,7 @@ impl Record for StateRecord {
         fields.option(6, Some(&u64::from(self.level)).filter(|_| self.level != level::FIRST));
         fields.option(7, self.unnamed_since.as_ref());
         fields.option(8, self.ungathered.as_ref());
+        fields.option(9, Some(&self.snapshots).filter(|count| **count != 0));
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -185,6 +198,10 @@ impl Record for StateRecord {
         };
         let unnamed_since = fields.option(7)?;
         let ungathered = fields.option(8)?;
+        let snapshots = match fields.option(9)? {
+            Some(0) => return Err(CodecError::NotCanonical("no snapshots")),
+            count => count.unwrap_or_default(),
+        };
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             clock,
@@ -196,6 +213,7 @@ impl Record for StateRecord {
             level,
             unnamed_since,
             ungathered,
+            snapshots,
             unknown,
         })
     }
@@ -286,6 +304,7 @@ impl Record for WriteRecord {
         fields.bytes(1, &self.key);
         fields.option(2, self.manifest.as_ref());
         fields.option(3, self.first_named.as_ref());
+        fields.flag(4, self.is_shared);
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -296,8 +315,9 @@ impl Record for WriteRecord {
         let key = encoded.slice_ref(fields.bytes(1)?.ok_or(CodecError::Missing(1))?);
         let manifest = fields.option(2)?;
         let first_named = fields.option(3)?;
+        let is_shared = fields.flag(4)?;
         let unknown = fields.finish(encoded)?;
-        Ok(Self { tree, key, manifest, first_named, unknown })
+        Ok(Self { tree, key, manifest, first_named, is_shared, unknown })
     }
 }
 

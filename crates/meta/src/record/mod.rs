@@ -17,6 +17,7 @@ mod result;
 #[cfg(test)]
 pub(crate) mod samples;
 mod segment;
+mod snapshot;
 
 #[cfg(test)]
 mod tests;
@@ -26,7 +27,7 @@ mod version;
 mod wire;
 
 pub(crate) use bucket::LIFECYCLE_RULES;
-pub(crate) use bucket::{BucketNameRecord, ConfigurationRecord, SnapshotRecord};
+pub(crate) use bucket::{BucketNameRecord, ConfigurationRecord};
 pub use bucket::{BucketRecord, ConfigurationKind, LIFECYCLE_DOCUMENT, Versioning};
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumKind};
 pub use encryption::EncryptionRecord;
@@ -48,6 +49,8 @@ pub use quota::Quota;
 pub(crate) use quota::UsageRecord;
 pub(crate) use result::{RememberedReply, ResultRecord, ResultSlotRecord};
 pub use segment::{Segment, StripeException, StripeSlot, WriteId};
+pub(crate) use snapshot::ForkRecord;
+pub use snapshot::{SnapshotKind, SnapshotRecord};
 pub use upload::{PART_NUMBER_MAX, PART_SIZE_MIN, PartRecord, UploadId, UploadRecord};
 pub use version::{MarkerRecord, VersionId, VersionName, VersionRecord};
 pub(crate) use version::{NullVersionRecord, is_marker};

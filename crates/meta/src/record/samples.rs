@@ -148,10 +148,11 @@ pub(crate) fn bucket() -> impl Strategy<Value = BucketRecord> {
     let configured = prop_oneof![Just(Hlc::ZERO), hlc()];
     let versioning = option::of(prop_oneof![Just(Versioning::Enabled), Just(Versioning::Suspended)]);
     let settings = (versioning, option::of(bucket_lock()), option::of(quota()), option::of(hlc()));
-    let copies = (option::of(hlc()), option::of(any::<u64>().prop_map(BucketId)));
+    let id = || option::of(any::<u64>().prop_map(BucketId));
+    let copies = (option::of(hlc()), id(), id());
     (texts, hlc(), configured, settings, copies).prop_map(
         |((name, owner, region), created, configured, (versioning, lock, quota, lifecycle), copies)| {
-            let (copied, snapshot_of) = copies;
+            let (copied, snapshot_of, origin) = copies;
             BucketRecord {
                 name,
                 created,
@@ -164,6 +165,7 @@ pub(crate) fn bucket() -> impl Strategy<Value = BucketRecord> {
                 lifecycle,
                 copied,
                 snapshot_of,
+                origin,
                 unknown: UnknownFields::default(),
             }
         },

@@ -133,7 +133,10 @@ proptest! {
         check(&FenceRecord { epoch: Epoch(b), accepted_from: Epoch(7), unknown: unknown() }, &added, damage);
         let write = WriteRecord::named_by(TreeId::Objects(BucketId(a)), value.clone());
         check(&write, &added, damage);
-        check(&WriteRecord { manifest: Some(segment), first_named: Some(modified), ..write }, &added, damage);
+        check(&WriteRecord { manifest: Some(segment), first_named: Some(modified), is_shared: true, ..write }, &added, damage);
+        let (kind, expires, locked_until) = (SnapshotKind::Undo, Some(env::UnixMillis(a)), Some(modified.millis()));
+        check(&SnapshotRecord { id: BucketId(a), kind, expires, locked_until, unknown: unknown() }, &added, damage);
+        check(&ForkRecord::default(), &added, damage);
         check(&ConfigurationRecord { value: value.clone(), unknown: unknown() }, &added, damage);
         check(&BodyRecord { bytes: value.clone(), unknown: unknown() }, &added, damage);
         check(&ResultSlotRecord { result_key: value, unknown: unknown() }, &added, damage);
@@ -357,6 +360,7 @@ fn golden_records() {
         lifecycle: None,
         copied: None,
         snapshot_of: None,
+        origin: None,
         unknown: unknown(),
     };
     check_golden(&bucket, "0201 0f 020162 080123456789abcdef 02016f 020172");
@@ -442,6 +446,7 @@ fn golden_records() {
         level: 1,
         unnamed_since: None,
         ungathered: None,
+        snapshots: 0,
         unknown: unknown(),
     };
     let golden = "4a01 3f 080123456789abcdef 0101 0103 0102 02c801 0100";

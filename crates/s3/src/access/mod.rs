@@ -8,6 +8,7 @@
 mod acceleration;
 mod added_actions;
 mod condition_context;
+mod relative;
 mod snapshot;
 
 use std::collections::BTreeMap;
@@ -182,18 +183,6 @@ impl Frontend {
         actions
             .into_iter()
             .try_for_each(|action| self.check(request, ResourceContext::default(), action, request.bucket()))
-    }
-
-    /// Whether `request` may take a snapshot of the bucket called `name`.
-    ///
-    /// # Errors
-    ///
-    /// `AccessDenied`, `NoSuchBucket`.
-    pub(crate) async fn authorize_snapshot(&self, request: &mut Request, name: &str) -> Result<BucketAccess> {
-        let access = self.bucket_access_since(name, request.seen_at).await?;
-        let resource_context = ResourceContext { access: Some(&access), object: None };
-        self.check(request, resource_context, Action::CreateSnapshot, name)?;
-        Ok(access)
     }
 
     /// Whether `request` may do `action`, now that it tells what its body says.

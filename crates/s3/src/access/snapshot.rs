@@ -35,7 +35,9 @@ pub(super) fn resource(snapshot: &Bucket, resource: &str) -> String {
 /// `MethodNotAllowed`.
 pub(super) fn check_unchanged(action: Action) -> Result<()> {
     let (_, verb) = action.name().split_once(':').unwrap_or_default();
-    let reads = verb.starts_with("Get") || verb.starts_with("List") || action == Action::DeleteBucket;
+    let reads = verb.starts_with("Get")
+        || verb.starts_with("List")
+        || matches!(action, Action::DeleteBucket | Action::ForkBucket);
     let message = "A snapshot does not change. Copy what you need into a bucket.";
     if reads { Ok(()) } else { Err(Error::with_message(ErrorCode::MethodNotAllowed, message)) }
 }

@@ -142,6 +142,15 @@ fn resource(operation: Operation) -> Option<&'static str> {
         O::CreateMultipartUpload | O::ListMultipartUploads => "UPLOADS",
         O::AbortMultipartUpload | O::CompleteMultipartUpload | O::ListParts => "UPLOAD",
         O::UploadPart | O::GetPart => "PART",
+        O::ListSnapshots | O::CreateSnapshot => "SNAPSHOTS",
+        O::LockSnapshot => "SNAPSHOT_LOCK",
+        O::PutSnapshotExpiry => "SNAPSHOT_EXPIRY",
+        O::PutSnapshotSchedule => "SNAPSHOT_SCHEDULE",
+        O::RestoreBucket => "BUCKET_RESTORE",
+        O::ForkBucket => "BUCKET_FORK",
+        O::RemoveBucket => "BUCKET_REMOVE",
+        O::DiffBucket => "BUCKET_DIFF",
+        O::MergeBucket => "BUCKET_MERGE",
         O::ListBuckets | O::CreateBucket | O::HeadBucket | O::DeleteBucket | O::ListObjects | O::ListObjectsV2 => {
             return None;
         }

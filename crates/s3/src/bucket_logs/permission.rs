@@ -114,6 +114,7 @@ mod tests {
             lock: None,
             quota: None,
             snapshot_of: None,
+            origin: store::bucket::BucketId(0),
         };
         BucketAccess { bucket, settings: Arc::new(settings) }
     }

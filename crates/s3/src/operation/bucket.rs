@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use bucket_config::{Document, Tags, tags};
 use http::header::LOCATION;
 use http::{HeaderName, StatusCode};
-use iam::ObjectOwnership;
 use iam::acl::Acl;
+use iam::{Action, ObjectOwnership};
 use s3_wire::xml::{Element, Writer};
 use store::bucket::{Bucket, ConfigurationKind, NewBucket, SNAPSHOT_SEPARATOR};
 
@@ -14,8 +14,8 @@ use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{self, single};
-use crate::operation::bucket_configuration;
 use crate::operation::snapshot::create_snapshot;
+use crate::operation::{bucket_configuration, fork};
 use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::kind;
@@ -52,9 +52,17 @@ pub(super) async fn create_bucket(frontend: &Frontend, mut request: Request) -> 
         configurations: wanted.configurations(),
         ..NewBucket::new(request.bucket(), owner)
     };
-    match frontend.store.buckets().create(bucket).await {
-        Err(store::Error::BucketExists) => recreate(frontend, request.bucket(), owner, &wanted).await?,
-        created => drop(created?),
+    if let Some(source) = wanted.tags.get(fork::FORK_OF) {
+        if wanted.ownership.is_none() && wanted.acl.as_ref().is_some_and(Acl::shares) {
+            return Err(ErrorCode::InvalidBucketAclWithObjectOwnership.into());
+        }
+        let source = frontend.authorize_other(&mut request, source, Action::ForkBucket).await?;
+        fork::create(frontend, &mut request, &source, bucket).await?;
+    } else {
+        match frontend.store.buckets().create(bucket).await {
+            Err(store::Error::BucketExists) => recreate(frontend, request.bucket(), owner, &wanted).await?,
+            created => drop(created?),
+        }
     }
 
     let mut created = response::empty(StatusCode::OK);
@@ -129,7 +137,7 @@ impl Wanted {
 }
 
 /// A configuration as it is kept.
-fn stored<D: Document>(document: &D) -> (ConfigurationKind, Vec<u8>) {
+pub(super) fn stored<D: Document>(document: &D) -> (ConfigurationKind, Vec<u8>) {
     (kind::<D>(), document.write().into_bytes())
 }
 

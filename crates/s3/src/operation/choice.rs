@@ -111,6 +111,9 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
     if unsupported {
         return Err(ErrorCode::NotImplemented.into());
     }
+    if let Some(name) = query.pairs().iter().find_map(|(name, _)| name.strip_prefix("stonecrop-")) {
+        return choose_own(method, name);
+    }
     if let Some((_, [read, set, remove])) = CONFIGURATIONS.iter().find(|(name, _)| query.has(name)) {
         let operation = match method.as_str() {
             "GET" => read,
@@ -132,6 +135,24 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
         "PUT" => Ok(Operation::CreateBucket),
         "DELETE" => Ok(Operation::DeleteBucket),
         "POST" if has("delete") => Ok(Operation::DeleteObjects),
+        _ => Err(method_not_allowed(method, "BUCKET")),
+    }
+}
+
+/// What S3 has not. All that changes something is a POST: a server that does not know the name would take a PUT or a
+/// DELETE for one of the bucket.
+fn choose_own(method: &Method, name: &str) -> Result<Operation> {
+    match (method.as_str(), name) {
+        ("GET", "snapshots") => Ok(Operation::ListSnapshots),
+        ("GET", "diff") => Ok(Operation::DiffBucket),
+        ("POST", "snapshots") => Ok(Operation::CreateSnapshot),
+        ("POST", "lock") => Ok(Operation::LockSnapshot),
+        ("POST", "expiry") => Ok(Operation::PutSnapshotExpiry),
+        ("POST", "schedule") => Ok(Operation::PutSnapshotSchedule),
+        ("POST", "restore") => Ok(Operation::RestoreBucket),
+        ("POST", "fork") => Ok(Operation::ForkBucket),
+        ("POST", "merge") => Ok(Operation::MergeBucket),
+        ("POST", "remove") => Ok(Operation::RemoveBucket),
         _ => Err(method_not_allowed(method, "BUCKET")),
     }
 }

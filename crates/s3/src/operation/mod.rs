@@ -7,10 +7,12 @@ mod annotation;
 mod bucket;
 mod bucket_configuration;
 mod bucket_tags;
+mod changes;
 mod choice;
 mod complete_upload;
 mod copy_object;
 mod delete_object;
+mod fork;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod get_object;
@@ -171,6 +173,16 @@ operations! {
     GetPart => get_part::get_part, GetObject;
     ListParts => upload_listing::list_parts, ListMultipartUploadParts;
     ListMultipartUploads => upload_listing::list_multipart_uploads, ListBucketMultipartUploads;
+    ListSnapshots => snapshot::list_snapshots, ListBucketVersions;
+    CreateSnapshot => snapshot::take_snapshot, CreateSnapshot;
+    LockSnapshot => snapshot::lock_snapshot, LockSnapshot;
+    PutSnapshotExpiry => snapshot::put_snapshot_expiry, DeleteSnapshot;
+    PutSnapshotSchedule => snapshot::put_snapshot_schedule, PutSnapshotSchedule;
+    ForkBucket => fork::fork_bucket, ForkBucket;
+    RemoveBucket => fork::remove_bucket, RemoveBucket;
+    DiffBucket => changes::diff_bucket, ListBucketVersions;
+    RestoreBucket => changes::restore_bucket, RestoreBucket;
+    MergeBucket => changes::merge_bucket, MergeBucket;
 }
 
 impl Operation {

@@ -176,6 +176,7 @@ mod tests {
             lock: None,
             quota: None,
             snapshot_of: None,
+            origin: store::bucket::BucketId(0),
         }
     }
 

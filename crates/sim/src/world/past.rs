@@ -1,16 +1,20 @@
-//! Snapshots of the bucket: taken while clients write and machines die, read again and again, and deleted.
+//! Snapshots and forks of the bucket: taken while clients write and machines die, read again and again, and deleted.
 //!
 //! Taking one is a read of every key at one moment, so it has to fit into the order that explains all other answers.
 //! What a snapshot has shown once it has to show for ever. When all are gone, nothing may be left that nobody names.
+//! Forks are emptied and restored, in one step or key by key, and then have to show what they did.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use meta::command::FORK_BASE;
 use meta::query;
 use parking_lot::Mutex;
+use store::bucket::NewBucket;
 use store::list::ListRequest;
-use store::{Error, Store};
+use store::past::{KeySelection, TakeSnapshot};
+use store::{Deletion, Error, Store};
 
 use super::client::{BUCKET, read};
 use super::history::{Begun, History};
@@ -34,9 +38,10 @@ pub(super) struct Historian {
     kept: Mutex<Vec<Kept>>,
 }
 
-/// A snapshot.
+/// A snapshot or a fork.
 struct Kept {
     name: String,
+    is_fork: bool,
     /// `None` while nobody could list it, or knows whether it is there.
     content: Option<BTreeMap<String, Version>>,
 }
@@ -55,8 +60,12 @@ impl Historian {
             }
             let kept = self.kept.lock().len();
             match self.dice.below(8) {
-                0..3 if kept < KEPT_MAX => self.take(format!("s{number}")).await?,
+                0..3 if kept < KEPT_MAX => {
+                    self.take(format!("s{number}")).await?;
+                    self.empty_and_restore(kept, format!("u{number}")).await?;
+                }
                 _ if kept == 0 => {}
+                6 => self.empty_and_restore(self.any_of(kept), format!("u{number}")).await?,
                 7 => self.delete(self.any_of(kept)).await,
                 _ => drop(self.look_into(self.any_of(kept)).await?),
             }
@@ -117,12 +126,17 @@ impl Historian {
             let keys: Vec<String> = history.keys().into_iter().filter(|key| history.has_space(key)).collect();
             keys.into_iter().map(|key| (key.clone(), history.begin(&key, Effect::Read(None)))).collect()
         };
-        let own_name = name.clone();
-        let taken = self.ask(|store| async move {
-            store.buckets().take_snapshot(&store.buckets().find(BUCKET).await?, &own_name).await
+        let (own_name, is_fork) = (name.clone(), self.dice.below(2) == 0);
+        let taken = self.ask(move |store| async move {
+            let bucket = store.buckets().find(BUCKET).await?;
+            if is_fork {
+                store.past().fork(&bucket, NewBucket::new(&own_name, &bucket.owner)).await
+            } else {
+                store.past().take(TakeSnapshot::manual(bucket.id, own_name)).await
+            }
         });
         let is_taken = matches!(taken.await, Some(Ok(_)));
-        let name = format!("{BUCKET}--at-{name}");
+        let name = if is_fork { name } else { format!("{BUCKET}--at-{name}") };
         self.note(&format!("{name}, taken: {is_taken}"));
         let content = if is_taken { self.list(&name).await? } else { None };
         let mut history = self.history.lock();
@@ -132,7 +146,7 @@ impl Historian {
                 None => history.forget(begun),
             }
         }
-        self.kept.lock().push(Kept { name, content });
+        self.kept.lock().push(Kept { name, is_fork, content });
         Ok(())
     }
 
@@ -176,15 +190,59 @@ impl Historian {
         Ok(true)
     }
 
-    /// Deletes a snapshot, unless nobody answers.
+    /// Deletes all objects of a fork, and brings them back from the snapshot that it began with.
+    async fn empty_and_restore(&self, position: usize, undo: String) -> Result<(), Violation> {
+        // Without an answer nobody knows what it holds, or when the last command takes effect.
+        let (name, content) = match &mut self.kept.lock()[position] {
+            Kept { name, is_fork: true, content } => (name.clone(), content.take()),
+            Kept { .. } => return Ok(()),
+        };
+        let Some(content) = content else { return Ok(()) };
+        let (fork, keys) = (name.clone(), content.keys().cloned().collect::<Vec<_>>());
+        let is_by_key = self.dice.below(2) == 0;
+        let restored = self.ask(move |store| async move {
+            let bucket = store.buckets().find(&fork).await?;
+            for key in keys {
+                store.delete_object(&bucket, Deletion::of(&key)).await?;
+            }
+            let base = store.past().find(&bucket, FORK_BASE).await?.bucket;
+            if !is_by_key {
+                return store.past().restore(&bucket, &base, &undo, None).await;
+            }
+            let all = KeySelection::Page { prefix: String::new(), after: None, limit: 1000 };
+            store.past().carry_out(&mut store.past().plan_restore(&bucket, &base, all).await?).await
+        });
+        if matches!(restored.await, Some(Ok(()))) {
+            self.note(&format!("{name} is restored, key by key: {is_by_key}"));
+            self.kept.lock()[position].content = Some(content);
+            self.look_into(position).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes a snapshot, or a fork with its snapshots, unless nobody answers.
     async fn delete(&self, position: usize) {
         let Some(name) = self.kept.lock().get(position).map(|kept| kept.name.clone()) else { return };
         let owned = name.clone();
-        let deleted =
-            self.ask(|store| async move { store.buckets().delete(&store.buckets().find(&owned).await?).await });
+        let deleted = self.ask(|store| async move {
+            let bucket = store.buckets().find(&owned).await?;
+            if bucket.snapshot_of.is_some() {
+                return store.buckets().delete(&bucket).await;
+            }
+            for snapshot in store.past().list(&bucket).await?.into_iter().skip(1) {
+                match store.buckets().delete(&snapshot.bucket).await {
+                    Err(Error::NoSuchBucket) => {}
+                    deleted => deleted?,
+                }
+            }
+            store.buckets().remove(&bucket).await
+        });
         if matches!(deleted.await, Some(Ok(()) | Err(Error::NoSuchBucket))) {
             self.note(&format!("{name} is deleted"));
             self.kept.lock().retain(|kept| kept.name != name);
+        } else {
+            // It may go at any time.
+            self.kept.lock()[position].content = None;
         }
     }
 

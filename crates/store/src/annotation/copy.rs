@@ -121,7 +121,7 @@ impl<'a> Annotations<'a> {
             Err(error) => return Err(error),
         };
         let (bytes, _) = self.open(from, &record, reading).await?;
-        let encryptor = self.store.keys().new_encryptor(protection, bucket.id).await?;
+        let encryptor = self.store.keys().new_encryptor(protection, bucket.origin).await?;
         let checksum = record.checksum.clone().map_or(ChecksumRequest::default(), ChecksumRequest::Expect);
         let expected = ExpectedBody { size: Some(record.size), md5: None, checksum };
         let (body, failure) = SourceBody::new(bytes);

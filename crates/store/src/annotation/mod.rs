@@ -148,10 +148,9 @@ impl Annotations<'_> {
     ) -> Result<PutResult> {
         let AnnotationTarget { key, version, name } = target;
         let Found { record, .. } = self.store.object_without_body(bucket, &key, version).await?;
-        let encryption =
-            record.encryption.as_ref().map(|it| ObjectEncryption::of(it, bucket.key_scope())).transpose()?;
+        let encryption = record.encryption.as_ref().map(|it| ObjectEncryption::of(it, bucket.origin)).transpose()?;
         let protection = inherited(encryption.map(|it| it.method))?.or(request.protection);
-        let encryptor = self.store.keys().new_encryptor(protection.as_ref(), bucket.id).await?;
+        let encryptor = self.store.keys().new_encryptor(protection.as_ref(), bucket.origin).await?;
         let (body, checked) = TextBody::new(body);
         let inline_size_max = self.store.config().inline_size_max;
         let stored = self.write(encryptor.as_ref(), &request.expected, inline_size_max, Box::new(body)).await;
@@ -318,8 +317,7 @@ impl Annotations<'_> {
         record: &ObjectRecord,
         reading: ActiveRead,
     ) -> Result<(ObjectBody, Option<Method>)> {
-        let encryption =
-            record.encryption.as_ref().map(|it| ObjectEncryption::of(it, bucket.key_scope())).transpose()?;
+        let encryption = record.encryption.as_ref().map(|it| ObjectEncryption::of(it, bucket.origin)).transpose()?;
         let keys = self.store.keys().decrypt_keys(encryption.as_ref(), None).await?;
         let body = self.store.bodies().open(record, keys.as_deref(), 0..record.size, reading).await?;
         Ok((body, encryption.map(|encryption| encryption.method)))

@@ -18,6 +18,7 @@ use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::maintenance::queues::Queues;
 use crate::maintenance::scrub::{Pace, ScrubProgress};
+use crate::maintenance::snapshots::SnapshotScheduler;
 use crate::shards::FaultyStripe;
 
 /// How often the repair index and the slots are looked at without a special reason.
@@ -63,6 +64,7 @@ impl Background {
             spawn("lifecycle", Box::pin(lifecycle(maintenance.clone()))),
             spawn("collect", Box::pin(collect(maintenance.clone()))),
             spawn("follow-epoch", Box::pin(follow_epoch(maintenance.clone()))),
+            spawn("snapshots", Box::pin(snapshots(maintenance.clone()))),
         ];
         Self { tasks, cancelled }
     }
@@ -239,6 +241,17 @@ async fn lifecycle(maintenance: Maintenance) {
             log_failure("lifecycle", maintenance.expirer().run().await);
         }
         maintenance.shared.store.env().clock.sleep(maintenance.expirer().period()).await;
+    }
+}
+
+async fn snapshots(maintenance: Maintenance) {
+    let scheduler = SnapshotScheduler { store: maintenance.shared.store.clone() };
+    let mut pause = scheduler.period();
+    loop {
+        scheduler.store.env().clock.sleep(std::mem::replace(&mut pause, scheduler.period())).await;
+        if scheduler.store.cluster().is_leader() {
+            log_failure("snapshots", scheduler.run().await.map(|next| pause = next));
+        }
     }
 }
 

@@ -9,7 +9,7 @@
 //!   rereading the disks. [`throttle`] leaves the disks to the requests meanwhile.
 //! * [`garbage`] deletes the shards that nobody can need any more; [`intent_epochs`] says which writes may still be
 //!   committed. [`reclaim`] finds what nothing names any more. [`expiration`] deletes objects as the lifecycle rules of
-//!   their buckets say.
+//!   their buckets say. [`snapshots`] takes and deletes snapshots when their time has come.
 //! * [`fsck`] checks everything against everything, for a store that serves nobody.
 //! * [`work_progress`] notes how far all this is, measured in [`shard_work`]; [`status`] tells it to this process,
 //!   [`work_report`] to other nodes, and [`cluster_status`] sums up what all nodes say.
@@ -30,6 +30,7 @@ mod expiration;
 mod garbage;
 mod intent_epochs;
 mod reclaim;
+mod snapshots;
 
 mod fsck;
 

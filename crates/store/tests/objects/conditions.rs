@@ -182,7 +182,9 @@ async fn many_large_copies_at_once_do_not_wait_for_each_other_for_ever() {
         customer_key: None,
     };
     let keys: Vec<String> = (0..12).map(|number| format!("copy-{number}")).collect();
-    let copies = keys.iter().map(|key| node.store.copy_object(&source, &source.bucket, key, CopyRequest::default()));
+    // With another checksum, the bytes have to be read.
+    let request = CopyRequest { checksum_algorithm: Some(store::ChecksumAlgorithm::Crc32), ..CopyRequest::default() };
+    let copies = keys.iter().map(|key| node.store.copy_object(&source, &source.bucket, key, request.clone()));
     for (copied, key) in future::join_all(copies).await.into_iter().zip(&keys) {
         copied.unwrap();
         assert!(node.get(key).await.unwrap() == body);

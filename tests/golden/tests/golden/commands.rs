@@ -7,6 +7,7 @@ use env::UnixMillis;
 use golden::{Samples, variants};
 use meta::command::*;
 use meta::lifecycle::{Expiration, Filter, LifecycleRule, LifecycleRules, Noncurrent, Subject};
+use meta::record::SnapshotKind;
 use meta::record::{
     Body, BucketLock, Checksum, ChecksumAlgorithm, ChecksumKind, ConfigurationKind, DefaultRetention, Etag, Governance,
     GroupFence, IntentEpoch, LegalHold, ObjectRecord, Quota, Record, Retention, RetentionMode, RetentionPeriod,
@@ -15,6 +16,7 @@ use meta::record::{
 use meta::{BucketId, Command};
 use placement::{DiskId, Epoch, GroupId};
 
+use crate::past_commands::{copy_key, copy_object, drop, fork, restore, set, take};
 use crate::values::*;
 
 const BUCKET: BucketId = BucketId(300);
@@ -262,11 +264,26 @@ fn commands() -> Vec<(String, Command)> {
             annotations: [("name".to_owned(), new_annotation())].into(),
         }))],
         RaiseLevel: [Command::RaiseLevel(RaiseLevel { to: 2 }), Command::RaiseLevel(RaiseLevel { to: 300 })],
-        TakeSnapshot: [Command::TakeSnapshot(TakeSnapshot { bucket, name: "name".to_owned() })],
-        DropSnapshot: [Command::DropSnapshot(DropSnapshot { snapshot: bucket })],
+        TakeSnapshot: [
+            take(SnapshotKind::Manual),
+            take(SnapshotKind::Scheduled),
+            take(SnapshotKind::Undo),
+            take(SnapshotKind::ForkBase)
+        ],
+        DropSnapshot: [
+            drop(DropReason::Requested),
+            drop(DropReason::Expired),
+            drop(DropReason::Unscheduled { configured: TIME })
+        ],
         GatherManifests: [Command::GatherManifests(GatherManifests { limit: 300 })],
         RetireUnnamed: [Command::RetireUnnamed(RetireUnnamed { seen: TIME, writes: vec![write_id] })],
         EndWalk: [Command::EndWalk(EndWalk { seen: TIME })],
+        SetSnapshot: [set(SnapshotTerm::Lock(300)), set(SnapshotTerm::Expiry(Some(300)))],
+        RestoreBucket: [restore()],
+        ForkBucket: [fork()],
+        RemoveBucket: [Command::RemoveBucket(DeleteBucket { bucket })],
+        CopyObject: [copy_object()],
+        CopyKey: [copy_key()],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };
     let details = variants!(ObjectDetail {

@@ -6,6 +6,7 @@
 
 mod commands;
 mod history;
+mod past_commands;
 mod replies;
 mod values;
 

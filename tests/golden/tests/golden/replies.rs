@@ -41,11 +41,12 @@ fn refusals() -> Vec<(String, Refusal)> {
         lifecycle: Some(TIME),
         copied: None,
         snapshot_of: None,
+        origin: None,
         unknown: UnknownFields::default(),
     };
     variants!(Refusal {
         NoSuchBucket: [Refusal::NoSuchBucket],
-        BucketExists: [Refusal::BucketExists(bucket)],
+        BucketExists: [Refusal::BucketExists(Box::new(bucket))],
         BucketNotEmpty: [Refusal::BucketNotEmpty],
         InvalidName: [Refusal::InvalidName],
         NoSuchKey: [Refusal::NoSuchKey],
@@ -82,6 +83,8 @@ fn refusals() -> Vec<(String, Refusal)> {
         TooManySnapshots: [Refusal::TooManySnapshots],
         Preparing: [Refusal::Preparing],
         StillNamed: [Refusal::StillNamed(WRITE)],
+        SnapshotLocked: [Refusal::SnapshotLocked],
+        Unrelated: [Refusal::Unrelated],
     })
 }
 
@@ -93,6 +96,8 @@ fn since(refusal: &Refusal) -> u16 {
         | Refusal::HasSnapshots
         | Refusal::TooManySnapshots
         | Refusal::Preparing
+        | Refusal::SnapshotLocked
+        | Refusal::Unrelated
         | Refusal::StillNamed(_) => 3,
         _ => 1,
     }

@@ -35,6 +35,8 @@ pub(super) struct Fixture {
     pub(super) proven: Option<u64>,
     index: u64,
     next_write: u128,
+    /// Whether the index by write still tells where each name is: restores and forks do not tell it.
+    knows_places: bool,
 }
 
 impl Fixture {
@@ -49,7 +51,15 @@ impl Fixture {
         let stamp = LogStamp { index: 1, time: UnixMillis(0), proven: None };
         view.apply(&Command::RaiseLevel(RaiseLevel { to: level }), stamp).unwrap().unwrap();
         view.accept_groups(GROUP_COUNT).unwrap().unwrap();
-        let mut fixture = Self { view, bucket: BucketId(0), time: 1_000_000, proven: None, index: 1, next_write: 1 };
+        let mut fixture = Self {
+            view,
+            bucket: BucketId(0),
+            time: 1_000_000,
+            proven: None,
+            index: 1,
+            next_write: 1,
+            knows_places: true,
+        };
         fixture.bucket = fixture.create_bucket("bucket");
         fixture
     }
@@ -66,7 +76,8 @@ impl Fixture {
         assert!(outcome.is_ok() || edits.is_empty(), "a refused command changes nothing");
         check_disjoint(&edits);
         edits.into_iter().for_each(|edit| self.view.edit(edit));
-        check_invariants(&self.view);
+        self.knows_places &= !matches!(command, Command::RestoreBucket(_) | Command::ForkBucket(_));
+        check_invariants(self);
         outcome
     }
 
@@ -240,6 +251,8 @@ struct Name {
     segment: Segment,
     /// Whether that record is in a snapshot, which has it as it was once.
     is_past: bool,
+    /// When its tree was last copied.
+    copied: Option<Hlc>,
 }
 
 /// All names in objects, annotations and parts.
@@ -251,23 +264,24 @@ fn names(view: &MemoryView) -> Vec<Name> {
         let record = query::bucket_by_id(view, bucket).unwrap();
         assert!(records.is_empty() || record.is_some(), "objects without a bucket");
         let is_past = record.as_ref().is_some_and(|record| record.snapshot_of.is_some());
+        let copied = record.as_ref().and_then(|record| record.copied);
         check_versions(view, bucket, record.is_some_and(|record| record.versioning.is_some()));
         for (key, value) in records.iter().filter(|(key, _)| keys::names_writes(key)) {
             let tree = TreeId::Objects(bucket);
             for segment in VersionRecord::decode(value).unwrap().segments() {
-                names.push(Name { tree, key: (*key).clone(), segment: segment.clone(), is_past });
+                names.push(Name { tree, key: (*key).clone(), segment: segment.clone(), is_past, copied });
             }
         }
         for (key, value) in view.records(TreeId::Uploads(bucket)).filter(|(key, _)| keys::is_part(key)) {
             let (tree, segment) = (TreeId::Uploads(bucket), PartRecord::decode(value).unwrap().segment);
-            names.push(Name { tree, key: key.clone(), segment, is_past });
+            names.push(Name { tree, key: key.clone(), segment, is_past, copied: None });
         }
     }
     names
 }
 
 /// The index by write, the repair index and the pins say exactly what the manifests say, and versions are in order.
-fn check_invariants(view: &MemoryView) {
+fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
     let mut index: BTreeMap<WriteId, WriteRecord> = view
         .records(TreeId::Internal)
         .filter_map(|(key, value)| Some((keys::parse_write(key)?, WriteRecord::decode(value).unwrap())))
@@ -283,12 +297,17 @@ fn check_invariants(view: &MemoryView) {
     }
 
     let (mut named, mut repairs) = (BTreeSet::new(), BTreeSet::new());
-    for Name { tree, key, segment, is_past } in names(view) {
+    let names = names(view);
+    let mut counts: BTreeMap<WriteId, usize> = BTreeMap::new();
+    names.iter().for_each(|name| *counts.entry(name.segment.write_id).or_default() += 1);
+    for Name { tree, key, segment, is_past, copied } in names {
         let write_id = segment.write_id;
         let record = index.get(&write_id).unwrap_or_else(|| panic!("{write_id:?} is lost, which {tree:?} names"));
-        let is_new = named.insert(write_id);
-        if !is_past {
-            assert!(is_new, "{write_id:?} is named twice");
+        named.insert(write_id);
+        if !is_past && !record.is_shared && (copied.is_none() || copied < record.first_named) {
+            assert_eq!(counts[&write_id], 1, "{write_id:?} would be retired with one of its names");
+        }
+        if !is_past && !record.is_shared && *knows_places {
             assert_eq!((record.tree, &record.key), (tree, &key), "the index tells where the name is");
         }
         let manifest = record.manifest.as_ref().unwrap_or(&segment);

@@ -198,9 +198,10 @@ fn end_of_version(
         return End::Nothing;
     }
     let is_due = expirations(rules, placed).0.into_iter().any(|due| due <= now);
-    let is_versioned = query::bucket_by_id(view, bucket).unwrap().unwrap().versioning.is_some();
+    let record = query::bucket_by_id(view, bucket).unwrap().unwrap();
+    let is_versioned = record.versioning.is_some();
     let locked = match &placed.version {
-        VersionRecord::Object(object) => object.lock.keeps(now, Governance::Observed),
+        VersionRecord::Object(object) => record.lock.is_some() && object.lock.keeps(now, Governance::Observed),
         VersionRecord::Marker(_) => false,
     };
     match &placed.version {

@@ -10,5 +10,6 @@ mod lifecycle;
 mod model;
 mod object;
 mod repair;
+mod snapshot;
 mod upload;
 mod version;

@@ -50,6 +50,8 @@ pub(super) struct ModelUpload {
 
 #[derive(Debug, Default)]
 pub(super) struct ModelBucket {
+    /// The bucket that it descends from.
+    pub(super) origin: Option<crate::view::BucketId>,
     pub(super) versioning: Option<Versioning>,
     pub(super) lock: Option<BucketLock>,
     pub(super) quota: Option<Quota>,

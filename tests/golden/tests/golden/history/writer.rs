@@ -59,7 +59,13 @@ const MAKERS: [(u64, Maker); 34] = [
 ];
 
 /// What happens besides from level 3 on.
-const MAKERS_OF_LEVEL_3: [(u64, Maker); 5] = [
+const MAKERS_OF_LEVEL_3: [(u64, Maker); 11] = [
+    (2, Writer::set_snapshot),
+    (2, Writer::restore),
+    (1, Writer::fork),
+    (3, Writer::remove_fork),
+    (4, Writer::copy_object),
+    (4, Writer::copy_key),
     (4, Writer::take_snapshot),
     (3, Writer::drop_snapshot),
     (2, Writer::retire_unnamed),

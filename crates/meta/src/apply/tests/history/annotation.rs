@@ -34,7 +34,7 @@ impl History {
         let fresh = if stale { Err(Refusal::BaseChanged { size: held }) } else { Ok(()) };
         let replaced = found.as_ref().and_then(|object| object.annotations.get(name));
         let unlocked = match (&found, replaced) {
-            (Some(object), Some(_)) => object.check_removal(self.fixture.now(), Governance::Observed),
+            (Some(object), Some(_)) => self.check_removal(bucket, object, Governance::Observed),
             _ => Ok(()),
         };
         let expected = check_key(key).and(entered).and(there.map(drop)).and(allowed).and(fresh).and(check_key(name));
@@ -78,7 +78,7 @@ impl History {
         let there = found.as_ref().ok_or(Refusal::NoSuchKey);
         let existed = found.as_ref().is_some_and(|object| object.annotations.contains_key(name));
         let unlocked = match &found {
-            Some(object) if existed => object.check_removal(self.fixture.now(), governance),
+            Some(object) if existed => self.check_removal(bucket, object, governance),
             _ => Ok(()),
         };
         let expected = check_key(key).and(entered).and(there.map(drop)).and(allowed).and(unlocked);

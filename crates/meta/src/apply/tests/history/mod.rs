@@ -3,6 +3,8 @@
 mod annotation;
 mod append;
 mod check;
+mod copy;
+mod fork;
 mod past;
 mod rename;
 mod repair;
@@ -13,14 +15,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use env::UnixMillis;
 use proptest::prelude::*;
 
-use self::past::ModelSnapshot;
+use self::past::{ModelSnapshot, past_step};
 use super::fixture::{Fixture, create_bucket};
 use super::lifecycle::{End, expected_end, rules};
 use super::model::{ModelBucket, ModelVersion, Stored, Subject, condition_on};
 use crate::command::{
-    ANNOTATION_SIZE_MAX, AdvanceIntentEpoch, Command, DeleteBucket, DeleteObject, DeleteVersion, Expire, Lifecycle,
-    ObjectDetail, PutObject, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle, SetObjectDetail,
-    StepLifecycle,
+    ANNOTATION_SIZE_MAX, AdvanceIntentEpoch, Command, DeleteBucket, DeleteObject, DeleteVersion, DropReason, Expire,
+    Lifecycle, ObjectDetail, PutObject, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle,
+    SetObjectDetail, SnapshotTerm, StepLifecycle,
 };
 use crate::level::{self, Level};
 use crate::lifecycle::{self, LifecycleRule, LifecycleRules};
@@ -73,6 +75,14 @@ enum Step {
     DropSnapshot(usize),
     Walk { is_now: bool, is_late: bool },
     ProposeLate(usize),
+    SetSnapshot(usize, SnapshotTerm),
+    ExpireSnapshot(usize),
+    Restore { snapshot: usize, name: usize, ends_rules: bool },
+    Fork { from: usize, bucket: usize },
+    RemoveBucket(usize),
+    CopyObject { from: (usize, usize, usize), bucket: usize, key: usize, stale: bool, condition: usize },
+    CopyKey { from: usize, bucket: usize, key: usize, stale: bool },
+    Compare(usize, usize),
 }
 
 /// Who may end a retention early, and the seconds that it lasts.
@@ -173,10 +183,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (0_u64..100_000).prop_map(Step::Wait),
         1 => Just(Step::Upgrade),
         2 => (1_u32..9).prop_map(Step::Gather),
-        5 => (bucket(), 0_usize..20).prop_map(|(bucket, name)| Step::TakeSnapshot { bucket, name }),
-        3 => any_index().prop_map(Step::DropSnapshot),
-        3 => any::<(bool, bool)>().prop_map(|(is_now, is_late)| Step::Walk { is_now, is_late }),
-        2 => any_index().prop_map(Step::ProposeLate),
+        20 => past_step(),
     ]
 }
 
@@ -262,7 +269,17 @@ impl History {
             Step::Upgrade => self.upgrade(),
             Step::Gather(limit) => self.gather(limit),
             Step::TakeSnapshot { bucket, name } => self.take_snapshot(bucket, name),
-            Step::DropSnapshot(index) => self.drop_snapshot(index),
+            Step::DropSnapshot(index) => self.drop_snapshot(index, DropReason::Requested),
+            Step::ExpireSnapshot(index) => self.drop_snapshot(index, DropReason::Expired),
+            Step::SetSnapshot(index, term) => self.set_snapshot(index, term),
+            Step::Restore { snapshot, name, ends_rules } => self.restore(snapshot, name, ends_rules),
+            Step::Fork { from, bucket } => self.fork(from, bucket),
+            Step::RemoveBucket(bucket) => self.remove_bucket(bucket),
+            Step::CopyObject { from, bucket, key, stale, condition } => {
+                self.copy_object(from, (bucket, KEYS[key]), stale, condition)
+            }
+            Step::CopyKey { from, bucket, key, stale } => self.copy_key(from, (bucket, KEYS[key]), stale),
+            Step::Compare(first, second) => self.compare(first, second),
             Step::Walk { is_now, is_late } => self.walk(is_now, is_late),
             Step::ProposeLate(index) => self.propose_late(index),
             Step::Wait(millis) => self.fixture.time = self.fixture.time.saturating_sub(1000) + millis,
@@ -285,6 +302,12 @@ impl History {
 
     fn newest(&self, bucket: usize, key: &str) -> Option<&ModelVersion> {
         self.buckets[bucket].as_ref()?.1.newest(key)
+    }
+
+    /// Whether a version may be removed: locks bind in buckets that have object lock.
+    fn check_removal(&self, bucket: usize, object: &Stored, governance: Governance) -> Result<(), Refusal> {
+        let has_lock = self.buckets[bucket].as_ref().is_some_and(|(_, model)| model.lock.is_some());
+        if has_lock { object.check_removal(self.fixture.now(), governance) } else { Ok(()) }
     }
 
     /// Checks the name of a new version.
@@ -466,14 +489,14 @@ impl History {
             let id = self.fixture.bucket;
             match self.model(bucket).keys.is_empty() {
                 false => Err(Refusal::BucketNotEmpty),
-                true if self.snapshots.iter().any(|snapshot| snapshot.of == id) => Err(Refusal::HasSnapshots),
-                true => Ok(Reply::Done),
+                true => self.check_no_snapshots(id),
             }
         });
         let command = DeleteBucket { bucket: self.fixture.bucket };
         assert_eq!(self.fixture.apply(Command::DeleteBucket(command)), expected);
         if expected.is_ok() {
             self.buckets[bucket] = None;
+            self.snapshots.retain(|snapshot| snapshot.of != self.fixture.bucket);
         }
     }
 
@@ -548,7 +571,7 @@ impl History {
         let found = self.buckets[bucket].as_ref().and_then(|(_, model)| model.version(key, name));
         let (precondition, allowed) = condition_on(condition, &Subject::of_version(found));
         let object = found.and_then(|found| found.object.as_ref());
-        let unlocked = object.map_or(Ok(()), |object| object.check_removal(self.fixture.now(), governance));
+        let unlocked = object.map_or(Ok(()), |object| self.check_removal(bucket, object, governance));
         let (existed, is_marker) = (found.is_some(), found.is_some() && object.is_none());
         let deletion = self.fixture.deletion(key);
         let DeleteObject { bucket: id, key: owned, write_id, .. } = deletion;
@@ -618,5 +641,18 @@ proptest! {
             history.step(step);
             history.check();
         }
+    }
+
+    #[test]
+    fn histories_full_of_copies_lose_nothing_and_leave_nothing(
+        steps in prop::collection::vec(prop_oneof![step(), past_step()], 1..80),
+    ) {
+        let mut history = History::at(level::HIGHEST);
+        history.create_bucket(0);
+        for step in steps {
+            history.step(step);
+            history.check();
+        }
+        history.walk(true, false);
     }
 }

@@ -1,22 +1,93 @@
 //! Snapshots, and walks over all names, against the model.
 
-use super::{BUCKETS, History};
+use env::UnixMillis;
+use proptest::prelude::*;
+
+use super::{BUCKETS, History, Step};
 use crate::command::{
-    Command, DropSnapshot, EndWalk, GatherManifests, RaiseLevel, RetireUnnamed, SNAPSHOT_COUNT_MAX, TakeSnapshot,
+    Command, DropReason, DropSnapshot, EndWalk, FORK_BASE, GatherManifests, RaiseLevel, RetireUnnamed, SetSnapshot,
+    SnapshotTerm, TakeSnapshot,
 };
 use crate::level;
-use crate::outcome::{Refusal, Reply};
+use crate::outcome::{Outcome, Refusal, Reply};
 use crate::query::{self, NameWalk};
 use crate::record::WriteId;
-use crate::view::View;
+use crate::view::{BucketId, View};
 
 use super::super::model::ModelBucket;
 
 /// Writes that a walk looks at, so that most histories need several.
 const WALK_SIZE: usize = 7;
 
+/// Steps that copy trees and records or end the copies, and plain ones in all buckets alike.
+pub(super) fn past_step() -> impl Strategy<Value = Step> {
+    let (bucket, key, index) = (|| 0..BUCKETS.len(), || 0_usize..2, || 0_usize..1000);
+    let (span, stale) = (|| 0_u64..60_000, || prop::bool::weighted(0.1));
+    let term =
+        prop_oneof![span().prop_map(SnapshotTerm::Lock), prop::option::of(span()).prop_map(SnapshotTerm::Expiry)];
+    prop_oneof![
+        8 => (bucket(), key()).prop_map(|(bucket, key)| {
+            Step::Put { bucket, key, size: 1 << 20, inline: false, condition: 0, retained: None }
+        }),
+        3 => (bucket(), key()).prop_map(|(bucket, key)| Step::Delete { bucket, key, condition: 0 }),
+        6 => (bucket(), 0_usize..20).prop_map(|(bucket, name)| Step::TakeSnapshot { bucket, name }),
+        7 => index().prop_map(Step::DropSnapshot),
+        2 => index().prop_map(Step::ExpireSnapshot),
+        2 => (index(), term).prop_map(|(snapshot, term)| Step::SetSnapshot(snapshot, term)),
+        1 => span().prop_map(Step::Wait),
+        3 => (index(), 0_usize..20, any::<bool>())
+            .prop_map(|(snapshot, name, ends_rules)| Step::Restore { snapshot, name, ends_rules }),
+        4 => (index(), bucket()).prop_map(|(from, bucket)| Step::Fork { from, bucket }),
+        2 => prop_oneof![1 => Just(0), 5 => 1..BUCKETS.len()].prop_map(Step::RemoveBucket),
+        5 => ((index(), key(), index()), bucket(), key(), stale(), 0_usize..3).prop_map(
+            |(from, bucket, key, stale, condition)| Step::CopyObject { from, bucket, key, stale, condition }
+        ),
+        5 => (index(), bucket(), key(), stale())
+            .prop_map(|(from, bucket, key, stale)| Step::CopyKey { from, bucket, key, stale }),
+        2 => (index(), index()).prop_map(|(first, second)| Step::Compare(first, second)),
+        4 => any::<(bool, bool)>().prop_map(|(is_now, is_late)| Step::Walk { is_now, is_late }),
+        2 => index().prop_map(Step::ProposeLate),
+    ]
+}
+
 impl History {
-    fn is_upgraded(&self) -> bool {
+    /// Whether trees and records can be copied.
+    pub(super) fn check_gathered(&self) -> Result<(), Refusal> {
+        if query::are_manifests_gathered(&self.fixture.view).unwrap() { Ok(()) } else { Err(Refusal::Preparing) }
+    }
+
+    /// One of the buckets and snapshots, as a copy of it would be; none before the upgrade.
+    pub(super) fn pick_source(&self, index: usize) -> Option<(BucketId, ModelBucket)> {
+        let buckets = self.buckets.iter().flatten().map(|(id, model)| (*id, model));
+        let all: Vec<_> = buckets.chain(self.snapshots.iter().map(|snapshot| (snapshot.id, &snapshot.model))).collect();
+        let (id, model) = all[index.checked_rem(all.len()).filter(|_| self.is_upgraded())?];
+        Some((id, copy_of(id, model)))
+    }
+
+    /// Notes a new snapshot of a bucket as the model has it.
+    pub(super) fn note_snapshot(&mut self, bucket: usize, name: String) -> &mut ModelSnapshot {
+        let (of, model) = self.buckets[bucket].as_ref().unwrap();
+        let id = query::bucket(&self.fixture.view, &format!("{}--at-{name}", BUCKETS[bucket])).unwrap().unwrap().id;
+        let model = copy_of(*of, model);
+        self.snapshots.push(ModelSnapshot { id, of: *of, name, model, expires: None, locked_until: None });
+        self.snapshots.last_mut().unwrap()
+    }
+
+    pub(super) fn check_name_free(&self, bucket: BucketId, name: &str) -> Result<(), Refusal> {
+        let is_taken = self.snapshots.iter().any(|snapshot| snapshot.of == bucket && snapshot.name == name);
+        if is_taken { Err(Refusal::SnapshotExists) } else { Ok(()) }
+    }
+
+    /// What its snapshots say to the deletion of a bucket.
+    pub(super) fn check_no_snapshots(&self, bucket: BucketId) -> Outcome {
+        match self.snapshots.iter().filter(|snapshot| snapshot.of == bucket).collect::<Vec<_>>()[..] {
+            [] => Ok(Reply::Done),
+            [base] if base.name == FORK_BASE => base.check_unlocked(self.fixture.now()),
+            _ => Err(Refusal::HasSnapshots),
+        }
+    }
+
+    pub(super) fn is_upgraded(&self) -> bool {
         level::OWN_MANIFESTS <= self.fixture.view.level()
     }
 
@@ -38,30 +109,37 @@ impl History {
         }
         let entered = self.enter(bucket);
         let (source, name) = (self.fixture.bucket, format!("s{name}"));
-        let of_bucket = self.snapshots.iter().filter(|snapshot| snapshot.of == source);
-        let expected = entered.and_then(|()| match () {
-            () if !query::are_manifests_gathered(&self.fixture.view).unwrap() => Err(Refusal::Preparing),
-            () if of_bucket.clone().any(|snapshot| snapshot.name == name) => Err(Refusal::SnapshotExists),
-            () if SNAPSHOT_COUNT_MAX <= of_bucket.count() => Err(Refusal::TooManySnapshots),
-            () => Ok(()),
-        });
-        let outcome = self.fixture.apply(Command::TakeSnapshot(TakeSnapshot { bucket: source, name: name.clone() }));
-        assert_eq!(outcome.clone().map(|_| ()), expected);
-        if let Ok(Reply::BucketCreated(id)) = outcome {
-            let ModelBucket { versioning, keys, .. } = self.model(bucket);
-            let model = ModelBucket { versioning: *versioning, keys: keys.clone(), ..ModelBucket::default() };
-            let full_name = format!("{}--at-{name}", BUCKETS[bucket]);
-            assert_eq!(query::bucket(&self.fixture.view, &full_name).unwrap().map(|found| found.id), Some(id));
-            self.snapshots.push(ModelSnapshot { id, of: source, name, model });
+        let expected = entered.and(self.check_gathered()).and(self.check_name_free(source, &name));
+        let outcome = self.fixture.apply(Command::TakeSnapshot(TakeSnapshot::manual(source, name.clone())));
+        assert_eq!(outcome, expected.map(|()| Reply::BucketCreated(self.note_snapshot(bucket, name).id)));
+    }
+
+    pub(super) fn drop_snapshot(&mut self, index: usize, reason: DropReason) {
+        let Some(index) = index.checked_rem(self.snapshots.len()) else { return };
+        let (snapshot, now) = (&self.snapshots[index], self.fixture.now());
+        let is_early = reason == DropReason::Expired && snapshot.expires.is_none_or(|expires| now < expires);
+        let expected = if is_early { Err(Refusal::NotDue) } else { snapshot.check_unlocked(now) };
+        let drop = Command::DropSnapshot(DropSnapshot { snapshot: snapshot.id, reason });
+        assert_eq!(self.fixture.apply(drop.clone()), expected);
+        if expected.is_ok() {
+            self.snapshots.swap_remove(index);
+            assert_eq!(self.fixture.apply(drop), Err(Refusal::NoSuchBucket));
         }
     }
 
-    pub(super) fn drop_snapshot(&mut self, index: usize) {
+    pub(super) fn set_snapshot(&mut self, index: usize, term: SnapshotTerm) {
         let Some(index) = index.checked_rem(self.snapshots.len()) else { return };
-        let ModelSnapshot { id, .. } = self.snapshots.swap_remove(index);
-        let drop = Command::DropSnapshot(DropSnapshot { snapshot: id });
-        assert_eq!(self.fixture.apply(drop.clone()), Ok(Reply::Done));
-        assert_eq!(self.fixture.apply(drop), Err(Refusal::NoSuchBucket));
+        let (snapshot, now) = (&mut self.snapshots[index], self.fixture.now());
+        let end = |span| UnixMillis(now.0 + span);
+        let mut expected = Ok(Reply::Done);
+        match term {
+            SnapshotTerm::Lock(span) if Some(end(span)) < snapshot.locked_until => {
+                expected = Err(Refusal::SnapshotLocked)
+            }
+            SnapshotTerm::Lock(span) => snapshot.locked_until = Some(end(span)),
+            SnapshotTerm::Expiry(span) => snapshot.expires = span.map(end),
+        }
+        assert_eq!(self.fixture.apply(Command::SetSnapshot(SetSnapshot { snapshot: snapshot.id, term })), expected);
     }
 
     /// Walks over all names. What it finds is proposed now, or later, or both.
@@ -121,8 +199,22 @@ impl History {
 
 /// A bucket as it was.
 pub(super) struct ModelSnapshot {
-    id: crate::view::BucketId,
-    pub(super) of: crate::view::BucketId,
+    pub(super) id: BucketId,
+    pub(super) of: BucketId,
     name: String,
     pub(super) model: ModelBucket,
+    pub(super) expires: Option<UnixMillis>,
+    locked_until: Option<UnixMillis>,
+}
+
+impl ModelSnapshot {
+    fn check_unlocked(&self, now: UnixMillis) -> Outcome {
+        if Some(now) < self.locked_until { Err(Refusal::SnapshotLocked) } else { Ok(Reply::Done) }
+    }
+}
+
+/// What a snapshot or a fork of the bucket `id` has.
+fn copy_of(id: BucketId, model: &ModelBucket) -> ModelBucket {
+    let ModelBucket { versioning, origin, .. } = *model;
+    ModelBucket { versioning, origin: origin.or(Some(id)), keys: model.keys.clone(), ..ModelBucket::default() }
 }

@@ -15,8 +15,8 @@ impl History {
         let there = self.current(bucket, target);
         let (target_tags, target_allowed) = condition_on(conditions.1, &Subject::of_current(there));
         let same = if source == target { Err(Refusal::InvalidName) } else { Ok(()) };
-        let unlocked = stored
-            .map_or(Err(Refusal::NoSuchKey), |object| object.check_removal(self.fixture.now(), Governance::Observed));
+        let unlocked =
+            stored.map_or(Err(Refusal::NoSuchKey), |object| self.check_removal(bucket, object, Governance::Observed));
         let found = stored.map_or(Err(Refusal::NoSuchKey), |_| Ok(()));
         let expected = check_key(source).and(check_key(target)).and(same).and(entered).and(found);
         let expected = expected.and(source_allowed).and(target_allowed).and(unlocked);

@@ -1,0 +1,117 @@
+//! Copying the record of an object: its writes get one more name, and are marked as shared for ever.
+
+use super::draft::{Decision, Draft, ResultKey};
+use super::object::{self, Subject, check_precondition};
+use super::version::Key;
+use super::{KEY_SIZE_MAX, annotation, check_name, lifecycle, lock, manifest};
+use crate::command::{CopyDetails, CopyKey, CopyObject, DeleteObject, ObjectBase, Precondition};
+use crate::error::{Error, Result};
+use crate::keys;
+use crate::outcome::{ObjectPut, Refusal, Reply};
+use crate::query;
+use crate::record::{BucketRecord, ObjectRecord, RememberedReply, VersionLock, VersionName, VersionRecord};
+use crate::view::BucketId;
+
+/// Annotations by name, with their small bodies.
+type Annotations = Vec<(String, ObjectRecord)>;
+
+pub(super) fn object(draft: &mut Draft<'_>, command: &CopyObject) -> Decision<Reply> {
+    check_name(&command.key, KEY_SIZE_MAX)?;
+    let result = ResultKey::Write(keys::write_result(command.write_id));
+    if let Some(reply) = draft.remembered(&result)? {
+        return Ok(reply);
+    }
+    let bucket = draft.require_bucket(command.bucket)?;
+    let from = draft.require_source(command.from)?;
+    let source = match command.source_version {
+        None => query::object(draft.view(), command.from, &command.source_key)?,
+        Some(name) => {
+            query::version(draft.view(), command.from, &command.source_key, name)?.and_then(VersionRecord::object)
+        }
+    };
+    check_base(source.as_ref(), Some(&command.source))?;
+    let source = source.ok_or(Refusal::NoSuchKey)?;
+    // Its keys open only among the relatives of its bucket.
+    if source.encryption.is_some() && from.origin.unwrap_or(command.from) != bucket.origin.unwrap_or(command.bucket) {
+        return Err(Refusal::Unrelated.into());
+    }
+    let current = draft.current(command.bucket, &command.key)?;
+    check_precondition(&command.precondition, current.as_ref().map(Subject::of_object))?;
+    let CopyDetails { headers, user_metadata, tags, storage_class, acl, retention, hold } = command.details.clone();
+    let lock = VersionLock { retention, hold };
+    let copy = ObjectRecord { headers, user_metadata, tags, storage_class, acl, lock, ..source };
+    let put = put(draft, (command.bucket, &bucket), &command.key, current, (copy, Vec::new()))?;
+    draft.remember(result, RememberedReply::Put(put.clone()))?;
+    Ok(Reply::ObjectPut(put))
+}
+
+pub(super) fn key(draft: &mut Draft<'_>, command: &CopyKey) -> Decision<Reply> {
+    let CopyKey { from, bucket, ref key, write_id, .. } = *command;
+    check_name(key, KEY_SIZE_MAX)?;
+    let result = ResultKey::Write(keys::write_result(write_id));
+    if let Some(reply) = draft.remembered(&result)? {
+        return Ok(reply);
+    }
+    let record = draft.require_bucket(bucket)?;
+    if draft.require_source(from)?.origin.unwrap_or(from) != record.origin.unwrap_or(bucket) {
+        return Err(Refusal::Unrelated.into());
+    }
+    let (source, current) = (query::object(draft.view(), from, key)?, draft.current(bucket, key)?);
+    check_base(source.as_ref(), command.source.as_ref())?;
+    check_base(current.as_ref(), command.target.as_ref())?;
+    let Some(source) = source else {
+        let deletion = DeleteObject { bucket, key: key.clone(), precondition: Precondition::default(), write_id };
+        return object::delete(draft, &deletion);
+    };
+    let annotations = annotations_of(draft, from, key, &source)?;
+    let copy = ObjectRecord { acl: None, lock: VersionLock::default(), ..source };
+    let put = put(draft, (bucket, &record), key, current, (copy, annotations))?;
+    draft.remember(result, RememberedReply::Put(put.clone()))?;
+    Ok(Reply::ObjectPut(put))
+}
+
+/// Refuses unless the object is the one that the proposer has read.
+fn check_base(found: Option<&ObjectRecord>, expected: Option<&ObjectBase>) -> std::result::Result<(), Refusal> {
+    let is_same = found.map(ObjectBase::of).as_ref() == expected;
+    if is_same { Ok(()) } else { Err(Refusal::BaseChanged { size: found.map(|found| found.size) }) }
+}
+
+fn annotations_of(draft: &Draft<'_>, bucket: BucketId, key: &str, object: &ObjectRecord) -> Result<Annotations> {
+    if object.annotations == 0 {
+        return Ok(Vec::new());
+    }
+    let version = (key, object.version.into());
+    let with_body = |(name, _): (String, ObjectRecord)| {
+        let found = query::annotation(draft.view(), bucket, version, &name)?;
+        Ok((name, found.ok_or(Error::Inconsistent("a listed annotation is not found"))?))
+    };
+    query::annotations(draft.view(), bucket, version)?.into_iter().map(with_body).collect()
+}
+
+/// Makes `copy`, whose segments were read from the state, the version above `current`.
+fn put(
+    draft: &mut Draft<'_>,
+    (bucket, record): (BucketId, &BucketRecord),
+    name: &str,
+    current: Option<ObjectRecord>,
+    (copy, annotations): (ObjectRecord, Annotations),
+) -> Decision<ObjectPut> {
+    let lifecycle = lifecycle::of(draft, bucket, record)?;
+    let key = Key::of(bucket, record, name, lifecycle.as_ref());
+    let version = VersionName::from(object::new_id(draft, &key));
+    for segment in copy.segments() {
+        manifest::share(draft, segment, key.tree(), &key.current())?;
+    }
+    for (name, annotation) in &annotations {
+        for segment in annotation.segments() {
+            manifest::share(draft, segment, key.tree(), &keys::annotation(key.name, version, name))?;
+        }
+    }
+    let lock = lock::of_new_version(draft, record, copy.lock)?;
+    let copy = ObjectRecord { lock, noncurrent_since: None, annotations: annotations.len() as u64, ..copy };
+    let put = object::replace(draft, &key, current, copy)?;
+    for (name, annotation) in annotations {
+        annotation::attach(draft, (&key, version), &name, annotation)?;
+    }
+    Ok(put)
+}

@@ -1,0 +1,35 @@
+//! Restoring a bucket: the tree of a snapshot takes the place of its own, which becomes a snapshot. No name is lost.
+
+use super::draft::{Decision, Draft};
+use super::{lifecycle_index_build, quota, snapshot};
+use crate::command::{RestoreBucket, TakeSnapshot};
+use crate::keys;
+use crate::outcome::{Refusal, Reply};
+use crate::record::BucketRecord;
+use crate::view::TreeId;
+
+pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decision<Reply> {
+    let RestoreBucket { bucket, from, .. } = *command;
+    let record = draft.require_bucket(bucket)?;
+    if draft.require_source(from)?.snapshot_of != Some(bucket) {
+        return Err(Refusal::Unrelated.into());
+    }
+    if record.lock.is_some() {
+        // Versions that were locked since would leave the bucket.
+        return Err(Refusal::Locked.into());
+    }
+    let undo = snapshot::enter(draft, &TakeSnapshot::undo(bucket, command.undo.clone()), &record, bucket)?;
+    draft.copy_tree(TreeId::Objects(from), TreeId::Objects(bucket));
+    if record.quota.is_some() {
+        quota::count_as(draft, bucket, from)?;
+    }
+    let record = match &command.lifecycle {
+        Some((_, configured)) if *configured != record.configured => {
+            return Err(Refusal::VersionChanged { version: record.configured.bits() }.into());
+        }
+        Some((lifecycle, _)) => lifecycle_index_build::replace(draft, bucket, record, Some(lifecycle))?,
+        None => lifecycle_index_build::renew(draft, bucket, record),
+    };
+    draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { copied: Some(draft.now()), ..record });
+    Ok(Reply::BucketCreated(undo))
+}

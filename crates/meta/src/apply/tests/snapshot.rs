@@ -1,0 +1,104 @@
+//! What random histories hardly reach: the last relative, wrong clocks, late schedules, limits, hidden names.
+
+use env::UnixMillis;
+
+use super::fixture::{Fixture, create_bucket};
+use crate::command::{
+    Command, DeleteBucket, DropReason, DropSnapshot, ForkBucket, LogStamp, RestoreBucket, SNAPSHOT_COUNT_MAX,
+    SetSnapshot, SnapshotTerm, TakeSnapshot,
+};
+use crate::outcome::{Refusal, Reply};
+use crate::query;
+use crate::record::{Hlc, SnapshotKind};
+use crate::view::BucketId;
+
+fn take(fixture: &mut Fixture, command: TakeSnapshot) -> BucketId {
+    match fixture.apply(Command::TakeSnapshot(command)) {
+        Ok(Reply::BucketCreated(id)) => id,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn dropping(snapshot: BucketId, reason: DropReason) -> Command {
+    Command::DropSnapshot(DropSnapshot { snapshot, reason })
+}
+
+#[test]
+fn a_clock_that_is_ahead_ends_no_lock_and_expires_nothing() {
+    let mut fixture = Fixture::new();
+    let begin = fixture.time;
+    fixture.proven = Some(begin);
+    let plain = TakeSnapshot::manual(fixture.bucket, "s".to_owned());
+    let snapshot = take(&mut fixture, TakeSnapshot { expiry_millis: Some(100), lock_millis: Some(200), ..plain });
+    fixture.time += 1_000_000;
+    assert_eq!(fixture.refusal(dropping(snapshot, DropReason::Expired)), Refusal::NotDue);
+    fixture.proven = Some(begin + 199);
+    assert_eq!(fixture.refusal(dropping(snapshot, DropReason::Expired)), Refusal::SnapshotLocked);
+    assert_eq!(fixture.refusal(dropping(snapshot, DropReason::Requested)), Refusal::SnapshotLocked);
+    fixture.proven = Some(begin + 200);
+    assert_eq!(fixture.apply(dropping(snapshot, DropReason::Expired)), Ok(Reply::Done));
+}
+
+#[test]
+fn a_schedule_deletes_only_its_own_snapshots_and_only_while_it_is_the_same() {
+    let mut fixture = Fixture::new();
+    let [own, kept] = ["own", "kept"].map(|name| {
+        let plain = TakeSnapshot::manual(fixture.bucket, name.to_owned());
+        take(&mut fixture, TakeSnapshot { kind: SnapshotKind::Scheduled, ..plain })
+    });
+    fixture.apply(Command::SetSnapshot(SetSnapshot { snapshot: kept, term: SnapshotTerm::Expiry(None) })).unwrap();
+    let by = |configured| DropReason::Unscheduled { configured };
+    assert_eq!(fixture.refusal(dropping(kept, by(Hlc::ZERO))), Refusal::NotDue);
+    assert_eq!(fixture.refusal(dropping(own, by(Hlc::from_bits(1)))), Refusal::NotDue);
+    assert_eq!(fixture.apply(dropping(own, by(Hlc::ZERO))), Ok(Reply::Done));
+}
+
+#[test]
+fn no_snapshot_is_hidden_by_an_older_bucket_of_its_name() {
+    let mut fixture = Fixture::new();
+    fixture.create_bucket("bucket--at-x");
+    let command = Command::TakeSnapshot(TakeSnapshot::manual(fixture.bucket, "x".to_owned()));
+    assert_eq!(fixture.refusal(command), Refusal::SnapshotExists);
+}
+
+#[test]
+fn a_bucket_with_as_many_snapshots_as_it_may_have_can_be_restored_but_not_to_those_of_another() {
+    let mut fixture = Fixture::new();
+    let (bucket, other) = (fixture.bucket, fixture.create_bucket("other"));
+    let numbered = |number: u64| TakeSnapshot::manual(bucket, number.to_string());
+    let from = take(&mut fixture, numbered(0));
+    let stamp = LogStamp { index: 1, time: UnixMillis(fixture.time), proven: None };
+    for number in 1..SNAPSHOT_COUNT_MAX {
+        fixture.view.apply(&Command::TakeSnapshot(numbered(number)), stamp).unwrap().unwrap();
+    }
+    assert_eq!(fixture.refusal(Command::TakeSnapshot(numbered(SNAPSHOT_COUNT_MAX))), Refusal::TooManySnapshots);
+    let restore = |bucket| {
+        Command::RestoreBucket(Box::new(RestoreBucket { bucket, from, undo: "undo".to_owned(), lifecycle: None }))
+    };
+    assert_eq!(fixture.refusal(restore(other)), Refusal::Unrelated);
+    assert!(matches!(fixture.apply(restore(bucket)), Ok(Reply::BucketCreated(_))));
+}
+
+#[test]
+fn a_bucket_counts_as_copied_until_its_last_relative_is_gone() {
+    for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+        let mut fixture = Fixture::new();
+        let (bucket, put) = (fixture.bucket, fixture.striped("key", 1000));
+        fixture.put(put).unwrap();
+        let mut from = take(&mut fixture, TakeSnapshot::manual(bucket, "s".to_owned()));
+        let mut removals = vec![dropping(from, DropReason::Requested)];
+        for name in ["child", "grandchild"] {
+            let Command::CreateBucket(fork) = create_bucket(name) else { unreachable!() };
+            fixture.apply(Command::ForkBucket(ForkBucket { from, fork })).unwrap();
+            from = query::bucket(&fixture.view, name).unwrap().unwrap().id;
+            let base = query::snapshots_by_age(&fixture.view, from).unwrap()[0].record.id;
+            fixture.apply(dropping(base, DropReason::Requested)).unwrap();
+            removals.push(Command::RemoveBucket(DeleteBucket { bucket: from }));
+        }
+        let is_copied = order.map(|relative| {
+            fixture.apply(removals[relative].clone()).unwrap();
+            query::bucket_by_id(&fixture.view, bucket).unwrap().unwrap().copied.is_some()
+        });
+        assert_eq!(is_copied, [true, true, false], "{order:?}");
+    }
+}

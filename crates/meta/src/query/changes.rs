@@ -1,0 +1,143 @@
+//! Which keys differ between two buckets or snapshots. Between relatives this costs what has changed, whatever they
+//! hold.
+//!
+//! Current objects are compared by what [`CopyKey`](crate::command::CopyKey) takes along: content, metadata, tags,
+//! encryption and annotations. Time, version id, access control list and lock make no difference.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use super::{annotations, object_without_body};
+use crate::command::ObjectBase;
+use crate::error::{Error, Result};
+use crate::keys;
+use crate::record::ObjectRecord;
+use crate::view::{BucketId, TreeId, View};
+
+/// Which keys to compare.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KeySelection {
+    /// This one.
+    Key(String),
+    /// A page of many.
+    Page {
+        /// What they start with.
+        prefix: String,
+        /// What they lie above.
+        after: Option<String>,
+        /// How many are looked at, of those whose records differ.
+        limit: usize,
+    },
+}
+
+/// A key that differs.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChangedKey {
+    /// The key.
+    pub key: String,
+    /// Its current object on the first side.
+    pub before: Option<ObjectBase>,
+    /// Its current object on the second side.
+    pub after: Option<ObjectBase>,
+}
+
+/// One page of keys that differ.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChangePage {
+    /// In order. There may be none although more follow.
+    pub changes: Vec<ChangedKey>,
+    /// The key after which to go on; `None` at the end.
+    pub next: Option<String>,
+}
+
+/// Whether any record differs, of whichever version.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn differ(view: &dyn View, before: BucketId, after: BucketId) -> Result<bool> {
+    let mut differences = view.diff(TreeId::Objects(before), TreeId::Objects(after), Vec::new()..vec![u8::MAX])?;
+    Ok(differences.next().transpose()?.is_some())
+}
+
+/// The selected keys that differ. A bucket that does not exist counts as empty.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn changed_keys(view: &dyn View, sides: [BucketId; 2], selection: &KeySelection) -> Result<ChangePage> {
+    let (keys, next) = match selection {
+        KeySelection::Key(key) => (vec![key.clone()], None),
+        KeySelection::Page { prefix, after, limit } => {
+            let keys = touched_keys(view, sides, prefix, after.as_deref(), *limit)?;
+            let next = keys.last().filter(|_| keys.len() == *limit).cloned();
+            (keys, next)
+        }
+    };
+    let mut changes = Vec::new();
+    for key in keys {
+        changes.extend(compare(view, sides, key)?);
+    }
+    Ok(ChangePage { changes, next })
+}
+
+/// Whether a key is the same on both sides, or on neither.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn is_same_key(view: &dyn View, sides: [BucketId; 2], key: &str) -> Result<bool> {
+    Ok(compare(view, sides, key.to_owned())?.is_none())
+}
+
+/// The first `limit` keys of which the current record or any annotation differs.
+fn touched_keys(
+    view: &dyn View,
+    sides: [BucketId; 2],
+    prefix: &str,
+    after: Option<&str>,
+    limit: usize,
+) -> Result<Vec<String>> {
+    let start = after.map(|after| format!("{after}\0")).filter(|start| prefix < start.as_str());
+    let range = |tree_key: fn(&str) -> Vec<u8>| -> Range<Vec<u8>> {
+        let end = keys::prefix_end(tree_key(prefix)).expect("the kind bytes of objects are not the last");
+        tree_key(start.as_deref().unwrap_or(prefix))..end
+    };
+    let mut touched = BTreeSet::new();
+    for range in [range(keys::object), range(keys::annotation_prefix)] {
+        let mut of_range = BTreeSet::new();
+        for found in view.diff(TreeId::Objects(sides[0]), TreeId::Objects(sides[1]), range)? {
+            let tree_key = found?.key;
+            let key = keys::parse_object(&tree_key).or_else(|| Some(keys::parse_annotation(&tree_key)?.0));
+            of_range.insert(key.ok_or(Error::Inconsistent("malformed key of an object"))?);
+            if limit <= of_range.len() {
+                break;
+            }
+        }
+        touched.append(&mut of_range);
+    }
+    Ok(touched.into_iter().take(limit).collect())
+}
+
+fn compare(view: &dyn View, [first, second]: [BucketId; 2], key: String) -> Result<Option<ChangedKey>> {
+    let (before, after) = (object_without_body(view, first, &key)?, object_without_body(view, second, &key)?);
+    let is_same = match (&before, &after) {
+        (None, None) => true,
+        (Some(before), Some(after)) if is_alike(before, after) && before.annotations == 0 => true,
+        (Some(before), Some(after)) if is_alike(before, after) => {
+            let before = annotations(view, first, (&key, before.version.into()))?;
+            let after = annotations(view, second, (&key, after.version.into()))?;
+            before.iter().zip(&after).all(|(before, after)| before.0 == after.0 && is_alike(&before.1, &after.1))
+        }
+        _ => false,
+    };
+    let [before, after] = [before, after].map(|object| object.as_ref().map(ObjectBase::of));
+    Ok((!is_same).then_some(ChangedKey { key, before, after }))
+}
+
+fn is_alike(left: &ObjectRecord, right: &ObjectRecord) -> bool {
+    (left.size, &left.etag, &left.checksum) == (right.size, &right.etag, &right.checksum)
+        && (&left.headers, &left.user_metadata, &left.tags) == (&right.headers, &right.user_metadata, &right.tags)
+        && (&left.storage_class, &left.encryption) == (&right.storage_class, &right.encryption)
+        && left.annotations == right.annotations
+}

@@ -1,0 +1,114 @@
+//! What the catalog knows of snapshots and forks besides their records as buckets.
+
+use bytes::Bytes;
+use env::UnixMillis;
+use serde::{Deserialize, Serialize};
+
+use super::{Record, UnknownFields};
+use crate::codec::{FieldReader, FieldWriter, Input, Value};
+use crate::error::CodecError;
+use crate::view::BucketId;
+
+/// Which bucket a snapshot is, and how long it stays.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SnapshotRecord {
+    /// The bucket, which has the objects as they were.
+    pub id: BucketId,
+    /// Why it was taken.
+    pub kind: SnapshotKind,
+    /// When it is deleted, unless it is locked then.
+    pub expires: Option<UnixMillis>,
+    /// Until when nobody can delete it.
+    pub locked_until: Option<UnixMillis>,
+    /// Fields that newer software wrote.
+    pub unknown: UnknownFields,
+}
+
+/// Why a snapshot was taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SnapshotKind {
+    /// Somebody asked for it.
+    Manual,
+    /// By the schedule of its bucket, which also deletes it.
+    Scheduled,
+    /// Before a restore or a merge.
+    Undo,
+    /// When its bucket was made as a fork. Merges compare with it, and it is deleted with the bucket.
+    ForkBase,
+}
+
+impl SnapshotRecord {
+    /// Whether its lock still holds when only `proven` has certainly passed.
+    pub fn is_locked(&self, proven: UnixMillis) -> bool {
+        self.locked_until.is_some_and(|until| proven < until)
+    }
+
+    /// Whether its time is certainly over.
+    pub fn is_expired(&self, proven: UnixMillis) -> bool {
+        self.expires.is_some_and(|expires| expires <= proven)
+    }
+}
+
+impl Record for SnapshotRecord {
+    const KIND: u8 = 0x04;
+
+    fn encode(&self) -> Bytes {
+        let mut fields = FieldWriter::new();
+        fields.value(0, &self.id.0);
+        fields.value(1, &self.kind);
+        fields.option(2, self.expires.as_ref().map(|time| &time.0));
+        fields.option(3, self.locked_until.as_ref().map(|time| &time.0));
+        fields.finish(Self::KIND, &self.unknown)
+    }
+
+    fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
+        let mut fields = FieldReader::open(Self::KIND, encoded)?;
+        let id = BucketId(fields.value(0)?);
+        let kind = fields.value(1)?;
+        let expires = fields.option(2)?.map(UnixMillis);
+        let locked_until = fields.option(3)?.map(UnixMillis);
+        let unknown = fields.finish(encoded)?;
+        Ok(Self { id, kind, expires, locked_until, unknown })
+    }
+}
+
+impl Value for SnapshotKind {
+    fn write(&self, out: &mut Vec<u8>) {
+        out.push(match self {
+            Self::Manual => 0,
+            Self::Scheduled => 1,
+            Self::Undo => 2,
+            Self::ForkBase => 3,
+        });
+    }
+
+    fn read(input: &mut Input<'_>) -> Result<Self, CodecError> {
+        match input.u8()? {
+            0 => Ok(Self::Manual),
+            1 => Ok(Self::Scheduled),
+            2 => Ok(Self::Undo),
+            3 => Ok(Self::ForkBase),
+            _ => Err(CodecError::Invalid("kind of snapshot")),
+        }
+    }
+}
+
+/// Marks a fork that exists.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ForkRecord {
+    /// Fields that newer software wrote.
+    pub(crate) unknown: UnknownFields,
+}
+
+impl Record for ForkRecord {
+    const KIND: u8 = 0x05;
+
+    fn encode(&self) -> Bytes {
+        FieldWriter::new().finish(Self::KIND, &self.unknown)
+    }
+
+    fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
+        let unknown = FieldReader::open(Self::KIND, encoded)?.finish(encoded)?;
+        Ok(Self { unknown })
+    }
+}

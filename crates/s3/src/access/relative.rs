@@ -1,0 +1,82 @@
+//! Permissions of requests that are about a second bucket: snapshots, forks, comparisons and merges.
+
+use iam::{AccessRequest, Action, Resource, may_exclude_objects};
+
+use super::{BucketAccess, ConditionContext, ResourceContext, check_payer, resource_name, snapshot};
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::request::Request;
+
+/// Keys that have nothing in common: a pattern that matches both is one for all keys.
+const UNLIKE_KEYS: [&str; 2] = ["*", "any/other key"];
+
+impl Frontend {
+    /// Whether `request` may do `action` to the bucket or snapshot called `name`.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`, `NoSuchBucket`.
+    pub(crate) async fn authorize_other(
+        &self,
+        request: &mut Request,
+        name: &str,
+        action: Action,
+    ) -> Result<BucketAccess> {
+        let access = self.bucket_access_since(name, request.seen_at).await?;
+        check_payer(request, &access)?;
+        self.check_bucket(request, &access, action)?;
+        Ok(access)
+    }
+
+    /// Whether `request` may do `action` to a bucket.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`.
+    pub(crate) fn check_bucket(&self, request: &Request, access: &BucketAccess, action: Action) -> Result<()> {
+        self.check(request, ResourceContext { access: Some(access), object: None }, action, &access.bucket.name)
+    }
+
+    /// Whether `request` may create a bucket called `name`.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`.
+    pub(crate) fn check_new_name(&self, request: &Request, name: &str) -> Result<()> {
+        self.check(request, ResourceContext::default(), Action::CreateBucket, name)
+    }
+
+    /// Whether `request` may read every object of a bucket or snapshot: forks and merges take them to where the policy
+    /// of this one does not guard them.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`.
+    pub(crate) fn check_reads_all(&self, request: &Request, access: &BucketAccess) -> Result<()> {
+        let BucketAccess { bucket, settings } = access;
+        for key in UNLIKE_KEYS {
+            let resource_context = ResourceContext { access: Some(access), object: None };
+            self.check(request, resource_context, Action::GetObjectVersion, &resource_name(&bucket.name, Some(key)))?;
+        }
+        let name = bucket.snapshot_of.map_or_else(|| bucket.name.clone(), |_| snapshot::resource(bucket, &bucket.name));
+        let context = ConditionContext {
+            request,
+            region: &self.config.region,
+            now: self.env.clock.now(),
+            prefix: None,
+            owner: Some(&bucket.owner),
+            object_tags: None,
+            bucket_tags: settings.deciding_tags(),
+        };
+        let principal = &request.caller.principal;
+        let is_partial = [Action::GetObject, Action::GetObjectVersion].into_iter().any(|action| {
+            let asked = AccessRequest { principal, action, resource: Resource::S3(&name), context: &context };
+            may_exclude_objects(&asked, &name, &request.caller.policies(), &access.policies())
+        });
+        if is_partial {
+            let message = format!("This takes all objects of {name}, and a policy may keep you from reading some.");
+            return Err(Error::with_message(ErrorCode::AccessDenied, message));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,61 @@
+//! Making forks, and removing a bucket with all that is in it.
+
+use http::StatusCode;
+use iam::ObjectOwnership;
+use s3_wire::is_valid_bucket_name;
+use store::bucket::{NewBucket, SNAPSHOT_SEPARATOR};
+
+use crate::access::BucketAccess;
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::operation::bucket::stored;
+use crate::request::Request;
+use crate::response::{self, Response};
+
+/// The tag of a CreateBucket that names the bucket or snapshot of which it makes a fork.
+pub(super) const FORK_OF: &str = "stonecrop:fork-of";
+
+/// `POST ?stonecrop-fork`.
+pub(super) async fn fork_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    request.check_parameters(&["to"])?;
+    let name = request.required("to")?;
+    if !is_valid_bucket_name(name) || name.contains(SNAPSHOT_SEPARATOR) {
+        return Err(Error::new(ErrorCode::InvalidBucketName).detail("BucketName", name));
+    }
+    frontend.check_new_name(&request, name)?;
+    let source = request.access().clone();
+    let fork = NewBucket {
+        region: source.bucket.region.clone(),
+        ..NewBucket::new(name, request.caller.account.canonical_id())
+    };
+    create(frontend, &mut request, &source, fork).await?;
+    Ok(response::empty(StatusCode::NO_CONTENT))
+}
+
+/// Makes a fork for a request that may fork `source` and create `fork`.
+pub(super) async fn create(
+    frontend: &Frontend,
+    request: &mut Request,
+    source: &BucketAccess,
+    mut fork: NewBucket,
+) -> Result<()> {
+    frontend.check_reads_all(request, source)?;
+    // Its objects bring their access control lists along, but not the settings that kept the public out.
+    let (kind, enforced) = stored(&ObjectOwnership::BucketOwnerEnforced);
+    fork.configurations.entry(kind).or_insert(enforced);
+    // What is merged back must not be the only plain text in an encrypted bucket.
+    fork.configurations.extend(source.settings.encryption.as_ref().map(stored));
+    match frontend.store.past().fork(&source.bucket, fork).await {
+        Err(store::Error::BucketExists) => {
+            Err(Error::with_message(ErrorCode::BucketAlreadyExists, "There is a bucket with the name of the fork."))
+        }
+        made => Ok(made?),
+    }
+}
+
+/// `POST ?stonecrop-remove`.
+pub(super) async fn remove_bucket(frontend: &Frontend, request: Request) -> Result<Response> {
+    request.check_parameters(&[])?;
+    frontend.store.buckets().remove(request.found()).await?;
+    Ok(response::empty(StatusCode::NO_CONTENT))
+}

@@ -1,0 +1,194 @@
+//! [`Past`]: snapshots of buckets, and the restores and forks that are made of them. Each is one command, whatever the
+//! bucket holds. `keys` compares, restores and merges key by key; `schedule` says which snapshots to take and to keep.
+
+mod keys;
+mod schedule;
+
+use env::UnixMillis;
+use meta::command::{CreateBucket, ForkBucket, RestoreBucket, SetBucketConfiguration, SetSnapshot};
+pub use meta::command::{ObjectBase, SnapshotTerm, TakeSnapshot};
+pub use meta::query::{ChangePage, ChangedKey, KeySelection};
+pub use meta::record::SnapshotKind;
+use meta::{Command, View, level, query};
+
+pub use self::keys::{Conflicts, Fate, Plan};
+pub use self::schedule::{Schedule, is_time_name, time_name};
+use crate::bucket::{Bucket, BucketId, NewBucket, SNAPSHOT_SEPARATOR, Usage};
+use crate::error::{Error, Result};
+use crate::lifecycle::Lifecycle;
+use crate::metadata::Metadata;
+
+/// Bodies that are compared to tell what one snapshot would free, which bounds the memory; and for a whole list, which
+/// bounds the time.
+const COMPARED_MAX: usize = 200_000;
+const COMPARED_TOTAL_MAX: usize = 2_000_000;
+
+/// A snapshot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Snapshot {
+    /// The bucket that it is.
+    pub bucket: Bucket,
+    /// Why it was taken.
+    pub kind: SnapshotKind,
+    /// When it is deleted, unless it is locked then.
+    pub expires: Option<UnixMillis>,
+    /// Until when nobody can delete it.
+    pub locked_until: Option<UnixMillis>,
+}
+
+/// What a snapshot holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SnapshotSize {
+    /// All that it shows.
+    pub usage: Usage,
+    /// Bytes that deleting it alone frees at most; `None` where too much has changed to count them.
+    pub frees: Option<u64>,
+}
+
+impl Snapshot {
+    fn of(query::Snapshot { bucket, record }: query::Snapshot, found_at: u64) -> Self {
+        Self {
+            bucket: Bucket::of(bucket, found_at),
+            kind: record.kind,
+            expires: record.expires,
+            locked_until: record.locked_until,
+        }
+    }
+
+    /// Its name among the snapshots of its bucket.
+    pub fn name(&self) -> &str {
+        self.bucket.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default()
+    }
+}
+
+/// Takes and finds snapshots; restores, forks, compares and merges buckets. What changes anything fails with
+/// `UpgradeUnfinished` below level 3.
+#[derive(Clone, Copy)]
+pub struct Past<'a> {
+    pub(crate) metadata: &'a Metadata,
+}
+
+impl Past<'_> {
+    /// Keeps a bucket as it is now. The caller has checked the name.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `BucketExists`, `TooManySnapshots`.
+    pub async fn take(self, snapshot: TakeSnapshot) -> Result<()> {
+        self.propose(Command::TakeSnapshot(snapshot)).await
+    }
+
+    /// The snapshot that has this name among those of a bucket.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchSnapshot`.
+    pub async fn find(self, bucket: &Bucket, name: &str) -> Result<Snapshot> {
+        let reading = self.metadata.read().await?;
+        let (id, name, found_at) = (bucket.id, name.to_owned(), reading.index);
+        let found = self.metadata.ask_little(reading, move |view| query::snapshot_by_name(view, id, &name)).await?;
+        found.map(|found| Snapshot::of(found, found_at)).ok_or(Error::NoSuchSnapshot)
+    }
+
+    /// The snapshots of a bucket, the oldest first.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn list(self, bucket: &Bucket) -> Result<Vec<Snapshot>> {
+        let reading = self.metadata.read_since(bucket.found_at).await?;
+        let (id, found_at) = (bucket.id, reading.index);
+        let found = self.metadata.ask(reading, move |view| query::snapshots_by_age(view, id)).await?;
+        Ok(found.into_iter().map(|found| Snapshot::of(found, found_at)).collect())
+    }
+
+    /// As [`Past::list`], with what each holds.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn list_with_sizes(self, bucket: &Bucket) -> Result<Vec<(Snapshot, SnapshotSize)>> {
+        let reading = self.metadata.read_since(bucket.found_at).await?;
+        let (id, found_at) = (bucket.id, reading.index);
+        let measure = move |view: &dyn View| {
+            let found = query::snapshots_by_age(view, id)?;
+            let states: Vec<BucketId> = found.iter().map(|snapshot| snapshot.bucket.id).chain([id]).collect();
+            Ok(found.into_iter().map(|found| Snapshot::of(found, found_at)).zip(sizes(view, &states)?).collect())
+        };
+        self.metadata.ask(reading, measure).await
+    }
+
+    /// Changes how long a snapshot stays.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `SnapshotLocked` for a lock that would end sooner than the one that it has.
+    pub async fn set_term(self, snapshot: &Bucket, term: SnapshotTerm) -> Result<()> {
+        self.propose(Command::SetSnapshot(SetSnapshot { snapshot: snapshot.id, term })).await
+    }
+
+    /// The schedule of a bucket.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn schedule(self, bucket: &Bucket) -> Result<Option<Schedule>> {
+        let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
+        self.metadata.ask_little(reading, move |view| Schedule::of(view, id)).await
+    }
+
+    /// Sets the schedule of a bucket, or removes it: the snapshots that it took stay then.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn set_schedule(self, bucket: &Bucket, schedule: Option<&Schedule>) -> Result<()> {
+        level::require(self.metadata.read_since(bucket.found_at).await?.view.as_ref(), level::OWN_MANIFESTS)?;
+        let value = schedule.map(|schedule| schedule.text().as_bytes().to_vec());
+        let command = SetBucketConfiguration { bucket: bucket.id, kind: Schedule::KIND, value };
+        self.propose(Command::SetBucketConfiguration(command)).await
+    }
+
+    /// Gives a bucket all versions of its snapshot `from` in place of its own, which become the snapshot `undo`; and
+    /// other lifecycle rules, if there are any.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `BucketExists` (`undo`), `TooManySnapshots`, `Locked` if it has object lock, `ConcurrentChange`.
+    pub async fn restore(self, bucket: &Bucket, from: &Bucket, undo: &str, lifecycle: Option<Lifecycle>) -> Result<()> {
+        let lifecycle = lifecycle.map(|lifecycle| (lifecycle, bucket.configured));
+        let command = RestoreBucket { bucket: bucket.id, from: from.id, undo: undo.to_owned(), lifecycle };
+        self.propose(Command::RestoreBucket(Box::new(command))).await
+    }
+
+    /// Creates a bucket with all versions of a bucket or snapshot.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `BucketExists`, `TooManySnapshots`.
+    pub async fn fork(self, from: &Bucket, fork: NewBucket) -> Result<()> {
+        let NewBucket { name, owner, region, has_lock, configurations } = fork;
+        let fork = CreateBucket { name, owner, region, has_lock, configurations };
+        self.propose(Command::ForkBucket(ForkBucket { from: from.id, fork })).await
+    }
+
+    async fn propose(self, command: Command) -> Result<()> {
+        self.metadata.propose(command).await?;
+        Ok(())
+    }
+}
+
+/// What each state of a bucket holds but the last, which is the present.
+fn sizes(view: &dyn View, states: &[BucketId]) -> meta::Result<Vec<SnapshotSize>> {
+    let (mut sizes, mut left) = (Vec::new(), COMPARED_TOTAL_MAX);
+    for (position, pair) in states.windows(2).enumerate() {
+        let neighbours: Vec<BucketId> = states[..position].last().copied().into_iter().chain([pair[1]]).collect();
+        let mut budget = left.min(COMPARED_MAX);
+        left -= budget;
+        let frees = query::exclusive_bytes(view, pair[0], &neighbours, &mut budget)?;
+        left += budget;
+        let summary = query::bucket_usage(view, pair[0])?;
+        sizes.push(SnapshotSize { usage: Usage { objects: summary.objects, bytes: summary.bytes }, frees });
+    }
+    Ok(sizes)
+}

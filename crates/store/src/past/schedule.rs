@@ -1,0 +1,217 @@
+//! [`Schedule`]: when snapshots of a bucket are taken, and which of them stay.
+//!
+//! A rule counts periods that have a snapshot, and never compares with the present: neither a wrong clock nor a bucket
+//! that stands still makes snapshots go.
+
+use std::time::Duration;
+
+use env::UnixMillis;
+use meta::{View, query};
+use time::OffsetDateTime;
+
+use crate::bucket::{BucketId, ConfigurationKind};
+use crate::error::{Error, Result};
+
+const HOUR: u64 = 3_600_000;
+const DAY: u64 = 24 * HOUR;
+/// Snapshots that a schedule may keep. The rest of a bucket's are for people.
+const KEPT_MAX: u64 = 1800;
+const WORD_COUNT_MAX: usize = 8;
+const SPAN_MAX: u64 = 36_500 * DAY;
+const SYNTAX: &str = "A schedule has up to 8 of hourly:N, daily:N, weekly:N, monthly:N, every:PERIOD:SPAN and lock:SPAN, \
+                      such as 'every:5m:24h daily:30 lock:1d'. Times are a number with s, m, h or d";
+
+/// Rules such as `hourly:24 daily:30`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Schedule {
+    text: String,
+    /// Each keeps the first snapshot of so many periods. Never empty.
+    rules: Vec<(Period, u64)>,
+    /// For how long each snapshot is locked.
+    pub(crate) lock_millis: Option<u64>,
+}
+
+/// How a rule divides time, in UTC.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Period {
+    Millis(u64),
+    Week,
+    Month,
+}
+
+impl Period {
+    /// Tells the period of `time` from others.
+    fn number(self, time: UnixMillis) -> u64 {
+        match self {
+            Self::Millis(length) => time.0 / length,
+            // Weeks begin on Mondays, and 1970 began on a Thursday.
+            Self::Week => (time.0 / DAY + 3) / 7,
+            Self::Month => time.0 / DAY + 1 - u64::from(calendar(time).day()),
+        }
+    }
+
+    fn millis_min(self) -> u64 {
+        match self {
+            Self::Millis(length) => length,
+            Self::Week => 7 * DAY,
+            Self::Month => 28 * DAY,
+        }
+    }
+}
+
+impl Schedule {
+    /// Which configuration of a bucket it is.
+    pub(crate) const KIND: ConfigurationKind = ConfigurationKind::new(29).expect("not zero");
+
+    /// Reads rules between spaces.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidRequest`, which says what is wrong.
+    pub fn parse(text: &str) -> Result<Self> {
+        let schedule = Self::read(text).ok_or(Error::InvalidRequest(SYNTAX))?;
+        let locked = |period: Period| schedule.lock_millis.unwrap_or(0).div_ceil(period.millis_min());
+        let kept: u64 = schedule.rules.iter().map(|(period, count)| locked(*period).max(*count)).sum();
+        if KEPT_MAX < kept {
+            return Err(Error::InvalidRequest("A schedule keeps at most 1800 snapshots, the locked ones included"));
+        }
+        Ok(schedule)
+    }
+
+    fn read(text: &str) -> Option<Self> {
+        let words: Vec<&str> = text.split_whitespace().collect();
+        let (mut rules, mut lock_millis) = (Vec::new(), None);
+        for word in &words {
+            match word.split(':').collect::<Vec<_>>()[..] {
+                ["hourly", count] => rules.push((Period::Millis(HOUR), number(count)?)),
+                ["daily", count] => rules.push((Period::Millis(DAY), number(count)?)),
+                ["weekly", count] => rules.push((Period::Week, number(count)?)),
+                ["monthly", count] => rules.push((Period::Month, number(count)?)),
+                ["every", period, kept] => {
+                    let period = span(period)?;
+                    rules.push((Period::Millis(period), span(kept).filter(|kept| period <= *kept)?.div_ceil(period)));
+                }
+                ["lock", locked] if lock_millis.is_none() => lock_millis = Some(span(locked)?),
+                _ => return None,
+            }
+        }
+        (!rules.is_empty() && words.len() <= WORD_COUNT_MAX).then(|| Self { text: words.join(" "), rules, lock_millis })
+    }
+
+    /// The schedule of a bucket.
+    pub(crate) fn of(view: &dyn View, bucket: BucketId) -> meta::Result<Option<Self>> {
+        let Some(stored) = query::bucket_configuration(view, bucket, Self::KIND)? else { return Ok(None) };
+        let schedule = std::str::from_utf8(&stored).ok().and_then(Self::read);
+        schedule.map(Some).ok_or(meta::Error::Inconsistent("the schedule of a bucket cannot be read"))
+    }
+
+    /// As it is written.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Whether it locks its snapshots.
+    pub fn locks(&self) -> bool {
+        self.lock_millis.is_some()
+    }
+
+    /// Whether a period has begun since the last snapshot.
+    pub(crate) fn is_due(&self, last: UnixMillis, now: UnixMillis) -> bool {
+        self.rules.iter().any(|(period, _)| period.number(last) != period.number(now))
+    }
+
+    /// For how long from `now` no period begins, at least.
+    pub(crate) fn pause(&self, now: UnixMillis) -> Duration {
+        let steps =
+            self.rules.iter().map(|(period, _)| if let Period::Millis(length) = period { *length } else { DAY });
+        Duration::from_millis(steps.map(|step| step - now.0 % step).min().unwrap_or(DAY))
+    }
+
+    /// Which of the snapshots stay that were taken at these times, in this order. The last one always does.
+    pub(crate) fn keeps(&self, taken: &[UnixMillis]) -> Vec<bool> {
+        let mut kept: Vec<bool> = (1..=taken.len()).map(|count| count == taken.len()).collect();
+        for (period, count) in &self.rules {
+            let is_first = |position: &usize| {
+                *position == 0 || period.number(taken[position - 1]) != period.number(taken[*position])
+            };
+            for (position, _) in (0..taken.len()).rev().filter(is_first).zip(0..*count) {
+                kept[position] = true;
+            }
+        }
+        kept
+    }
+}
+
+/// The name of a snapshot that is called after its time: `20261218t140000z`.
+pub fn time_name(time: UnixMillis) -> String {
+    let time = calendar(time);
+    let ((year, month, day), (hour, minute, second)) = (time.to_calendar_date(), time.to_hms());
+    format!("{year:04}{:02}{day:02}t{hour:02}{minute:02}{second:02}z", u8::from(month))
+}
+
+/// Whether a name is of that form. Whoever could choose one could take the names of a schedule beforehand.
+pub fn is_time_name(name: &str) -> bool {
+    name.bytes().map(|byte| if byte.is_ascii_digit() { b'0' } else { byte }).eq(*b"00000000t000000z")
+}
+
+fn calendar(time: UnixMillis) -> OffsetDateTime {
+    OffsetDateTime::from_unix_timestamp_nanos(i128::from(time.0) * 1_000_000).unwrap_or(OffsetDateTime::UNIX_EPOCH)
+}
+
+fn number(text: &str) -> Option<u64> {
+    text.parse::<u32>().ok().filter(|number| 0 < *number).map(u64::from)
+}
+
+/// Milliseconds of a time such as `15m`.
+fn span(text: &str) -> Option<u64> {
+    let units = [('s', 1000), ('m', 60_000), ('h', HOUR), ('d', DAY)];
+    let millis = units.into_iter().find_map(|(unit, millis)| Some(number(text.strip_suffix(unit)?)? * millis));
+    millis.filter(|millis| *millis <= SPAN_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// 1 January 2026.
+    const NEW_YEAR: u64 = 20_454 * DAY;
+
+    /// What is left when a bucket changes at these times.
+    fn follow(schedule: &str, times: impl IntoIterator<Item = u64>) -> Vec<String> {
+        let (schedule, mut taken) = (Schedule::parse(schedule).unwrap(), Vec::new());
+        for now in times.into_iter().map(|time| UnixMillis(NEW_YEAR + time)) {
+            if taken.last().is_none_or(|last| schedule.is_due(*last, now)) {
+                taken.push(now);
+            }
+            let mut kept = schedule.keeps(&taken).into_iter();
+            taken.retain(|_| kept.next().unwrap());
+        }
+        taken.into_iter().map(time_name).collect()
+    }
+
+    #[test]
+    fn a_year_leaves_the_first_snapshot_of_each_of_the_newest_periods() {
+        let left = follow("hourly:2 daily:2 weekly:2 monthly:2", (0..2 * 8760).map(|half| half * HOUR / 2));
+        let expected = ["1101t00", "1201t00", "1221t00", "1228t00", "1230t00", "1231t00", "1231t22", "1231t23"];
+        assert_eq!(left, expected.map(|time| format!("2026{time}0000z")));
+        assert!(left.iter().all(|name| is_time_name(name)));
+    }
+
+    #[test]
+    fn a_clock_that_jumps_ahead_and_back_costs_one_snapshot_and_stops_nothing() {
+        let left = follow("every:1h:4h", [0, HOUR, 2 * HOUR, 365 * DAY, 3 * HOUR]);
+        assert_eq!(left, ["20260101t010000z", "20260101t020000z", "20270101t000000z", "20260101t030000z"]);
+    }
+
+    #[test]
+    fn what_is_no_schedule_or_keeps_too_much_is_refused() {
+        let malformed = ["", "lock:1d", "hourly", "hourly:0", "yearly:1", "every:0s:1h", "every:1h:1m", "every:1:ä"];
+        for text in malformed.into_iter().chain(["hourly:1801", "every:1m:1h lock:2d", "daily:1 lock:1d lock:2d"]) {
+            assert!(Schedule::parse(text).is_err(), "{text}");
+        }
+        assert_eq!(
+            Schedule::parse(" every:1m:24h  hourly:72 lock:1d").unwrap().text(),
+            "every:1m:24h hourly:72 lock:1d"
+        );
+    }
+}
