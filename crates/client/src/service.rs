@@ -126,6 +126,23 @@ impl Service {
         self.pool.ask(&Call::new(method, path).with_body(document.unwrap_or_default())).await.map(drop)
     }
 
+    /// Sends one of the requests that Stonecrop adds to S3, such as `snapshots`, and returns the body of its answer.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn extension(
+        &self,
+        method: Method,
+        bucket: &str,
+        name: &str,
+        parameters: &[(&str, String)],
+    ) -> Result<Bytes> {
+        let mut path = format!("{}?stonecrop-{name}", bucket_path(bucket));
+        path.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
+        self.pool.ask(&Call::new(method, path)).await.map(Response::into_body)
+    }
+
     /// An address at which anybody may do `method` with an object, for so long from now on.
     ///
     /// # Errors

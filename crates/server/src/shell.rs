@@ -8,13 +8,14 @@ use std::process::ExitCode;
 use anyhow::Context;
 use env::Env;
 use shell::{
-    Access, Afterwards, BucketOptions, Compared, CopyOptions, Existing, Filter, FindOptions, Form, Keys, ListOptions,
-    Mode, NewAlias, Output, Remains, RemoveOptions, Shell, Surroundings, SyncOptions, UndoOptions,
+    Access, Afterwards, BucketOptions, Compared, Consent, CopyOptions, Existing, Filter, FindOptions, Form, Keys,
+    ListOptions, Mode, NewAlias, Output, Past, Remains, RemoveOptions, RestoreOptions, Shell, Surroundings,
+    SyncOptions, UndoOptions,
 };
 
 use crate::cli::{
-    AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, RemoveArguments,
-    ServiceArguments, ShellCommand, SyncArguments, With,
+    AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
+    RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
 use crate::credentials::ROOT;
 use crate::exit::WRONG_USE;
@@ -103,7 +104,11 @@ async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Result<ExitCo
         }
         ShellCommand::Diff(With { own, .. }) => {
             let compared = if own.checksum { Compared::Content } else { Compared::Size };
-            let count = shell.diff(&own.first, &own.second, compared).await?;
+            let count = if own.changes {
+                shell.past().diff_changes(&own.first, &own.second).await?
+            } else {
+                shell.diff(&own.first, &own.second, compared).await?
+            };
             return Ok(if count == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
         other => change(shell, other).await?,
@@ -118,6 +123,10 @@ async fn change(shell: &Shell, command: ShellCommand) -> shell::Result<()> {
             let (with_lock, with_versioning) = (own.with_lock, own.with_versioning);
             let options = BucketOptions { with_lock, with_versioning, may_exist: own.ignore_existing };
             shell.make_buckets(&own.places, options).await
+        }
+        ShellCommand::Past(command) => travel(&shell.past(), command).await,
+        ShellCommand::Rb(With { own, .. }) if own.with_objects => {
+            shell.past().remove_with_objects(&own.places, consent(own.yes)).await
         }
         ShellCommand::Rb(With { own, .. }) => {
             let remains = if own.force { Remains::Delete } else { Remains::Refuse };
@@ -144,6 +153,41 @@ async fn change(shell: &Shell, command: ShellCommand) -> shell::Result<()> {
             AliasAction::Remove { name } => shell.remove_alias(&name),
         },
         other => unreachable!("{other:?} is carried out before"),
+    }
+}
+
+async fn travel(past: &Past, command: PastCommand) -> shell::Result<()> {
+    match command {
+        PastCommand::Snapshot(command) => snapshot(past, command).await,
+        PastCommand::Restore(With { own, .. }) => {
+            let (to, mode, consent) = (own.to.filter(|_| !own.undo), mode(own.dry_run), consent(own.yes));
+            past.restore(&own.place, &RestoreOptions { to, keeps_lifecycle: own.keep_lifecycle, mode, consent }).await
+        }
+        PastCommand::Fork(With { own, .. }) => past.fork(&own.bucket, &own.fork, own.at.as_deref()).await,
+        PastCommand::Merge(With { own, .. }) => {
+            past.merge(&own.source, &own.target, own.conflicts, mode(own.dry_run)).await
+        }
+    }
+}
+
+async fn snapshot(past: &Past, command: SnapshotCommand) -> shell::Result<()> {
+    match command {
+        SnapshotCommand::Create(With { own, .. }) => {
+            past.take_snapshot(&own.bucket, own.name, (own.lock, own.expire), consent(own.yes)).await
+        }
+        SnapshotCommand::List(With { own, .. }) => past.list_snapshots(&own.bucket).await,
+        SnapshotCommand::Delete(With { own, .. }) => {
+            past.delete_snapshots(&own.bucket, (&own.names, own.older_than), mode(own.dry_run), consent(own.yes)).await
+        }
+        SnapshotCommand::Lock(With { own, .. }) => {
+            past.lock_snapshot(&own.bucket, own.name, own.time, consent(own.yes)).await
+        }
+        SnapshotCommand::Expire(With { own, .. }) => {
+            past.expire_snapshot(&own.bucket, own.name, own.time.filter(|_| !own.never)).await
+        }
+        SnapshotCommand::Schedule(With { own, .. }) => {
+            past.schedule_snapshots(&own.bucket, &own.rules, consent(own.yes)).await
+        }
     }
 }
 
@@ -188,6 +232,10 @@ async fn remove(shell: &Shell, own: RemoveArguments) -> shell::Result<()> {
         filter: filter(own.filter),
     };
     shell.telling(own.verbose).remove(&own.places, &options).await
+}
+
+fn consent(yes: bool) -> Consent {
+    if yes { Consent::Given } else { Consent::Ask }
 }
 
 fn mode(dry_run: bool) -> Mode {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use client::Refusal;
 
-use crate::text::printable;
+use crate::text::{count, printable};
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -126,6 +126,43 @@ pub enum Error {
         /// Why it failed.
         source: client::Error,
     },
+    /// Do what the server says.
+    #[error("{}: {}", printable(.place), printable(.message))]
+    Refused {
+        /// What was asked for.
+        place: String,
+        /// What the server says.
+        message: String,
+    },
+    /// Ask a Stonecrop that has snapshots.
+    #[error("{}: this service has no snapshots and forks", printable(.place))]
+    NoPast {
+        /// What was asked for.
+        place: String,
+    },
+    /// Look at `stonecrop snapshot list`.
+    #[error("{} has no snapshot {}", printable(.bucket), printable(.wanted))]
+    NoSnapshot {
+        /// The bucket.
+        bucket: String,
+        /// Which one was looked for.
+        wanted: String,
+    },
+    /// Say which side wins.
+    #[error("both sides have changed {}, so nothing was merged: --conflicts says which side wins", count(*.keys, "key"))]
+    Conflicts {
+        /// How many there are.
+        keys: u64,
+    },
+    /// Do it again: something else wrote at the same time.
+    #[error("left alone, as somebody wrote meanwhile: {}", count(*.keys, "key"))]
+    Skipped {
+        /// How many there are.
+        keys: u64,
+    },
+    /// The answer to a question was no.
+    #[error("nothing was changed")]
+    Declined,
     /// Standard input or output is closed or broken.
     #[error("cannot read or write: {0}")]
     Pipe(io::Error),
@@ -176,7 +213,9 @@ fn explain(place: &str, error: &client::Error) -> String {
         }
         "AccessDenied" | "Forbidden" => format!("{place}: access is denied to this user"),
         "BucketAlreadyOwnedByYou" => format!("{place}: the bucket is there already"),
-        "BucketNotEmpty" => format!("{place}: the bucket is not empty: --force deletes what is in it"),
+        "BucketNotEmpty" if !message.contains("snapshots") => {
+            format!("{place}: the bucket is not empty: --force deletes what is in it")
+        }
         _ => format!("{place}: {} ({})", printable(message.trim_end_matches('.')), printable(&code)),
     }
 }

@@ -5,7 +5,7 @@
 //! (`tree`, `compare`) and has a `run` carry it out, whose `transfer` moves single files.
 //!
 //! Invariants: a name stands for all of the bytes or for nothing, whenever the command is killed. No key leads out of
-//! the folder that it is copied into. Any S3 service will do: this crate knows nothing of our server.
+//! the folder that it is copied into. Any S3 service will do, but for snapshots, restores and forks (`past`).
 
 mod alias;
 mod buckets;
@@ -20,6 +20,7 @@ mod find;
 mod links;
 mod list;
 mod output;
+mod past;
 mod pattern;
 mod place;
 mod progress;
@@ -49,6 +50,7 @@ pub use find::FindOptions;
 pub use links::Access;
 pub use list::ListOptions;
 pub use output::{Form, Output};
+pub use past::{Consent, Past, RestoreOptions};
 pub use pattern::Filter;
 pub use public::Openness;
 pub use remove::RemoveOptions;

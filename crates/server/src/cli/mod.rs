@@ -25,8 +25,8 @@ pub(crate) use container::without_image;
 pub(crate) use key::{KeyAction, KeyArguments};
 pub(crate) use server::ServerArguments;
 pub(crate) use shell::{
-    AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, RemoveArguments,
-    ServiceArguments, ShellCommand, SyncArguments, With,
+    AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
+    RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
 
 use crate::config;

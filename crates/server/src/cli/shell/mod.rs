@@ -2,6 +2,7 @@
 
 mod copies;
 mod objects;
+mod past;
 mod span;
 
 use std::ffi::OsString;
@@ -14,6 +15,7 @@ pub(crate) use objects::{
     MakeBucketArguments, Openness, PublicArguments, PutArguments, RemoveArguments, RemoveBucketArguments,
     ShareArguments, StatArguments, UndoArguments, UsageArguments, VersionsArguments,
 };
+pub(crate) use past::{PastCommand, SnapshotCommand};
 
 /// What is done with buckets, objects and files. `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY` and paths name them.
 #[derive(Debug, Subcommand)]
@@ -58,6 +60,8 @@ pub(crate) enum ShellCommand {
     Undo(With<UndoArguments>),
     /// Give services short names.
     Alias(With<AliasArguments>),
+    #[command(flatten)]
+    Past(PastCommand),
 }
 
 impl ShellCommand {
@@ -84,6 +88,7 @@ impl ShellCommand {
             | Self::Versions(With { service, .. })
             | Self::Undo(With { service, .. })
             | Self::Alias(With { service, .. }) => service,
+            Self::Past(command) => command.service(),
         }
     }
 }

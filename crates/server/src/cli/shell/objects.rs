@@ -151,6 +151,11 @@ pub(crate) struct DiffArguments {
     /// Compare files of one size by their checksums.
     #[arg(long)]
     pub(crate) checksum: bool,
+
+    /// Have the server tell what was added, replaced and deleted between a bucket and its snapshots or forks. Exact,
+    /// and takes time only for what has changed.
+    #[arg(long, conflicts_with = "checksum")]
+    pub(crate) changes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -181,6 +186,14 @@ pub(crate) struct RemoveBucketArguments {
     /// Delete all that is in them first, with all versions.
     #[arg(long)]
     pub(crate) force: bool,
+
+    /// Have the server remove them with all that is in them, in one step.
+    #[arg(long, conflicts_with = "force")]
+    pub(crate) with_objects: bool,
+
+    /// Do not ask.
+    #[arg(long, short, requires = "with_objects")]
+    pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]

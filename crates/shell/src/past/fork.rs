@@ -1,0 +1,84 @@
+//! `fork`, `merge`, and `rb --with-objects`.
+
+use http::Method;
+use serde_json::json;
+
+use super::changes::{Pages, is_left};
+use super::{Consent, Past, ask};
+use crate::text::{count, number};
+use crate::{Error, Mode, Result};
+
+impl Past {
+    /// Makes a bucket with all that `source` has, or had in its snapshot `at`.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with a name, and what the service says.
+    pub async fn fork(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
+        let (mut source, fork) = self.buckets_named(source, fork)?;
+        if let Some(name) = at {
+            source.bucket = format!("{}--at-{name}", source.bucket);
+        }
+        ask::<()>(&source, Method::POST, "fork", &[("to", fork.bucket.clone())]).await?;
+        let event = json!({ "status": "success", "action": "fork", "source": source.bucket, "bucket": fork.bucket });
+        self.output.tell(&event, || format!("made {} as a fork of {}", fork.shown(), source.shown()))
+    }
+
+    /// Gives `target` what has changed in a fork. `conflicts` is `source`, `target` or `newest`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Conflicts`] if there are any and no side wins; what is wrong with a name, and what the service says.
+    pub async fn merge(&self, fork: &str, target: &str, conflicts: Option<String>, mode: Mode) -> Result<()> {
+        let (fork, target) = self.buckets_named(fork, target)?;
+        let pages = |last| {
+            let rule = conflicts.clone().map(|rule| ("conflicts", rule));
+            Pages::new(
+                &target,
+                Method::POST,
+                "merge",
+                [("from", fork.bucket.clone()), last].into_iter().chain(rule).collect(),
+            )
+        };
+        let (what, trial) = (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
+        if mode == Mode::DryRun {
+            let tally = self.tell_changes(trial, |_| true).await?;
+            let event = json!({ "status": "would", "action": "merge", "keys": tally });
+            return self.output.tell(&event, || {
+                format!("would merge {what}: {}, {}", tally.text(), count(tally.conflicts, "conflict"))
+            });
+        }
+        if conflicts.is_none()
+            && let keys @ 1.. = self.tell_changes(trial, is_left).await?.conflicts
+        {
+            return Err(Error::Conflicts { keys });
+        }
+        let undo = self.undo_name("merge");
+        let tally = self.tell_changes(pages(("undo", undo.clone())), is_left).await?;
+        let undo = (0 < tally.changed()).then_some(undo);
+        self.output.tell(&json!({ "status": "success", "action": "merge", "undo": undo, "keys": tally }), || {
+            let mut text = format!("merged {what}: {}, {} kept", tally.text(), number(tally.kept));
+            if undo.is_some() {
+                text.push_str(&format!("\nto undo it within 7 days: stonecrop restore {} --undo", target.shown()));
+            }
+            text
+        })?;
+        tally.check_complete()
+    }
+
+    /// Removes buckets with all their objects, each in one step.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with a name, and what the service says.
+    pub async fn remove_with_objects(&self, buckets: &[String], consent: Consent) -> Result<()> {
+        let buckets: Result<Vec<_>> = buckets.iter().map(|bucket| self.bucket_named(bucket)).collect();
+        for bucket in buckets? {
+            consent.confirm(&format!("Delete {} and all its objects for good?", bucket.shown()))?;
+            ask::<()>(&bucket, Method::POST, "remove", &[]).await?;
+            let event = json!({ "status": "success", "action": "remove", "bucket": bucket.bucket });
+            self.output.tell(&event, || format!("removed {}", bucket.shown()))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,121 @@
+//! `restore`: a bucket, a folder or a key as it was in a snapshot.
+
+use std::time::Duration;
+
+use env::UnixMillis;
+use http::Method;
+use s3_wire::past::{ChangePage, Snapshot, UNDO};
+use s3_wire::timestamp;
+use serde_json::json;
+
+use super::changes::{Pages, is_left, selection};
+use super::{Consent, Past, decode, shown_time, snapshots_of};
+use crate::place::Remote;
+use crate::text::{moment, printable};
+use crate::{Error, Mode, Result};
+
+/// How long changes are counted for the question.
+const COUNTING_TIME: Duration = Duration::from_secs(1);
+
+/// What to restore to, and how.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreOptions {
+    /// The name of a snapshot, or a time in UTC; `None` is the state before the last restore or merge.
+    pub to: Option<String>,
+    /// Whether lifecycle rules stay enabled.
+    pub keeps_lifecycle: bool,
+    /// Whether anything changes at all.
+    pub mode: Mode,
+    /// Whether to ask first.
+    pub consent: Consent,
+}
+
+impl Past {
+    /// Restores a bucket, all keys below a name that ends in a slash, or one key.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with a name, and what the service says.
+    pub async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
+        let target = self.keys_named(target)?;
+        let snapshot = choose(&target, snapshots_of(&target).await?.snapshots, options.to.as_deref())?;
+        let past = target.with_bucket(&snapshot.bucket).at(&target.key);
+        let mut diff = Pages::diff(&target.bucket, &past);
+        let what = format!("{} to {} ({} UTC)", target.shown(), snapshot.name, shown_time(&snapshot.taken));
+        let what = printable(&what);
+        if options.mode == Mode::DryRun {
+            let tally = self.tell_changes(diff, |_| true).await?;
+            let event = json!({ "status": "would", "action": "restore", "to": snapshot.name, "keys": tally });
+            return self.output.tell(&event, || format!("would restore {what}: {}", tally.text()));
+        }
+        if options.consent == Consent::Ask {
+            let deadline = self.env.clock.monotonic() + COUNTING_TIME;
+            while diff.next().await?.is_some() && self.env.clock.monotonic() < deadline {}
+            let more = if diff.has_ended { "" } else { "at least " };
+            options.consent.confirm(&format!("Restore {what}, with {more}{}?", diff.tally.text()))?;
+        }
+        self.restore_to(&target, &snapshot.name, &what, options).await
+    }
+
+    async fn restore_to(&self, target: &Remote, name: &str, what: &str, options: &RestoreOptions) -> Result<()> {
+        let undo = self.undo_name("restore");
+        let mut parameters = vec![("to", name.to_owned()), ("undo", undo.clone())];
+        parameters.extend(selection(target));
+        parameters.extend(options.keeps_lifecycle.then(|| ("keep-lifecycle", String::new())));
+        let first = match target.service.extension(Method::POST, &target.bucket, "restore", &parameters).await {
+            // Only this command knows the name: the request was sent again after its answer was lost.
+            Err(error) if error.refusal().is_some_and(|refusal| refusal.code == "BucketAlreadyOwnedByYou") => {
+                self.output.notice("the answer was lost: look whether lifecycle rules were disabled");
+                ChangePage { atomic: true, ..ChangePage::default() }
+            }
+            answer => decode(target, answer)?,
+        };
+        let ChangePage { atomic, lifecycle_disabled, .. } = first;
+        let mut pages = Pages::new(target, Method::POST, "restore", parameters);
+        pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.tell_change(change))?;
+        let tally = self.tell_changes(pages, is_left).await?;
+        let undo = (atomic || 0 < tally.changed()).then_some(undo);
+        let event = json!({
+            "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
+            "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally),
+        });
+        self.output.tell(&event, || {
+            let how = if atomic { "objects have their old dates again".to_owned() } else { tally.text() };
+            let mut text = format!("restored {what}: {how}");
+            if lifecycle_disabled {
+                text.push_str("\nits lifecycle rules are disabled now, as they would expire old objects again");
+            }
+            if undo.is_some() {
+                text.push_str(&format!(
+                    "\nto undo it within 7 days: stonecrop restore {} --undo",
+                    printable(&target.shown())
+                ));
+            } else if selection(target).is_some_and(|(name, _)| name == "key") {
+                text.push_str("\nfor all keys below a name, end it with a slash");
+            }
+            text
+        })?;
+        tally.check_complete()
+    }
+}
+
+/// The snapshot that is called `to`, or the last one up to that time.
+fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result<Snapshot> {
+    let mut snapshots = snapshots.into_iter().rev();
+    let (found, wanted) = match (to, to.and_then(read_time)) {
+        (None, _) => (snapshots.find(|snapshot| snapshot.kind == UNDO), "from before a restore or a merge".to_owned()),
+        (Some(name), None) => (snapshots.find(|snapshot| snapshot.name == name), name.to_owned()),
+        (_, Some(time)) => {
+            // Lists show whole seconds.
+            let is_earlier = |taken: UnixMillis| taken.0 / 1000 <= time.0 / 1000;
+            let found = snapshots.find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(is_earlier));
+            (found, format!("from {} UTC or earlier", moment(time)))
+        }
+    };
+    found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.at("").shown(), wanted })
+}
+
+/// Reads `2026-12-18 14:55`, the same with seconds, and ISO 8601. No snapshot has such a name.
+fn read_time(text: &str) -> Option<UnixMillis> {
+    ["", "Z", ":00Z"].into_iter().find_map(|rest| timestamp::parse_any(&format!("{}{rest}", text.replace(' ', "T"))))
+}
