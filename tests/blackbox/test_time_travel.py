@@ -1,0 +1,313 @@
+"""Locks, schedules, restores, forks, diffs and merges: typed as commands, and looked at through boto3."""
+
+import json
+import os
+import pty
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+
+import pytest
+from botocore.auth import S3SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+
+from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, admin, binary, body, wait_until
+from test_client import Commands
+from test_identities import Identity, allow, code, deny, policy
+from test_snapshots import keys, read
+
+# A command asks one node only.
+pytestmark = pytest.mark.first_answer
+
+LARGE = body(100_000)
+FIRST = {"a/large": LARGE, "a/small": b"small", "b/same": b"same", "b/ü &+": b"odd"}
+
+
+@pytest.fixture
+def run(server, tmp_path):
+    return Commands(tmp_path, server.endpoint)
+
+
+def write(s3, bucket, objects, **more):
+    for key, content in objects.items():
+        if content is None:
+            s3.delete_object(Bucket=bucket, Key=key)
+        else:
+            s3.put_object(Bucket=bucket, Key=key, Body=content, **more)
+
+
+def contents(s3, bucket):
+    return {key: read(s3, bucket, key) for key in keys(s3, bucket)}
+
+
+def spoil(s3, bucket):
+    """Fills a bucket, takes the snapshot `good`, and changes it. Returns what it holds then."""
+    write(s3, bucket, FIRST)
+    s3.create_bucket(Bucket=f"{bucket}--at-good")
+    write(s3, bucket, {"a/large": None, "a/small": b"SMALL", "a/new": LARGE, "b/same": b"same", "b/ü &+": b"even"})
+    return contents(s3, bucket)
+
+
+def call(server, method, path, credentials=(ACCESS_KEY, SECRET_KEY)):
+    """The status and the body of the answer to a signed request."""
+    request = AWSRequest(method, f"{server.endpoint}/{path}")
+    S3SigV4Auth(Credentials(*credentials), "s3", REGION).add_auth(request)
+    try:
+        with urllib.request.urlopen(urllib.request.Request(request.url, headers=dict(request.headers), method=method)) as answer:
+            return answer.status, answer.read()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read()
+
+
+def fork_by_tag(s3, source, fork):
+    s3.create_bucket(Bucket=fork, CreateBucketConfiguration={"Tags": [{"Key": "stonecrop:fork-of", "Value": source}]})
+
+
+def test_a_bucket_is_restored_and_that_is_undone(run, s3, bucket):
+    spoiled = spoil(s3, bucket)
+    assert "1 added, 2 replaced, 1 deleted" in run("restore", bucket, "--to", "good", "--dry-run")
+    run("restore", bucket, "--to", "good", code=2, said="--yes")
+    run("restore", bucket, "--to", "bad", "--yes", code=1, said="has no snapshot bad")
+    run("restore", bucket, "--to", "2001-01-01 12:00", "--yes", code=1, said="from 2001-01-01 12:00:00 UTC or earlier")
+    run("restore", bucket, "--undo", "--yes", code=1, said="from before a restore")
+    assert contents(s3, bucket) == spoiled
+    [good] = run.json("snapshot", "list", bucket)
+    assert run.json("restore", bucket, "--to", good["taken"], "--yes")[0]["atomic"]
+    assert contents(s3, bucket) == FIRST
+    run("restore", f"s3://{bucket}", "--undo", "--yes")
+    assert contents(s3, bucket) == spoiled
+
+
+def test_a_terminal_is_asked_first(run, s3, bucket):
+    spoiled = spoil(s3, bucket)
+    for answer, status, expected in [(b"\n", 1, spoiled), (b"yes\n", 0, FIRST)]:
+        keyboard, terminal = pty.openpty()
+        os.write(keyboard, answer)
+        words = [binary(), "restore", bucket, "--to", "good"]
+        done = subprocess.run(words, env=run.environment, stdin=terminal, capture_output=True, text=True, timeout=120)
+        os.close(keyboard)
+        os.close(terminal)
+        assert "with 1 added, 2 replaced, 1 deleted?" in done.stderr
+        assert (done.returncode, contents(s3, bucket)) == (status, expected)
+
+
+def test_folders_and_keys_are_restored_alone(run, s3, bucket):
+    spoil(s3, bucket)
+    assert "end it with a slash" in run("restore", f"{bucket}/a", "--to", "good", "--yes")
+    assert "1 added, 1 replaced, 1 deleted" in run("restore", f"{bucket}/a/", "--to", "good", "--yes")
+    assert contents(s3, bucket) == FIRST | {"b/ü &+": b"even"}
+    run("restore", f"{bucket}/b/ü &+", "--to", "good", "--yes")
+    assert contents(s3, bucket) == FIRST
+
+
+def test_a_bucket_with_object_lock_keeps_all_its_versions(run, s3, bucket):
+    locked = f"{bucket}-locked"
+    s3.create_bucket(Bucket=locked, ObjectLockEnabledForBucket=True)
+    spoil(s3, locked)
+    held = s3.put_object(Bucket=locked, Key="held", Body=b"held", ObjectLockLegalHoldStatus="ON")["VersionId"]
+    assert not run.json("restore", locked, "--to", "good", "--yes")[0]["atomic"]
+    assert contents(s3, locked) == FIRST
+    run("rb", f"s3://{locked}", "--with-objects", "--yes", code=1, said="object lock")
+    run("fork", locked, f"{bucket}-fork")
+    s3.delete_object(Bucket=f"{bucket}-fork", Key="held", VersionId=held)
+    assert read(s3, locked, "held", VersionId=held) == b"held"
+
+
+def test_a_restore_disables_lifecycle_rules_unless_they_are_kept(run, s3, bucket):
+    rule = {"ID": "old", "Status": "Enabled", "Filter": {"Prefix": ""}, "Expiration": {"Days": 30}}
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
+    run("snapshot", "create", bucket, "--name", "good")
+    for flags, status in [(["--keep-lifecycle"], "Enabled"), ([], "Disabled")]:
+        assert ("disabled" in run("restore", bucket, "--to", "good", "--yes", *flags)) == (status == "Disabled")
+        assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"] == [rule | {"Status": status}]
+
+
+def test_a_diff_tells_what_has_changed(server, run, s3, bucket):
+    spoil(s3, bucket)
+    past = f"{bucket}--at-good"
+    expected = [("deleted", "a/large"), ("added", "a/new"), ("replaced", "a/small"), ("replaced", "b/ü &+")]
+    assert [(found["change"], found["key"]) for found in run.json("diff", "--changes", past, bucket, code=1)] == expected
+    assert run("diff", "--changes", f"{past}/b", f"{bucket}/b", code=1) == "replaced  b/ü &+\n"
+    assert run("diff", "--changes", past, past) == ""
+    page = json.loads(call(server, "GET", f"{bucket}?stonecrop-diff&from={past}&max-keys=1&after=a%2Flarge")[1])
+    assert ([found["key"] for found in page["changes"]], page["next"]) == (["a/new"], "a/new")
+    s3.create_bucket(Bucket=f"{bucket}-other")
+    run("diff", "--changes", past, f"{bucket}-other", code=1, said="not forks or snapshots of the same bucket")
+
+
+def test_a_list_tells_what_each_snapshot_alone_holds(run, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    write(s3, bucket, {"covered": LARGE})
+    versions = {}
+    for name, size in [("one", 50_000), ("two", 70_000)]:
+        versions[name] = s3.put_object(Bucket=bucket, Key=name, Body=body(size))["VersionId"]
+        run("snapshot", "create", bucket, "--name", name)
+    write(s3, bucket, {"covered": None})
+    for name, version in versions.items():
+        s3.delete_object(Bucket=bucket, Key=name, VersionId=version)
+
+    def listed():
+        return [(found["name"], found["objects"], found["frees"]) for found in run.json("snapshot", "list", bucket)]
+
+    assert listed() == [("one", 2, 0), ("two", 3, 70_000)]
+    run("snapshot", "delete", bucket, "two", "--dry-run")
+    run("snapshot", "delete", bucket, "one", "--yes")
+    assert listed() == [("two", 3, 120_000)]
+
+
+def test_nobody_deletes_a_locked_snapshot(run, s3, bucket):
+    run("snapshot", "create", bucket, "--name", "safe", "--lock", "1d", "--yes")
+    run("snapshot", "create", bucket)
+    run("snapshot", "create", bucket)
+    assert code(s3.delete_bucket, Bucket=f"{bucket}--at-safe") == "AccessDenied"
+    run("snapshot", "delete", bucket, "safe", "--yes", code=1, said="locked")
+    run("snapshot", "lock", bucket, "safe", "1h", "--yes", code=1, said="nobody can shorten")
+    assert "locked until" in run("snapshot", "lock", bucket, "safe", "2d", "--yes")
+    run("rb", f"s3://{bucket}", "--with-objects", "--yes", code=1, said="has snapshots")
+    assert run.json("snapshot", "delete", bucket, "--older-than", "1d", "--yes") == []
+    assert len(run.json("snapshot", "delete", bucket, "--older-than", "0s", "--yes")) == 2
+    assert [found["name"] for found in run.json("snapshot", "list", bucket)] == ["safe"]
+
+
+def test_a_schedule_takes_and_deletes_snapshots_and_others_expire(run, s3, bucket):
+    def held():
+        """What each snapshot has; `None` if one is deleted meanwhile."""
+        try:
+            return [read(s3, found["bucket"], "key") for found in run.json("snapshot", "list", bucket)]
+        except s3.exceptions.NoSuchBucket:
+            return None
+
+    write(s3, bucket, {"key": b"0"})
+    run("snapshot", "create", bucket, "--name", "brief", "--expire", "1s", "--lock", "2s", "--yes")
+    write(s3, bucket, {"key": b"1"})
+    run("snapshot", "schedule", bucket, "every:1s:2s")
+    assert "every:1s:2s" in run("snapshot", "schedule", bucket)
+    wait_until(lambda: held() == [b"1"], what="one expired, and one by the schedule")
+    for content, expected in [(b"2", [b"1", b"2"]), (b"3", [b"2", b"3"])]:
+        write(s3, bucket, {"key": content})
+        wait_until(lambda expected=expected: held() == expected, what=f"snapshots of {expected}")
+    run("snapshot", "schedule", bucket, "hourly:1", code=2, said="--yes")
+    assert "has no schedule" in run("snapshot", "schedule", bucket, "off")
+    name = run.json("snapshot", "list", bucket)[0]["name"]
+    assert "until it is deleted" in run("snapshot", "expire", bucket, name, "--never")
+
+
+def test_a_fork_goes_its_own_way_and_outlives_its_source(server, run, s3, bucket):
+    spoiled, old, new = spoil(s3, bucket), f"{bucket}-old", f"{bucket}-new"
+    run("fork", bucket, old, "--at", "good")
+    fork_by_tag(s3, bucket, new)
+    assert code(fork_by_tag, s3, bucket, old) == "BucketAlreadyExists"
+    write(s3, new, {"a/new": None})
+    assert contents(s3, bucket) == spoiled
+    s3.delete_bucket(Bucket=f"{bucket}--at-good")
+    run("rb", f"s3://{bucket}", f"s3://{new}", "--with-objects", "--yes")
+    assert admin(server.admin_port, "reclaim").returncode == 0
+    assert contents(s3, old) == FIRST
+    run("rb", f"s3://{old}", "--force")
+    assert code(s3.list_objects_v2, Bucket=f"{old}--at-forked") == "NoSuchBucket"
+
+
+def test_what_is_encrypted_opens_in_a_fork_and_when_it_is_merged(run, s3, bucket):
+    fork, rule = f"{bucket}-fork", {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    write(s3, bucket, FIRST)
+    run("fork", bucket, fork)
+    write(s3, fork, {"whole": LARGE})
+    s3.put_object(Bucket=fork, Key="a/large", Body=b"more", WriteOffsetBytes=len(LARGE))
+    upload = {"Bucket": fork, "Key": "parts", "UploadId": s3.create_multipart_upload(Bucket=fork, Key="parts")["UploadId"]}
+    tag = s3.upload_part(**upload, PartNumber=1, Body=LARGE)["ETag"]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": tag}]})
+    run("merge", fork, bucket)
+    assert contents(s3, bucket) == contents(s3, fork) == FIRST | {"whole": LARGE, "parts": LARGE, "a/large": LARGE + b"more"}
+    assert s3.head_object(Bucket=bucket, Key="whole")["ServerSideEncryption"] == "AES256"
+
+
+def test_a_merge_stops_at_conflicts_until_a_side_wins(run, s3, bucket):
+    fork = f"{bucket}-fork"
+    write(s3, bucket, dict.fromkeys(["gone", "early", "late", "alike", "theirs"], b"base"))
+    run("fork", bucket, fork)
+    write(s3, fork, {"early": b"fork", "gone": None, "alike": b"both", "new": LARGE})
+    write(s3, bucket, {"early": b"own", "late": b"own", "alike": b"both", "theirs": b"own"})
+    write(s3, fork, {"late": b"fork"})
+    before = contents(s3, bucket)
+    assert "1 added, 0 replaced, 1 deleted, 2 conflicts" in run("merge", fork, bucket, "--dry-run")
+    assert run("merge", fork, bucket, code=1, said="nothing was merged") == "conflict  early\nconflict  late\n"
+    for side, early, late in [("source", b"fork", b"fork"), ("target", b"own", b"own"), ("newest", b"own", b"fork")]:
+        assert contents(s3, bucket) == before
+        run("merge", fork, bucket, "--conflicts", side)
+        assert contents(s3, bucket) == {"early": early, "late": late, "alike": b"both", "theirs": b"own", "new": LARGE}
+        run("restore", bucket, "--undo", "--yes")
+    run("merge", bucket, fork, code=1, said="Only a fork can be merged")
+
+
+def test_wrong_requests_change_nothing(server, s3, bucket):
+    spoiled = spoil(s3, bucket)
+    wrong = [
+        "restore&to=good", "restore&to=good&undo=u&prefx=a", "restore&to=good&undo=u&key=", "restore&to=good&undo=u&key=a&prefix=b",
+        "restore&to=good&undo=u&keep-lifecycle=no", "snapshots&name=A", "snapshots&name=a--at-b", "snapshots&name=20300101t000000z",
+        "snapshots&lock=-1", "lock&name=good&seconds=99999999999", "schedule&rules=often", "fork&to=x", "fork&to=one--at-two",
+    ]
+    assert {query: call(server, "POST", f"{bucket}?stonecrop-{query}")[0] for query in wrong} == dict.fromkeys(wrong, 400)
+    assert call(server, "POST", f"{bucket}?stonecrop-restore&to=none&undo=u")[0] == 404
+    assert call(server, "POST", f"{bucket}?stonecrop-restore&to=good&undo=good")[0] == 409
+    assert call(server, "DELETE", f"{bucket}?stonecrop-schedule")[0] == 405
+    assert call(server, "POST", f"{bucket}--at-good?stonecrop-remove")[0] == 405
+    assert contents(s3, bucket) == spoiled
+
+
+def test_all_of_s3_is_no_right_to_the_past_even_with_a_bucket_policy(server, s3, bucket):
+    s3.create_bucket(Bucket=f"{bucket}--at-good")
+    root = Identity(server, ACCESS_KEY, SECRET_KEY)
+    writer = root.user(f"{bucket}-writer", allow("s3:*")).s3
+    arn = root.iam.get_user(UserName=f"{bucket}-writer")["User"]["Arn"]
+    writer.put_bucket_policy(Bucket=bucket, Policy=policy(allow("*", f"arn:aws:s3:::{bucket}", Principal={"AWS": arn})))
+    assert code(writer.delete_bucket, Bucket=f"{bucket}--at-good") == "AccessDenied"
+    assert code(fork_by_tag, writer, bucket, f"{bucket}-fork") == "AccessDenied"
+    key = root.iam.create_access_key(UserName=f"{bucket}-writer")["AccessKey"]
+    credentials = (key["AccessKeyId"], key["SecretAccessKey"])
+    assert call(server, "GET", f"{bucket}?stonecrop-snapshots", credentials)[0] == 200
+    for name in ["snapshots", "lock", "expiry", "schedule", "restore", "fork", "merge", "remove"]:
+        assert call(server, "POST", f"{bucket}?stonecrop-{name}", credentials)[0] == 403, name
+
+
+def test_only_who_may_read_everything_may_fork(server, bucket):
+    root, arn = Identity(server, ACCESS_KEY, SECRET_KEY), f"arn:aws:s3:::{bucket}"
+    forking, reading = allow(["stonecrop:ForkBucket", "s3:CreateBucket", "s3:TagResource"]), allow("s3:Get*", f"{arn}/*")
+    tagged = {"StringEquals": {"s3:ExistingObjectTag/secret": "yes"}}
+    cases = [
+        ([reading, deny("s3:*", f"{arn}-other/*"), deny("s3:*", Condition={"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}})], None),
+        ([allow("s3:Get*", f"{arn}/public/*")], "AccessDenied"),
+        ([allow("s3:Get*", f"{arn}/?")], "AccessDenied"),
+        ([reading, deny("s3:GetObject", f"{arn}/secret/*")], "AccessDenied"),
+        ([reading, deny("s3:Get*", Condition=tagged)], "AccessDenied"),
+        ([{"Effect": "Allow", "Action": "s3:Get*", "NotResource": f"{arn}/secret"}], "AccessDenied"),
+    ]
+    for number, (statements, expected) in enumerate(cases):
+        user = root.user(f"{bucket}-{number}", forking, *statements).s3
+        assert code(fork_by_tag, user, bucket, f"{bucket}-fork{number}") == expected, statements
+
+
+def test_a_copy_shares_the_shards_of_its_source_until_both_are_gone(make_server):
+    own = make_server().start()
+    s3 = own.client()
+    for name in ("one", "two"):
+        s3.create_bucket(Bucket=name)
+    tag = s3.put_object(Bucket="one", Key="key", Body=LARGE, Metadata={"color": "red"}, Tagging="a=b")["ETag"]
+    assert s3.copy_object(Bucket="two", Key="key", CopySource="one/key")["CopyObjectResult"]["ETag"] == tag
+    s3.copy_object(Bucket="one", Key="key", CopySource="one/key", MetadataDirective="REPLACE", Metadata={"color": "blue"})
+    assert [s3.head_object(Bucket=name, Key="key")["Metadata"]["color"] for name in ("one", "two")] == ["blue", "red"]
+    assert s3.get_object_tagging(Bucket="two", Key="key")["TagSet"] == [{"Key": "a", "Value": "b"}]
+    own.stop()
+    assert json.loads(own.fsck("--json").stdout)["segments"] == 1
+    s3 = own.start().client()
+    for name, freed in [("one", 0), ("two", 1)]:
+        assert read(s3, name, "key") == LARGE
+        s3.delete_object(Bucket=name, Key="key")
+        assert json.loads(admin(own.admin_port, "reclaim", "--json").stdout) == {"writes": freed}
+
+
+def test_the_demo_ends_with_empty_disks():
+    done = subprocess.run([sys.executable, ROOT / "scripts/demo-time", "--objects", "8"], capture_output=True, text=True, timeout=600)
+    assert done.returncode == 0, done.stdout + done.stderr
