@@ -40,13 +40,16 @@ pub(super) fn play(sim: &mut turmoil::Sim<'_>, ledger: &Arc<Ledger>, dice: &Dice
     run_steps(sim, machines, PATIENCE, |_| ())
 }
 
-/// A change of the ledger is the entry that its leader loses, and that comes back.
+/// A change of the ledger is the entry that its leader loses, and that comes back. The usurper has no space: it would
+/// refuse the change if it were asked for it.
 fn lose_entry(sim: &mut turmoil::Sim<'_>, ledger: &Arc<Ledger>, dice: &Dice) -> Result<(), Violation> {
     let machines = &ledger.machines;
     let mut usurpation = Usurpation::begin(sim, machines, dice);
+    machines.iter().filter(|machine| !machine.is_leader()).for_each(|machine| machine.fill_disk());
     let keeper = ledger.clone();
     sim.client("lost-entry", async move {
         keeper.change_at_leader().await;
+        keeper.machines.iter().for_each(|machine| machine.free_disks());
         Ok(keeper.look(PATIENCE).await?)
     });
     run_steps(sim, machines, PATIENCE, |sim| {
