@@ -31,11 +31,13 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::form::{self, Form};
 use crate::header::checksum;
 use crate::iam_call;
+use crate::observer::Observer;
 use crate::operation::{self, Call, Operation};
 use crate::remote::{Peer, Remote};
 use crate::request::{Origin, Request};
 use crate::response::{self, ErrorContext, Response};
 use crate::settings::{Settings, SettingsCache};
+use crate::signed::Signer;
 use crate::target::{Target, is_accelerated, name_of_host};
 use crate::trace::RequestTrace;
 
@@ -55,6 +57,7 @@ pub struct Frontend {
     /// What the logs of buckets are to get.
     pub(crate) logs: Arc<BucketLogs>,
     trace: Arc<RequestTrace>,
+    pub(crate) observers: Vec<Arc<dyn Observer>>,
     /// The memory for bodies that are read whole.
     pub(crate) buffered_bodies: BufferedBodies,
     /// Held by who changes the tags of a bucket by what they are: of those on this node each waits for the one before.
@@ -86,10 +89,17 @@ impl Frontend {
             authenticator,
             logs,
             trace,
+            observers: Vec::new(),
             buffered_bodies,
             tag_changes,
             host_id,
         }
+    }
+
+    /// The same, which tells `observers` of every request.
+    #[must_use]
+    pub fn observed_by(self, observers: Vec<Arc<dyn Observer>>) -> Self {
+        Self { observers, ..self }
     }
 
     /// The last requests, for operators who watch them.
@@ -309,6 +319,9 @@ impl Frontend {
         Remote::find(head.extensions.get().copied(), &mut head, &self.config.trusted_proxies)?;
         let query = Query::parse(head.uri.query().unwrap_or_default())?;
         let Authenticated { signature, payload } = self.authenticate(&head, &query, None).await?.0;
+        if let Some((signer, signature)) = head.extensions.get::<Signer>().zip(signature.as_ref()) {
+            signer.set(&signature.known.credential.access_key);
+        }
         let is_operator = |known: &Known| known.principal.is_root() && known.credential.account == Account::root();
         let by_operator = signature.is_some_and(|signature| is_operator(&signature.known));
         if by_operator { Ok(payload) } else { Err(ErrorCode::AccessDenied.into()) }

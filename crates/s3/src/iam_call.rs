@@ -3,7 +3,10 @@
 
 use std::sync::Arc;
 
+use axum::Router;
 use axum::body::Body;
+use axum::response::IntoResponse;
+use axum::routing::any;
 use http::Method;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
@@ -19,6 +22,7 @@ use crate::error::Error;
 use crate::frontend::{Frontend, check_head};
 use crate::remote::Remote;
 use crate::response::{self, Response};
+use crate::target::Target;
 
 /// Most bytes in the form of a call.
 const FORM_SIZE_MAX: usize = 256 * 1024;
@@ -33,6 +37,18 @@ pub(crate) fn is_call(head: &Parts) -> bool {
         Method::GET => names_action,
         _ => false,
     }
+}
+
+/// Answers calls of IAM and STS, and nothing of S3.
+pub fn iam_router(frontend: Arc<Frontend>) -> Router {
+    let answer = async move |request: http::Request<Body>| {
+        let (head, body) = request.into_parts();
+        if !is_call(&head) || !matches!(Target::parse(&head, &frontend.config.domains), Ok(Target::Service)) {
+            return http::StatusCode::NOT_FOUND.into_response();
+        }
+        frontend.handle(head.extensions.get().copied(), http::Request::from_parts(head, body)).await
+    };
+    Router::new().route("/", any(answer))
 }
 
 impl From<Error> for CallError {
@@ -69,7 +85,9 @@ impl Frontend {
         let mut body = self.body(body, Payload::Unsigned, &head.headers, log.received())?;
         let body = body.read_whole(&self.buffered_bodies, FORM_SIZE_MAX).await?;
         let form = std::str::from_utf8(&body).map_err(|_| CallError::malformed("The form is not UTF-8."))?;
-        let parameters = Parameters::new(&query, Query::parse(form)?);
+        let form = Query::parse(form)?;
+        log.set_form(&form);
+        let parameters = Parameters::new(&query, form);
         let body_hash = hex::encode(Sha256::digest(&*body));
         let verify = |claimed| self.verify_call(claimed, &head, &query, &body_hash);
         let signature = claimed.map(verify).transpose()?;

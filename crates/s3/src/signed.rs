@@ -1,6 +1,7 @@
 //! Other services' routes behind the front door's signatures.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
@@ -10,10 +11,14 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::Request;
 use http::request::Parts;
+use iam::AccessKey;
 
 use crate::auth::Payload;
 use crate::error::{Error, ErrorCode, Result};
-use crate::frontend::Frontend;
+use crate::frontend::{Frontend, new_request_id};
+use crate::observer::{ObservedRequest, RedactedHead};
+use crate::remote::Remote;
+use crate::trace::TracedRequest;
 
 /// Most bytes in the body of a request whose signature covers it.
 const BODY_SIZE_MAX: usize = 16 * 1024;
@@ -57,4 +62,75 @@ async fn read_signed(frontend: &Frontend, head: &Parts, body: Body) -> Result<By
     let mut body = frontend.body(body, payload, &head.headers, Arc::default())?;
     let whole = body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
     Ok(Bytes::copy_from_slice(&whole))
+}
+
+/// Signed `routes` whose requests the observers of `frontend` are told of, as the operation `Admin`.
+pub fn observed(frontend: Arc<Frontend>, routes: Router) -> Router {
+    async fn observe(State(frontend): State<Arc<Frontend>>, request: Request<Body>, next: Next) -> Response {
+        let (mut head, body) = request.into_parts();
+        let signer = Signer::default();
+        head.extensions.insert(signer.clone());
+        let started = frontend.env.clock.monotonic();
+        let mut record = AdminRecord { frontend, head: head.clone(), signer, started, status: None };
+        let response = next.run(Request::from_parts(head, body)).await;
+        record.status.replace(response.status().as_u16());
+        response
+    }
+    if frontend.observers.is_empty() { routes } else { routes.route_layer(from_fn_with_state(frontend, observe)) }
+}
+
+/// Where the check of a signature notes whose it is.
+#[derive(Clone, Default)]
+pub(crate) struct Signer(Arc<OnceLock<String>>);
+
+impl Signer {
+    pub(crate) fn set(&self, access_key: &AccessKey) {
+        self.0.get_or_init(|| access_key.to_string());
+    }
+}
+
+/// Tells the observers when it is dropped, so also of an order whose sender has gone away.
+struct AdminRecord {
+    frontend: Arc<Frontend>,
+    head: Parts,
+    signer: Signer,
+    started: Duration,
+    status: Option<u16>,
+}
+
+impl Drop for AdminRecord {
+    fn drop(&mut self) {
+        let Frontend { env, config, observers, .. } = self.frontend.as_ref();
+        let peer = self.head.extensions.get().copied();
+        let remote = Remote::find(peer, &mut self.head, &config.trusted_proxies).unwrap_or(Remote::direct(peer));
+        let (ended, elapsed) = (env.clock.now(), env.clock.monotonic().saturating_sub(self.started));
+        let summary = TracedRequest {
+            id: new_request_id(env),
+            ended,
+            operation: "Admin",
+            method: self.head.method.to_string(),
+            bucket: None,
+            key: None,
+            status: self.status,
+            error_code: None,
+            received: 0,
+            sent: 0,
+            elapsed,
+            remote: remote.address.map(|_| remote.to_string()),
+            access_key: self.signer.0.get().cloned(),
+        };
+        let request = ObservedRequest {
+            summary,
+            head: RedactedHead::of(&self.head),
+            began: env::UnixMillis(ended.0.saturating_sub(elapsed.as_millis().try_into().unwrap_or(u64::MAX))),
+            received_after: None,
+            answered_after: self.status.map(|_| elapsed),
+            address: remote.address,
+            scheme: remote.scheme(),
+            requester: None,
+            version: None,
+            deletions: Vec::new(),
+        };
+        observers.iter().for_each(|observer| observer.observe(&request));
+    }
 }

@@ -8,8 +8,9 @@ use http::{HeaderValue, Method, Uri, Version};
 use s3_wire::timestamp;
 use s3_wire::uri;
 
-use super::request_context::{LoggedBucket, LoggedObject};
+use super::request_context::LoggedBucket;
 use super::{AccessLog, RequestHead};
+use crate::observer::LoggedObject;
 use crate::operation::Operation;
 use crate::remote::TlsSession;
 use crate::target::Target;

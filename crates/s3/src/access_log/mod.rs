@@ -18,12 +18,14 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use http_body::{Body as _, Frame, SizeHint};
 use iam::AccessKey;
+use s3_wire::uri::Query;
 
 use crate::body::Received;
 use crate::bucket_logs::BucketLogs;
 use crate::caller::Caller;
 use crate::error::{Error, ErrorCode};
 use crate::frontend::Frontend;
+use crate::observer::{ObservedRequest, Observer, RedactedHead};
 use crate::remote::Remote;
 use crate::response::{ObjectSize, Response, VERSION_ID};
 use crate::target::Target;
@@ -40,6 +42,8 @@ pub(crate) struct AccessLog {
     clock: Arc<dyn Clock>,
     logs: Arc<BucketLogs>,
     trace: Arc<RequestTrace>,
+    /// `None` unless somebody observes requests.
+    observed: Option<(Vec<Arc<dyn Observer>>, RedactedHead)>,
     started: Duration,
     head: RequestHead,
     target: Option<Target>,
@@ -114,18 +118,20 @@ impl AccessLog {
     pub(crate) fn new(frontend: &Frontend, request_id: &str, head: &Parts, remote: Remote) -> Self {
         counters::begin();
         let clock = frontend.env.clock.clone();
+        let is_observed = !frontend.observers.is_empty();
         Self {
             started: clock.monotonic(),
             head: RequestHead::of(head, request_id, clock.now(), remote),
             clock,
             logs: frontend.logs.clone(),
             trace: frontend.trace(),
+            observed: is_observed.then(|| (frontend.observers.clone(), RedactedHead::of(head))),
             target: None,
             access_key: None,
             requester: None,
             operation: "Unknown",
             is_website: false,
-            context: Arc::default(),
+            context: if is_observed { Arc::new(RequestContext::observed()) } else { Arc::default() },
             error_code: None,
             status: None,
             version: None,
@@ -149,6 +155,13 @@ impl AccessLog {
         let principal = &caller.principal;
         let arn = principal.caller_arn().filter(|_| !principal.is_root());
         self.requester = arn.or(principal.canonical_id()).map(str::to_owned);
+    }
+
+    /// Notes the parameters in the body of a call of IAM or STS.
+    pub(crate) fn set_form(&mut self, form: &Query) {
+        if let Some((_, head)) = &mut self.observed {
+            head.add_parameters(form);
+        }
     }
 
     /// Notes that a browser visits the website `target` is on.
@@ -223,21 +236,7 @@ impl AccessLog {
             elapsed,
             turn_around: self.turn_around,
         });
-        self.trace.add(|| TracedRequest {
-            id: self.head.id.clone(),
-            ended: self.clock.now(),
-            operation: self.operation,
-            method: self.head.method.to_string(),
-            bucket: bucket.map(str::to_owned),
-            key: self.target.as_ref().and_then(Target::key).map(str::to_owned),
-            status,
-            error_code: self.error_code,
-            received,
-            sent: self.sent,
-            elapsed,
-            remote: self.head.remote.address.map(|_| self.head.remote.to_string()),
-            access_key: self.access_key.clone(),
-        });
+        self.trace.add(|| self.summary());
         let user_agent = self.head.header("user-agent").and_then(|value| value.to_str().ok());
         tracing::info!(
             target: "s3::access",
@@ -257,6 +256,43 @@ impl AccessLog {
             user_agent = user_agent.unwrap_or_default(),
             "request"
         );
+    }
+
+    fn summary(&self) -> TracedRequest {
+        TracedRequest {
+            id: self.head.id.clone(),
+            ended: self.clock.now(),
+            operation: self.operation,
+            method: self.head.method.to_string(),
+            bucket: self.target.as_ref().and_then(Target::bucket).map(str::to_owned),
+            key: self.target.as_ref().and_then(Target::key).map(str::to_owned),
+            status: self.status.map(|status| status.as_u16()),
+            error_code: self.error_code,
+            received: self.received.bytes(),
+            sent: self.sent,
+            elapsed: self.elapsed(),
+            remote: self.head.remote.address.map(|_| self.head.remote.to_string()),
+            access_key: self.access_key.clone(),
+        }
+    }
+
+    fn tell_observers(&mut self) {
+        let Some((observers, head)) = self.observed.take() else { return };
+        let summary = self.summary();
+        let received_after = self.received.last_at().saturating_sub(self.started);
+        let request = ObservedRequest {
+            head,
+            began: self.head.received_at,
+            received_after: (0 < summary.received).then_some(received_after),
+            answered_after: self.turn_around.map(|turn_around| received_after + turn_around),
+            address: self.head.remote.address,
+            scheme: self.head.remote.scheme(),
+            requester: self.requester.clone(),
+            version: self.version.clone(),
+            deletions: self.context.deletions(),
+            summary,
+        };
+        observers.iter().for_each(|observer| observer.observe(&request));
     }
 
     /// Adds lines to the logs of the buckets that the request was about.
@@ -289,6 +325,7 @@ impl Drop for AccessLog {
     fn drop(&mut self) {
         self.error_code = self.error_code.or(self.context.late_failure());
         self.write();
+        self.tell_observers();
         self.write_lines();
     }
 }

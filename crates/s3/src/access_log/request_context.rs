@@ -9,6 +9,7 @@ use store::bucket::BucketId;
 
 use crate::access::BucketAccess;
 use crate::error::Error;
+use crate::observer::LoggedObject;
 use crate::operation::Operation;
 use crate::settings::Settings;
 
@@ -31,15 +32,6 @@ impl LoggedBucket {
     }
 }
 
-/// One object that a request was about besides the one in its address.
-#[derive(Debug)]
-pub(super) struct LoggedObject {
-    pub(super) key: String,
-    pub(super) version: Option<String>,
-    /// Status and code, unless it succeeded.
-    pub(super) failure: Option<(u16, &'static str)>,
-}
-
 /// The details of a request.
 #[derive(Debug, Default)]
 pub(super) struct RequestDetails {
@@ -53,6 +45,8 @@ pub(super) struct RequestDetails {
     pub(super) source: Option<(LoggedBucket, LoggedObject)>,
     /// What it deletes one by one.
     pub(super) deletions: Vec<LoggedObject>,
+    /// Whether they are wanted even if its bucket is not logged.
+    pub(super) is_observed: bool,
     /// Whether an ACL let it in.
     pub(super) is_granted_by_acl: bool,
     /// Why it failed, if that was found out once the head of the answer was out.
@@ -64,6 +58,16 @@ pub(super) struct RequestDetails {
 pub(crate) struct RequestContext(Mutex<RequestDetails>);
 
 impl RequestContext {
+    /// Of a request that observers are told of.
+    pub(super) fn observed() -> Self {
+        Self(Mutex::new(RequestDetails { is_observed: true, ..RequestDetails::default() }))
+    }
+
+    /// What it has deleted one by one.
+    pub(super) fn deletions(&self) -> Vec<LoggedObject> {
+        self.0.lock().deletions.clone()
+    }
+
     /// Notes what the request does.
     pub(crate) fn operation(&self, operation: Operation) {
         self.0.lock().operation = Some(operation);
@@ -91,7 +95,7 @@ impl RequestContext {
     /// Notes what became of one of several objects that it deletes.
     pub(crate) fn deletion(&self, key: &str, version: Option<&str>, failure: Option<&Error>) {
         let mut details = self.0.lock();
-        if details.bucket.is_some() {
+        if details.bucket.is_some() || details.is_observed {
             let failure = failure.map(|error| (error.code().status().as_u16(), error.code().as_str()));
             details.deletions.push(LoggedObject { key: key.to_owned(), version: version.map(str::to_owned), failure });
         }
