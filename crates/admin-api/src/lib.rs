@@ -14,6 +14,7 @@ pub mod buckets;
 pub mod cluster;
 pub mod disks;
 pub mod refusal;
+pub mod speed;
 pub mod trace;
 pub mod work;
 

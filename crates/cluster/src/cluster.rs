@@ -25,6 +25,7 @@ use crate::paused_work::PausedWork;
 use crate::raft::{Patience, RaftConsensus};
 use crate::read_watermark::ReadWatermarks;
 use crate::sightings::Sightings;
+use crate::speed::SpeedMeter;
 use crate::start;
 use crate::tables::TableKeeper;
 use crate::timekeeping::MovedClock;
@@ -53,6 +54,7 @@ pub struct Cluster {
     pub(crate) links: Arc<Links>,
     pub(crate) additions: Arc<Additions>,
     pub(crate) node_queries: Arc<NodeQueries>,
+    pub(crate) speed_meter: Arc<SpeedMeter>,
     pub(crate) paused: watch::Sender<PausedWork>,
     pub(crate) sightings: Sightings,
     pub(crate) leaving: watch::Sender<bool>,

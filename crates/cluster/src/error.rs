@@ -164,6 +164,12 @@ pub enum Error {
         /// What was asked for.
         disk: String,
     },
+    /// Mend what the reason says, and measure again.
+    #[error("{reason}")]
+    NotMeasured {
+        /// What the disk or its node says.
+        reason: String,
+    },
     /// Name a node by its number, as the overview lists it.
     #[error("there is no node {node}")]
     NoSuchNode {

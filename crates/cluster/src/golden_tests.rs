@@ -16,6 +16,7 @@ use crate::nodes::{Agreed, NodeRecord, Nodes};
 use crate::paused_work::PausedWork;
 use crate::rpc::Method;
 use crate::security::PublicKey;
+use crate::speed::{DiskSpeed, LinkSpeed, Question};
 
 /// Where the flags of a roster's first disk are.
 const FLAGS_AT: usize = 21;
@@ -73,7 +74,7 @@ fn golden_documents() {
 fn release_of(method: Method) -> Level {
     match method {
         Method::Addresses | Method::ReadClock => 2,
-        Method::Introduce => 3,
+        Method::Introduce | Method::Measure => 3,
         _ => level::FIRST,
     }
 }
@@ -94,6 +95,14 @@ fn golden_plain_calls() {
     samples.add_postcard(1, "oldest-reader-answer", &Some(300_u64));
     let capacities = BTreeMap::from([(DiskId(9), DiskCapacity { live: 300, free: 301, file_system: 302 })]);
     samples.add_postcard(1, "disk-rooms-answer", &capacities);
+    samples.add_postcard(
+        3,
+        "measure",
+        &[Question::Discard, Question::Disk(DiskId(9)), Question::LinkTo(placement::NodeId(2))],
+    );
+    samples.add_postcard(3, "measure-disk-answer", &Ok::<_, String>(DiskSpeed { write: 300, read: 301 }));
+    let link = LinkSpeed { rate: 300, round_trip: std::time::Duration::new(1, 2) };
+    samples.add_postcard(3, "measure-link-answer", &Ok::<_, String>(link));
     samples.add_postcard(1, "work", &b"question".to_vec());
     samples.check();
 }

@@ -41,6 +41,7 @@ use crate::rpc::Method;
 use crate::security::NodeKey;
 use crate::shards::{RemoteDisks, ShardService};
 use crate::sightings::{Sightings, Watcher};
+use crate::speed::SpeedMeter;
 use crate::tables::{Kept, TableKeeper};
 use crate::timekeeping::{ClockHandler, ClockReader, Keeper};
 use crate::topology::Publisher;
@@ -231,6 +232,7 @@ impl Parts {
         let cluster = Cluster {
             additions: Arc::new(additions),
             node_queries: Arc::default(),
+            speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
             sightings: Sightings::default(),
             leaving: watch::Sender::new(false),
@@ -348,6 +350,7 @@ impl Parts {
             server.answer(&[Method::ReadClock], Arc::new(ClockHandler::new(self.env.clock.clone())));
             let capacities = CapacityHandler { env: self.env.clone(), publisher: cluster.publisher.clone() };
             server.answer(&[Method::Work], cluster.node_queries.clone());
+            server.answer(&[Method::Measure], cluster.speed_meter.clone());
             server.answer(&[Method::AddDisk], cluster.additions.clone());
             server.answer(&[Method::DiskRooms], Arc::new(capacities));
             let join = JoinHandler {

@@ -38,6 +38,12 @@ impl DiskCommand {
 }
 
 impl Cluster {
+    /// The disk whose identity begins with `digits`, and its node.
+    pub(crate) async fn find_disk(&self, digits: &str) -> Result<(NodeId, DiskId)> {
+        let view = self.consensus.read().await?.view;
+        find(&Fleet::read(view.as_ref())?, digits)
+    }
+
     /// Has `command` done with the disk whose identity begins with `disk`, in hexadecimal. Durable on return; what
     /// follows from it takes its time. Returns the whole identity.
     ///

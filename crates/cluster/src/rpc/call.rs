@@ -65,11 +65,13 @@ pub(crate) enum Method {
     ShardLookup,
     /// See [`Method::ShardAppend`].
     ShardDelete,
+    /// Measure a disk or a link. Release 0.1 does not know it.
+    Measure,
 }
 
 impl Method {
     /// All of them.
-    pub(crate) const ALL: [Self; 21] = [
+    pub(crate) const ALL: [Self; 22] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -91,6 +93,7 @@ impl Method {
         Self::ShardRead,
         Self::ShardLookup,
         Self::ShardDelete,
+        Self::Measure,
     ];
 
     /// Its name in the path.
@@ -117,6 +120,7 @@ impl Method {
             Self::ShardRead => "shard/read",
             Self::ShardLookup => "shard/lookup",
             Self::ShardDelete => "shard/delete",
+            Self::Measure => "node/measure",
         }
     }
 
@@ -145,6 +149,7 @@ impl Method {
             Self::Introduce | Self::Addresses | Self::ReadClock => Class::Control,
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::DiskRooms | Self::Work => Class::Metadata,
+            Self::Measure => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk
             }

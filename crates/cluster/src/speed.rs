@@ -1,0 +1,210 @@
+//! How fast one disk is, or the link from one node to another: measured by the node itself, when an operator asks.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::{Env, OpenMode};
+use futures_util::future::try_join_all;
+use placement::{DiskId, NodeId};
+use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
+
+use crate::cluster::Cluster;
+use crate::error::{Error, Result};
+use crate::rpc::{Answer, Call, CallError, Handler, HandlerFuture, Method, Peers};
+use crate::topology::Publisher;
+
+/// How long bytes are written, read or sent, and how long a node may take for all of it.
+const TIME: Duration = Duration::from_secs(1);
+const DEADLINE: Duration = Duration::from_secs(20);
+
+/// Bytes moved at once, and how many such pieces a disk is given at most.
+const PIECE_SIZE: usize = 4 << 20;
+const PIECES_MAX: u64 = 32;
+
+/// A disk with less free space is left alone.
+const FREE_SIZE_MIN: u64 = 1 << 30;
+
+/// Calls under way on a link, and empty ones of which the quickest is its round trip.
+const STREAMS: usize = 4;
+const ROUND_TRIPS: usize = 5;
+
+/// In the storage directory, and only until it is open.
+const FILE_NAME: &str = "speedtest";
+
+/// How fast a disk is, in bytes a second, past the page cache.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskSpeed {
+    /// With a sync after each piece.
+    pub write: u64,
+    /// Of what was written.
+    pub read: u64,
+}
+
+/// How fast a link is in one direction, TLS included.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkSpeed {
+    /// Bytes a second.
+    pub rate: u64,
+    /// Of an empty call.
+    pub round_trip: Duration,
+}
+
+/// A speed, or why it is not known.
+type Measured<T> = std::result::Result<T, String>;
+
+/// The head of [`Method::Measure`].
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Question {
+    /// Take the body, and do nothing.
+    Discard,
+    Disk(DiskId),
+    LinkTo(NodeId),
+}
+
+/// Measures one thing at a time.
+pub(crate) struct SpeedMeter {
+    env: Env,
+    publisher: Arc<Publisher>,
+    peers: Arc<Peers>,
+    turn: Arc<Semaphore>,
+}
+
+const BUSY: &str = "another speed test is running on the node";
+
+impl SpeedMeter {
+    pub(crate) fn new(env: Env, publisher: Arc<Publisher>, peers: Arc<Peers>) -> Self {
+        Self { env, publisher, peers, turn: Arc::new(Semaphore::new(1)) }
+    }
+
+    async fn disk(&self, disk: DiskId) -> Measured<DiskSpeed> {
+        let turn = self.turn.clone().try_acquire_owned().map_err(|_| BUSY)?;
+        let topology = self.publisher.current();
+        let member = topology.members().get(&disk).filter(|member| member.local().is_some());
+        let member = member.filter(|member| member.state().is_in_service()).ok_or("the disk is not in service")?;
+        let (env, path) = (self.env.clone(), member.path.clone());
+        // The turn ends with the work, not with a caller that gives up: a disk that hangs takes one thread.
+        let (measured, _turn) = self.env.blocking(move || (measure_disk(&env, &path), turn)).await;
+        measured.map_err(|error| error.to_string())
+    }
+
+    async fn link(&self, target: NodeId) -> Measured<LinkSpeed> {
+        let _turn = self.turn.try_acquire().map_err(|_| BUSY)?;
+        self.measure_link(target).await.map_err(|error| error.to_string())
+    }
+
+    async fn measure_link(&self, target: NodeId) -> std::result::Result<LinkSpeed, CallError> {
+        let clock = &self.env.clock;
+        let send = |body| {
+            self.peers.call(target, Call { body, ..Call::new(Method::Measure, &Question::Discard, DEADLINE / 2) })
+        };
+        let mut round_trip = Duration::MAX;
+        for _ in 0..ROUND_TRIPS {
+            let begun = clock.monotonic();
+            send(Vec::new()).await?;
+            round_trip = round_trip.min(clock.monotonic() - begun);
+        }
+        let (piece, begun) = (Bytes::from(vec![0; PIECE_SIZE / STREAMS]), clock.monotonic());
+        let stream = |_| async {
+            let mut size = 0;
+            while size == 0 || clock.monotonic() < begun + TIME {
+                send(vec![piece.clone()]).await?;
+                size += piece.len() as u64;
+            }
+            Ok::<_, CallError>(size)
+        };
+        let size = try_join_all((0..STREAMS).map(stream)).await?.into_iter().sum();
+        Ok(LinkSpeed { rate: rate(size, clock.monotonic() - begun), round_trip })
+    }
+
+    async fn ask<T: for<'de> Deserialize<'de>>(&self, node: NodeId, question: Question) -> Measured<T> {
+        let answer = self.peers.call(node, Call::new(Method::Measure, &question, DEADLINE)).await;
+        answer.and_then(|answer| answer.parse(node)).map_err(|error| error.to_string())?
+    }
+}
+
+impl Handler for SpeedMeter {
+    fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
+        Box::pin(async move {
+            Some(match call.parse()? {
+                Question::Discard => Answer::new(&()),
+                Question::Disk(disk) => Answer::new(&self.disk(disk).await),
+                Question::LinkTo(target) => Answer::new(&self.link(target).await),
+            })
+        })
+    }
+}
+
+impl Cluster {
+    /// Has the disk measured whose identity begins with `digits`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoSuchDisk`], [`Error::NotMeasured`].
+    pub async fn measure_disk(&self, digits: &str) -> Result<DiskSpeed> {
+        let (node, disk) = self.find_disk(digits).await?;
+        let meter = &self.speed_meter;
+        let measured =
+            if node == self.node() { meter.disk(disk).await } else { meter.ask(node, Question::Disk(disk)).await };
+        measured.map_err(|reason| Error::NotMeasured { reason })
+    }
+
+    /// Has the node `source` measure how fast it sends to `target`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoSuchNode`], [`Error::NotMeasured`].
+    pub async fn measure_link(&self, source: u64, target: u64) -> Result<LinkSpeed> {
+        let (meter, source, target) = (&self.speed_meter, NodeId(source), NodeId(target));
+        let is_unknown = |node: &NodeId| *node != self.node() && !meter.peers.nodes().contains(node);
+        if let Some(NodeId(node)) = [source, target].into_iter().find(is_unknown) {
+            return Err(Error::NoSuchNode { node });
+        }
+        let measured = if source == self.node() {
+            meter.link(target).await
+        } else {
+            meter.ask(source, Question::LinkTo(target)).await
+        };
+        measured.map_err(|reason| Error::NotMeasured { reason })
+    }
+}
+
+fn measure_disk(env: &Env, directory: &Path) -> io::Result<DiskSpeed> {
+    if env.files.space(directory)?.available < FREE_SIZE_MIN {
+        return Err(io::Error::other("the disk has less than 1 GiB free"));
+    }
+    let path = directory.join(FILE_NAME);
+    if env.files.exists(&path)? {
+        env.files.remove(&path)?;
+    }
+    let (writer, reader) =
+        (env.files.open(&path, OpenMode::CreateNewDirect)?, env.files.open(&path, OpenMode::ReadDirect));
+    // Without a name its space comes back however the process ends.
+    env.files.remove(&path)?;
+    let reader = reader?;
+    // Random, for file systems that compress.
+    let mut piece = vec![0; PIECE_SIZE];
+    env.entropy.fill(&mut piece);
+    let write_piece = |offset| writer.write_all_at(&[&piece], offset).and_then(|()| writer.sync_data());
+    let (pieces, write) = repeat(env, PIECES_MAX, write_piece)?;
+    writer.drop_cache();
+    let (_, read) = repeat(env, pieces, |offset| reader.read_at(offset, PIECE_SIZE).map(drop))?;
+    Ok(DiskSpeed { write, read })
+}
+
+/// Moves pieces at rising offsets until the time is over; returns how many, and the bytes a second.
+fn repeat(env: &Env, pieces_max: u64, transfer: impl Fn(u64) -> io::Result<()>) -> io::Result<(u64, u64)> {
+    let (begun, mut pieces) = (env.clock.monotonic(), 0);
+    while pieces == 0 || (pieces < pieces_max && env.clock.monotonic() < begun + TIME) {
+        transfer(pieces * PIECE_SIZE as u64)?;
+        pieces += 1;
+    }
+    Ok((pieces, rate(pieces * PIECE_SIZE as u64, env.clock.monotonic() - begun)))
+}
+
+fn rate(size: u64, time: Duration) -> u64 {
+    (u128::from(size) * 1_000_000 / time.as_micros().max(1)).try_into().unwrap_or(u64::MAX)
+}
