@@ -70,6 +70,18 @@ impl Connection {
         self.exchange(request, Keep::Body).await
     }
 
+    /// Calls IAM with the escaped parameters in `form`, and waits for the whole answer.
+    ///
+    /// # Errors
+    ///
+    /// As [`Connection::send`].
+    pub async fn call_iam(&mut self, form: String) -> Result<Answer> {
+        let call = Call::new(Method::POST, "/").with_body(form);
+        let call = call.with_header("content-type", "application/x-www-form-urlencoded")?;
+        let request = self.signed(&call, Cover::IamCall)?;
+        self.exchange(request, Keep::Body).await
+    }
+
     /// Sends a PUT as [`Connection::send`] does, with the `Content-MD5` of its body, which buckets with a lock demand.
     ///
     /// # Errors

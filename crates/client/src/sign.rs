@@ -21,6 +21,8 @@ pub(crate) enum Cover {
     Head,
     /// The head and the body.
     Body,
+    /// The same, for the service `iam`.
+    IamCall,
 }
 
 /// A request before it is signed.
@@ -111,7 +113,7 @@ impl Endpoint {
         let parameters = v4::SigningParams::builder()
             .identity(&identity)
             .region(&self.region)
-            .name("s3")
+            .name(if cover == Cover::IamCall { "iam" } else { "s3" })
             .time(UNIX_EPOCH + Duration::from_millis(now.0))
             .settings(settings)
             .build()
@@ -124,7 +126,7 @@ impl Endpoint {
         let headers = std::iter::once(("host", authority)).chain(own);
         let body = match cover {
             Cover::Head => SignableBody::UnsignedPayload,
-            Cover::Body => SignableBody::Bytes(&call.body),
+            Cover::Body | Cover::IamCall => SignableBody::Bytes(&call.body),
         };
         let signable =
             SignableRequest::new(call.method.as_str(), &url, headers, body).map_err(|error| sign_error(&error))?;
