@@ -1,0 +1,64 @@
+//! [`Buffer`]: encoded records between requests and the task that takes them.
+
+use parking_lot::Mutex;
+
+/// Bytes that may wait: about 10,000 records.
+const SIZE_MAX: usize = 8 << 20;
+
+/// Bytes in a batch, unless one record has more. Proxies often refuse bodies over 1 MiB.
+pub(crate) const BATCH_SIZE_MAX: usize = 512 << 10;
+
+/// Records in the order in which they came.
+#[derive(Default)]
+pub(crate) struct Buffer(Mutex<Records>);
+
+#[derive(Default)]
+struct Records {
+    list: Vec<Box<str>>,
+    size: usize,
+}
+
+impl Buffer {
+    /// Adds a record; returns whether there was space for it.
+    pub(crate) fn push(&self, record: String) -> bool {
+        let record = record.into_boxed_str();
+        let mut records = self.0.lock();
+        let fits = records.size + record.len() <= SIZE_MAX;
+        if fits {
+            records.size += record.len();
+            records.list.push(record);
+        }
+        fits
+    }
+
+    /// Takes all records, in batches.
+    pub(crate) fn take(&self) -> Vec<Vec<Box<str>>> {
+        let records = std::mem::take(&mut *self.0.lock());
+        let (mut batches, mut size) = (Vec::<Vec<_>>::new(), 0);
+        for record in records.list {
+            size += record.len();
+            match batches.last_mut() {
+                Some(batch) if size <= BATCH_SIZE_MAX => batch.push(record),
+                _ => {
+                    size = record.len();
+                    batches.push(vec![record]);
+                }
+            }
+        }
+        batches
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn buffer_and_batches_are_bounded() {
+        let buffer = Buffer::default();
+        let record = || "x".repeat(BATCH_SIZE_MAX / 2);
+        assert_eq!((0..40).filter(|_| buffer.push(record())).count(), 32);
+        assert_eq!(buffer.take().iter().map(Vec::len).collect::<Vec<_>>(), [2; 16]);
+        assert!(buffer.push(record()));
+    }
+}

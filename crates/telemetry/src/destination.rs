@@ -1,0 +1,93 @@
+//! [`Destination`]: a server that takes batches by POST, and when it is asked again.
+
+use std::time::Duration;
+use std::{fmt, io};
+
+use bytes::Bytes;
+use env::Env;
+use http::header::{CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, Uri};
+use https::{Client, Limits};
+use s3_wire::timestamp::parse_http_date;
+
+const LIMITS: Limits = Limits { time: Duration::from_secs(10), size: 4 << 20 };
+
+/// Pauses between attempts double from the first to the longest.
+const PAUSE_FIRST: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The longest `Retry-After` that is obeyed.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
+
+/// How long a server that stops goes on sending.
+pub(crate) const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Where batches go.
+#[derive(Clone)]
+pub struct Destination {
+    /// The whole address.
+    pub url: Uri,
+    /// Sent with each batch.
+    pub headers: HeaderMap,
+}
+
+/// The host alone: path, query and headers may hold secrets.
+impl fmt::Debug for Destination {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.url.host().unwrap_or_default())
+    }
+}
+
+/// What came of one attempt.
+pub(crate) type Attempt = io::Result<Response<Bytes>>;
+
+impl Destination {
+    /// Sends `body` once. A redirect is an answer like any other.
+    pub(crate) async fn post(&self, client: &Client, content_type: &'static str, body: Bytes) -> Attempt {
+        let (mut head, ()) = Request::new(()).into_parts();
+        (head.method, head.uri, head.headers) = (Method::POST, self.url.clone(), self.headers.clone());
+        head.headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+        head.headers.insert(USER_AGENT, HeaderValue::from_static(concat!("stonecrop/", env!("CARGO_PKG_VERSION"))));
+        client.ask(Request::from_parts(head, body), LIMITS).await
+    }
+}
+
+/// Why an attempt has failed, for the log.
+pub(crate) fn reason(attempt: &Attempt) -> String {
+    match attempt {
+        Ok(answer) if answer.status().is_redirection() => format!("{}: redirects are not followed", answer.status()),
+        Ok(answer) => answer.status().to_string(),
+        Err(error) => error.to_string(),
+    }
+}
+
+/// How long to wait after `attempt`, before which so many `failures` came. Nodes differ by chance.
+pub(crate) fn pause(env: &Env, attempt: &Attempt, failures: u32) -> Duration {
+    let longest = PAUSE_FIRST.saturating_mul(2_u32.saturating_pow(failures)).min(PAUSE_MAX);
+    let jittered = longest / 2 + longest * u32::from(env.random_u128().to_le_bytes()[0]) / 512;
+    let wanted = attempt.as_ref().ok().and_then(|answer| {
+        let text = answer.headers().get(RETRY_AFTER)?.to_str().ok()?;
+        let until = || Some(Duration::from_millis(parse_http_date(text)?.0.saturating_sub(env.clock.now().0)));
+        text.parse().ok().map(Duration::from_secs).or_else(until)
+    });
+    jittered.max(wanted.unwrap_or_default().min(RETRY_AFTER_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_grow_to_a_bound_and_obey_the_receiver() {
+        for (retry_after, failures, milliseconds) in [
+            ("soon", 0, 250..=500),
+            ("0", 2, 1000..=2000),
+            ("", u32::MAX, 15_000..=30_000),
+            ("7", 0, 7000..=7000),
+            ("Fri, 01 Jan 2100 00:00:00 GMT", 0, 300_000..=300_000),
+        ] {
+            let answer = Response::builder().header(RETRY_AFTER, retry_after).body(Bytes::new()).unwrap();
+            assert!(milliseconds.contains(&pause(&Env::real(), &Ok(answer), failures).as_millis()), "{retry_after}");
+        }
+    }
+}

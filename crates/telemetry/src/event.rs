@@ -1,0 +1,67 @@
+//! A request as an audit event. Members that MinIO's audit log has, too, have its names.
+
+use std::time::Duration;
+
+use http::StatusCode;
+use s3::{LoggedObject, ObservedRequest};
+use s3_wire::timestamp::iso_8601;
+use serde_json::{Value, json};
+
+/// Who has served a request.
+#[derive(Clone, Copy, Debug)]
+pub struct Origin {
+    /// Identity of the cluster.
+    pub cluster: u128,
+    /// Number of the node.
+    pub node: u64,
+}
+
+/// One line of JSON, with its end.
+pub(crate) fn encode(origin: Origin, request: &ObservedRequest) -> String {
+    let ObservedRequest { summary, head, .. } = request;
+    let nanoseconds = |time: Duration| format!("{}ns", time.as_nanos());
+    let objects: Vec<Value> = request.deletions.iter().map(object).collect();
+    let mut event = known(json!({
+        "version": "1",
+        "deploymentid": format!("{:032x}", origin.cluster),
+        "node": origin.node,
+        "time": iso_8601(request.began),
+        "requestID": summary.id,
+        "remotehost": request.address,
+        "userAgent": head.headers.get("user-agent"),
+        "accessKey": summary.access_key,
+        "requester": request.requester,
+        "requestMethod": summary.method,
+        "requestHost": head.headers.get("host"),
+        "requestPath": head.path,
+        "requestQuery": head.parameters,
+        "requestHeader": head.headers,
+        "error": summary.error_code,
+    }));
+    event["api"] = known(json!({
+        "name": summary.operation,
+        "bucket": summary.bucket,
+        "object": summary.key,
+        "versionId": request.version,
+        "objects": (!objects.is_empty()).then_some(objects),
+        "status": summary.status.and_then(|status| StatusCode::from_u16(status).ok()?.canonical_reason()),
+        "statusCode": summary.status,
+        "rx": summary.received,
+        "tx": summary.sent,
+        "timeToFirstByte": request.answered_after.map(nanoseconds),
+        "timeToResponse": nanoseconds(summary.elapsed),
+    }));
+    format!("{event}\n")
+}
+
+fn object(LoggedObject { key, version, failure }: &LoggedObject) -> Value {
+    known(json!({ "objectName": key, "versionId": version, "error": failure.map(|(_, code)| code) }))
+}
+
+/// `object` without the members that are null.
+pub(crate) fn known(mut object: Value) -> Value {
+    if let Some(members) = object.as_object_mut() {
+        members.retain(|_, member| !member.is_null());
+    }
+    object
+}

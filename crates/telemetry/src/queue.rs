@@ -1,0 +1,205 @@
+//! [`Queue`]: lines of JSON on disk, in files of one batch each (`docs/formats/audit-queue.md`). All calls block.
+
+use std::collections::VecDeque;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use env::{Files, OpenMode};
+use serde::de::IgnoredAny;
+
+use crate::buffer::BATCH_SIZE_MAX;
+
+/// The folder in each storage directory.
+const FOLDER: &str = "audit";
+const SUFFIX: &str = ".ndjson";
+
+/// No file that was written here is larger, in bytes.
+const FILE_SIZE_MAX: usize = 16 << 20;
+
+struct Batch {
+    number: u64,
+    path: PathBuf,
+    size: u64,
+}
+
+/// Batches, the oldest first.
+pub(crate) struct Queue {
+    files: Arc<dyn Files>,
+    /// New files go into the first one; one that fails becomes the last.
+    folders: VecDeque<PathBuf>,
+    batches: VecDeque<Batch>,
+    /// Whether the last batch may grow: not once it was read, after a failed write, or after a restart.
+    is_open: bool,
+    next_number: u64,
+    size_max: u64,
+}
+
+impl Queue {
+    /// Finds what waits in any of the storage `directories`. Folders are made only here: later, a directory may be an
+    /// empty mount point, or a new disk that has to stay blank.
+    pub(crate) fn open(files: Arc<dyn Files>, directories: &[PathBuf], size_max: u64) -> Self {
+        let (mut folders, mut batches) = (VecDeque::new(), Vec::new());
+        for directory in directories {
+            match find_batches(files.as_ref(), directory) {
+                Ok(found) => {
+                    batches.extend(found);
+                    folders.push_back(directory.join(FOLDER));
+                }
+                Err(error) => tracing::warn!(?directory, %error, "cannot keep audit events on this disk"),
+            }
+        }
+        batches.sort_by_key(|batch| batch.number);
+        let next_number = batches.last().map_or(0, |batch| batch.number.saturating_add(1));
+        Self { files, folders, batches: batches.into(), is_open: false, next_number, size_max }
+    }
+
+    /// Bytes that wait.
+    pub(crate) fn size(&self) -> u64 {
+        self.batches.iter().map(|batch| batch.size).sum()
+    }
+
+    /// Adds whole lines. Durable on return.
+    pub(crate) fn append(&mut self, lines: &[u8]) -> io::Result<()> {
+        let size = lines.len() as u64;
+        if self.size_max < self.size() + size {
+            return Err(io::Error::other("the queue is full"));
+        }
+        if let Some(last) = self.batches.back_mut()
+            && self.is_open
+            && last.size + size <= BATCH_SIZE_MAX as u64
+            && write(self.files.as_ref(), &last.path, last.size, lines).is_ok()
+        {
+            last.size += size;
+            return Ok(());
+        }
+        self.is_open = false;
+        let mut failure = io::Error::other("no disk can keep the queue");
+        for _ in 0..self.folders.len() {
+            let Err(error) = self.begin_batch(lines) else { return Ok(()) };
+            failure = error;
+            self.folders.rotate_left(1);
+        }
+        Err(failure)
+    }
+
+    fn begin_batch(&mut self, lines: &[u8]) -> io::Result<()> {
+        let (folder, number) = (&self.folders[0], self.next_number);
+        self.next_number = number.wrapping_add(1);
+        let path = folder.join(format!("{number:020}{SUFFIX}"));
+        let written = write(self.files.as_ref(), &path, 0, lines).and_then(|()| self.files.sync_directory(folder));
+        written.inspect_err(|_| drop(self.files.remove(&path)))?;
+        self.batches.push_back(Batch { number, path, size: lines.len() as u64 });
+        self.is_open = true;
+        Ok(())
+    }
+
+    /// The lines of the oldest batch, each with its end. A file that cannot be read is left for the next start.
+    pub(crate) fn oldest(&mut self) -> Option<Vec<Vec<u8>>> {
+        loop {
+            self.is_open &= 1 < self.batches.len();
+            let batch = self.batches.front()?;
+            match read(self.files.as_ref(), batch) {
+                Ok(lines) => return Some(lines),
+                Err(error) => tracing::error!(path = ?batch.path, %error, "cannot read queued audit events"),
+            }
+            self.batches.pop_front();
+        }
+    }
+
+    /// Deletes the batch that [`Queue::oldest`] has returned. After a crash it may be there again.
+    pub(crate) fn remove_oldest(&mut self) {
+        if let Some(Batch { path, .. }) = self.batches.pop_front()
+            && let Err(error) = self.files.remove(&path)
+        {
+            tracing::warn!(?path, %error, "cannot delete delivered audit events");
+        }
+    }
+}
+
+fn find_batches(files: &dyn Files, directory: &Path) -> io::Result<Vec<Batch>> {
+    let folder = directory.join(FOLDER);
+    files.create_directories(&folder)?;
+    files.sync_directory(directory)?;
+    let mut batches = Vec::new();
+    for name in files.list(&folder)? {
+        let Some(number) = name.strip_suffix(SUFFIX).and_then(|number| number.parse().ok()) else { continue };
+        let path = folder.join(name);
+        batches.push(Batch { number, size: files.open(&path, OpenMode::Read)?.size()?, path });
+    }
+    Ok(batches)
+}
+
+/// Opens the file anew each time, and so notices a disk that was taken away.
+fn write(files: &dyn Files, path: &Path, offset: u64, lines: &[u8]) -> io::Result<()> {
+    let file = files.open(path, if offset == 0 { OpenMode::CreateNew } else { OpenMode::ReadWrite })?;
+    file.write_all_at(&[lines], offset)?;
+    file.sync_data()
+}
+
+fn read(files: &dyn Files, batch: &Batch) -> io::Result<Vec<Vec<u8>>> {
+    let size = usize::try_from(batch.size).ok().filter(|size| *size <= FILE_SIZE_MAX);
+    let bytes = files.open(&batch.path, OpenMode::Read)?.read_at(0, size.ok_or(io::ErrorKind::FileTooLarge)?)?;
+    let is_intact = |line: &Vec<u8>| line.ends_with(b"\n") && serde_json::from_slice::<IgnoredAny>(line).is_ok();
+    let lines = bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::to_vec);
+    let (intact, torn): (Vec<_>, Vec<_>) = lines.partition(is_intact);
+    if !torn.is_empty() {
+        tracing::warn!(path = ?batch.path, count = torn.len(), "damaged audit events are dropped");
+        crate::audit::count("dropped", torn.len());
+    }
+    Ok(intact)
+}
+
+#[cfg(test)]
+mod tests {
+    use env::Env;
+    use tempfile::{TempDir, tempdir};
+
+    use super::*;
+
+    fn open(disks: &[&TempDir], size_max: u64) -> Queue {
+        let directories: Vec<_> = disks.iter().map(|disk| disk.path().to_owned()).collect();
+        Queue::open(Env::real().files, &directories, size_max)
+    }
+
+    fn drain(queue: &mut Queue) -> Vec<String> {
+        let next = || queue.oldest().inspect(|_| queue.remove_oldest());
+        std::iter::from_fn(next).map(|lines| String::from_utf8(lines.concat()).unwrap()).collect()
+    }
+
+    #[test]
+    fn lines_survive_a_restart_in_order_but_for_a_torn_one() {
+        let (first, second) = (tempdir().unwrap(), tempdir().unwrap());
+        let mut queue = open(&[&first, &second], 100);
+        queue.append(b"1\n").unwrap();
+        queue.append(b"2\n{\"to").unwrap();
+        open(&[&second, &first], 100).append(b"3\n").unwrap();
+        assert_eq!(drain(&mut open(&[&second, &first], 100)), ["1\n2\n", "3\n"]);
+        assert_eq!(open(&[&first, &second], 100).size(), 0);
+    }
+
+    #[test]
+    fn a_batch_that_is_being_sent_does_not_grow_and_a_full_queue_refuses() {
+        let disk = tempdir().unwrap();
+        let mut queue = open(&[&disk], 4);
+        queue.append(b"1\n").unwrap();
+        assert_eq!(queue.oldest().unwrap(), [b"1\n"]);
+        queue.append(b"2\n").unwrap();
+        assert!(queue.append(b"3\n").is_err());
+        queue.remove_oldest();
+        queue.append(b"4\n").unwrap();
+        assert_eq!(drain(&mut queue), ["2\n4\n"]);
+    }
+
+    #[test]
+    fn another_disk_takes_over_and_the_lost_one_is_left_alone() {
+        let (first, second) = (tempdir().unwrap(), tempdir().unwrap());
+        let mut queue = open(&[&first, &second], 100);
+        queue.append(b"1\n").unwrap();
+        let lost = first.path().to_owned();
+        drop(first);
+        queue.append(b"2\n").unwrap();
+        assert_eq!(drain(&mut queue), ["2\n"]);
+        assert!(!lost.exists());
+    }
+}

@@ -1,0 +1,123 @@
+//! [`Traces`]: a span for each request, sent by OTLP over HTTP.
+//!
+//! The OpenTelemetry SDK would bring its own threads, clock and HTTP client for this one kind of message.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::Env;
+use https::Client;
+use s3::{ObservedRequest, Observer};
+use serde_json::Value;
+use tokio_util::sync::CancellationToken;
+
+use crate::buffer::Buffer;
+use crate::destination::{Destination, SHUTDOWN_TIME_MAX, pause, reason};
+use crate::event::Origin;
+use crate::span::{self, TraceContext};
+
+const EXPORT_PERIOD: Duration = Duration::from_millis(500);
+
+/// The specification of OTLP forbids to retry after any other status.
+const RETRYABLE: [u16; 4] = [429, 502, 503, 504];
+const RETRIES_MAX: u32 = 6;
+
+/// Settings of traces.
+#[derive(Clone, Debug)]
+pub struct TracesConfig {
+    /// Who gets the spans; the address includes `/v1/traces`.
+    pub collector: Destination,
+    /// Which share, from 0 to 1, of the requests is traced whose callers have not decided it.
+    pub sample_ratio: f64,
+}
+
+/// The spans of one node.
+pub struct Traces {
+    env: Env,
+    client: Client,
+    origin: Origin,
+    config: TracesConfig,
+    buffer: Buffer,
+}
+
+impl Observer for Traces {
+    fn observe(&self, request: &ObservedRequest) {
+        let given = request.head.headers.get("traceparent").and_then(|header| TraceContext::parse(header));
+        let context = given.unwrap_or_else(|| {
+            let trace = self.env.random_u128().max(1);
+            let is_sampled = trace as f64 / u128::MAX as f64 <= self.config.sample_ratio;
+            TraceContext { trace, parent: None, is_sampled }
+        });
+        if context.is_sampled {
+            let id = ((self.env.random_u128() >> 64) as u64).max(1);
+            if !self.buffer.push(span::encode(context, id, request)) {
+                count("dropped", 1);
+            }
+        }
+    }
+}
+
+impl Traces {
+    /// Sends nothing before [`Traces::run`].
+    pub fn new(env: &Env, client: Client, origin: Origin, config: TracesConfig) -> Self {
+        Self { env: env.clone(), client, origin, config, buffer: Buffer::default() }
+    }
+
+    /// Sends spans until `stop`, and then for a moment those that are left.
+    pub async fn run(self: Arc<Self>, stop: CancellationToken) {
+        let exporting = async {
+            let mut is_last = false;
+            while !is_last {
+                is_last = stop.run_until_cancelled(self.env.clock.sleep(EXPORT_PERIOD)).await.is_none();
+                for spans in self.buffer.take() {
+                    let accepted = self.export(&spans).await;
+                    count("delivered", accepted);
+                    count("dropped", spans.len() - accepted);
+                }
+            }
+        };
+        let deadline = async {
+            stop.cancelled().await;
+            self.env.clock.sleep(SHUTDOWN_TIME_MAX).await;
+        };
+        tokio::select! {
+            () = exporting => {}
+            () = deadline => {}
+        }
+    }
+
+    /// Returns how many of `spans` the collector has accepted.
+    async fn export(&self, spans: &[Box<str>]) -> usize {
+        let (collector, body) = (&self.config.collector, Bytes::from(span::export_request(self.origin, spans)));
+        let mut failures = 0;
+        loop {
+            let attempt = collector.post(&self.client, "application/json", body.clone()).await;
+            let is_retryable = match &attempt {
+                Ok(answer) if answer.status().is_success() => {
+                    return spans.len().saturating_sub(rejected(answer.body()).unwrap_or(0));
+                }
+                Ok(answer) => RETRYABLE.contains(&answer.status().as_u16()),
+                Err(_) => true,
+            };
+            if !is_retryable || failures == RETRIES_MAX {
+                tracing::warn!(?collector, reason = reason(&attempt), count = spans.len(), "spans are dropped");
+                return 0;
+            }
+            self.env.clock.sleep(pause(&self.env, &attempt, failures)).await;
+            failures += 1;
+        }
+    }
+}
+
+/// How many spans a successful answer rejects.
+fn rejected(answer: &[u8]) -> Option<usize> {
+    match &serde_json::from_slice::<Value>(answer).ok()?["partialSuccess"]["rejectedSpans"] {
+        Value::String(text) => text.parse().ok(),
+        number => number.as_u64()?.try_into().ok(),
+    }
+}
+
+fn count(outcome: &'static str, spans: usize) {
+    metrics::counter!("stonecrop_trace_spans_total", "outcome" => outcome).increment(spans as u64);
+}
