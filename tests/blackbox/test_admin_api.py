@@ -38,7 +38,8 @@ def document(server):
 
 
 def fill(path):
-    return path.replace("{node}", "1").replace("{disk}", "none").replace("{bucket}", "kept").replace("{name}", "nobody")
+    path = path.replace("{node}", "1").replace("{target}", "2")
+    return path.replace("{disk}", "none").replace("{bucket}", "kept").replace("{name}", "nobody")
 
 
 def test_each_path_has_the_methods_that_the_document_says(own):

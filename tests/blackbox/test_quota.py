@@ -73,7 +73,7 @@ def test_a_quota_is_set_shown_and_removed(admin, client, named):
     assert shown["quota"] == {"bytes": 10 << 30, "objects": None}
     assert told(admin(named, "--objects", "5", "--json"))["quota"] == {"bytes": None, "objects": 5}
     assert told(admin(named, "--json"))["quota"] == {"bytes": None, "objects": 5}
-    assert f"{named}: 1.0 KiB of any number, 1 of 5 objects" in admin(named).stdout
+    assert f"{named}: 1.0 KiB of unlimited, 1 of 5 objects" in admin(named).stdout
     assert told(admin(named, "--none", "--json"))["quota"] == {"bytes": None, "objects": None}
     assert "does not exist" in admin("no-such-bucket").stderr
     assert admin(named, "--bytes", "much").returncode == 2

@@ -3,11 +3,12 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, ensure};
 use client::load::{self, Load, Operation, Report};
 use env::Env;
 
 use crate::cli::{BenchArguments, BenchOperation};
+use crate::terminal::plain;
 
 /// Puts the load on the endpoint and prints the report.
 pub(crate) fn run(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
@@ -17,13 +18,26 @@ pub(crate) fn run(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
     let load = load_of(arguments);
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
-    let report = runtime.block_on(load::run(&Env::real(), &endpoint, &load))?;
+    let report = runtime.block_on(load::run(&Env::real(), &endpoint, &load)).map_err(explained)?;
     if arguments.json {
         println!("{}", serde_json::to_string(&report)?);
     } else {
         print_for_people(&report);
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// A refusal in words instead of XML.
+fn explained(error: client::Error) -> anyhow::Error {
+    let (client::Error::Refused { method, path, status, .. }, Some(refusal)) = (&error, error.refusal()) else {
+        return error.into();
+    };
+    let advice = match refusal.code.as_str() {
+        "NoSuchBucket" => "; run `stonecrop bench create-bucket` first",
+        "NoSuchKey" => "; run `stonecrop bench put` first",
+        _ => "",
+    };
+    anyhow!("{method} {path} was answered {status}: {} ({}){advice}", plain(&refusal.message), plain(&refusal.code))
 }
 
 fn load_of(arguments: &BenchArguments) -> Load {

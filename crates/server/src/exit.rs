@@ -1,6 +1,12 @@
 //! Exit codes: one table for all commands.
 
 use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use anyhow::Context;
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::flag;
 
 /// Refused, failed, or a question whose answer is no.
 pub(crate) const NO: u8 = 1;
@@ -22,4 +28,16 @@ pub(crate) const TABLE: [(u8, &str); 4] = [
 /// The code of a question that is answered.
 pub(crate) fn answer(is_yes: bool) -> ExitCode {
     if is_yes { ExitCode::SUCCESS } else { ExitCode::from(NO) }
+}
+
+/// Has Ctrl-C end the process at once when it has been asked to end before, whatever it waits for. What was
+/// acknowledged is durable, as after any crash. Returns what tells whether it has been asked.
+pub(crate) fn end_on_second_interrupt() -> anyhow::Result<Arc<AtomicBool>> {
+    let asked = Arc::new(AtomicBool::new(false));
+    // In this order: the first one must not find itself.
+    flag::register_conditional_shutdown(SIGINT, CUT_SHORT.into(), asked.clone())
+        .and_then(|_| flag::register(SIGINT, asked.clone()))
+        .and_then(|_| flag::register(SIGTERM, asked.clone()))
+        .context("cannot install a signal handler")?;
+    Ok(asked)
 }

@@ -13,9 +13,10 @@ pub(crate) fn start(format: Option<LogFormat>, filter: &str) -> anyhow::Result<(
         .map_err(|error| anyhow!("--log takes a filter such as `info` or `warn,s3=debug`; got {filter:?}: {error}"))?;
     let is_terminal = std::io::stderr().is_terminal();
     let format = format.unwrap_or(if is_terminal { LogFormat::Text } else { LogFormat::Json });
+    let has_colours = anstream::AutoStream::choice(&std::io::stderr()) != anstream::ColorChoice::Never;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     match format {
-        LogFormat::Text => builder.with_ansi(is_terminal).init(),
+        LogFormat::Text => builder.with_ansi(has_colours).init(),
         LogFormat::Json => builder.json().flatten_event(true).with_current_span(false).with_span_list(false).init(),
     }
     Ok(())

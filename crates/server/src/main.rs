@@ -22,12 +22,17 @@ mod kept_secret;
 mod keys;
 mod logging;
 mod manual;
+mod mc;
 mod memory;
+mod observers;
 mod recover;
 mod serve;
 mod shell;
 mod stack;
 mod startup;
+#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+mod static_glibc;
+mod supervisor;
 mod terminal;
 mod trace;
 
@@ -41,8 +46,18 @@ use cli::{Cli, Command};
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    let cli = Cli::read(cli::without_image(std::env::args_os().collect()));
-    let outcome = match cli.command {
+    #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+    static_glibc::use_builtin_resolvers();
+    let words: Vec<_> = std::env::args_os().collect();
+    let outcome = if mc::is_called(&words) { mc::run(words) } else { run(Cli::read(cli::without_image(words))) };
+    outcome.unwrap_or_else(|error| {
+        eprintln!("stonecrop: {}", format!("{error:#}").trim_end());
+        ExitCode::from(if error.is::<config::Error>() { exit::WRONG_USE } else { exit::NO })
+    })
+}
+
+fn run(cli: Cli) -> anyhow::Result<ExitCode> {
+    match cli.command {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Fsck(arguments) => fsck::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
@@ -52,9 +67,5 @@ fn main() -> ExitCode {
         Command::Shell(command) => shell::run(*command),
         Command::Completions { shell } => Ok(manual::print_completions(shell)),
         Command::Manual { directory } => manual::write(&directory),
-    };
-    outcome.unwrap_or_else(|error| {
-        eprintln!("stonecrop: {}", format!("{error:#}").trim_end());
-        ExitCode::from(if error.is::<config::Error>() { exit::WRONG_USE } else { exit::NO })
-    })
+    }
 }

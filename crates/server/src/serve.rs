@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -17,8 +16,6 @@ use iam::{Account, Credential};
 use identity::Directory;
 use provision::Plan;
 use s3::{Frontend, Limits, Peer};
-use signal_hook::consts::{SIGINT, SIGTERM};
-use signal_hook::flag;
 use store::{Maintenance, StoreConfig};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -37,8 +34,10 @@ use crate::kept_secret::Origin;
 use crate::keys;
 use crate::logging;
 use crate::memory::{Memory, System};
+use crate::observers::Observers;
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
+use crate::supervisor;
 use crate::trace;
 
 /// How long the token that the first start prints admits nodes.
@@ -56,7 +55,7 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     if !unknown.is_empty() {
         tracing::warn!(variables = unknown.join(" "), "these settings of MinIO mean nothing here");
     }
-    end_on_second_interrupt()?;
+    exit::end_on_second_interrupt()?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let files = CountedFiles::new(env.files.clone());
@@ -75,18 +74,6 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
         anyhow::Ok(())
     })?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// Has Ctrl-C end the process at once when it has been asked to end before, whatever it waits for. What was
-/// acknowledged is durable, as after any crash.
-fn end_on_second_interrupt() -> anyhow::Result<()> {
-    let asked = Arc::new(AtomicBool::new(false));
-    // In this order: the first one must not find itself.
-    flag::register_conditional_shutdown(SIGINT, exit::CUT_SHORT.into(), asked.clone())
-        .and_then(|_| flag::register(SIGINT, asked.clone()))
-        .and_then(|_| flag::register(SIGTERM, asked))
-        .context("cannot install a signal handler")?;
-    Ok(())
 }
 
 /// What there is for the parts of the server to share.
@@ -124,6 +111,10 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         None => None,
     };
     let address = listener.local_addr()?;
+    let url = supervisor::local_url(if acceptor.is_some() { "https" } else { "http" }, address);
+    if let Some(path) = &config.url_file {
+        supervisor::write_url(path, &url);
+    }
     let answer_early = |listener| Startup::begin(&env, listener, acceptor.clone(), limits.clone());
     let (startup, admin_startup) = (answer_early(listener)?, admin_listener.map(answer_early).transpose()?);
     let mut signals = Signals::install()?;
@@ -136,14 +127,15 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         }
     };
     let Opened { env, stack, directories, pair, origin, token, directory } = opened;
+    let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let frontend = Frontend::new(
         env.clone(),
         stack.store.clone(),
         directory.clone(),
         s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
     );
-    let frontend = Arc::new(frontend);
-    let state = admin_state(&stack, directory.clone(), &frontend);
+    let frontend = Arc::new(frontend.observed_by(observers.all.clone()));
+    let state = admin_state(&stack, directory.clone(), &frontend, address);
     let commands = operator_routes(&frontend, state.clone());
     let local = Local {
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
@@ -179,6 +171,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         let Some((listener, early)) = startup.map(|startup| startup.end(&router)) else { continue };
         servers.extend([early, start(listener, router)]);
     }
+    supervisor::ready(&url);
     let (failed, end) = tokio::select! {
         () = signals.wait_for_end(&stack.maintenance) => (None, End::Asked),
         failure = stack.cluster.failed() => (Some(failure), End::Asked),
@@ -186,6 +179,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     };
     tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process at once");
     if end == End::Asked {
+        supervisor::stopping();
         stack.cluster.announce_stop();
     }
     shutdown.cancel();
@@ -193,6 +187,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         server.join().await?;
     }
     answered.cancel();
+    observers.stop().await?;
     logs.join().await?;
     uses.join().await?;
     let closed = stack.close().await;
@@ -208,17 +203,18 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     Ok(end)
 }
 
-fn admin_state(stack: &Stack, directory: Arc<Directory>, frontend: &Frontend) -> AdminState {
+fn admin_state(stack: &Stack, directory: Arc<Directory>, frontend: &Frontend, s3_address: SocketAddr) -> AdminState {
     let (cluster, store) = (stack.cluster.clone(), stack.store.clone());
     let trace = trace::reader(cluster.node().0, frontend.trace());
-    AdminState { cluster, store, maintenance: stack.maintenance.clone(), directory, trace }
+    AdminState { cluster, store, maintenance: stack.maintenance.clone(), directory, trace, s3_address }
 }
 
-/// The admin API, and what earlier releases ask instead of it.
+/// The admin API, what earlier releases ask instead of it, and IAM for `stonecrop admin user` and its like.
 fn operator_routes(frontend: &Arc<Frontend>, state: AdminState) -> Router {
     let commands = s3::signed(frontend.clone(), console::command_routes(state.clone()));
     let refuse = |error: &s3::Error| console::refuse(error.code().status(), error.code().as_str(), error.message());
-    s3::signed_whole(frontend.clone(), console::api_routes(state), refuse).merge(commands)
+    let routes = s3::signed_whole(frontend.clone(), console::api_routes(state), refuse).merge(commands);
+    s3::observed(frontend.clone(), routes).merge(s3::iam_router(frontend.clone()))
 }
 
 /// What serves requests, once all that a start needs has been decided.

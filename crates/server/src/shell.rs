@@ -8,8 +8,8 @@ use std::process::ExitCode;
 use anyhow::Context;
 use env::Env;
 use shell::{
-    Access, Afterwards, BucketOptions, Compared, CopyOptions, Existing, Filter, FindOptions, Form, Keys, ListOptions,
-    Mode, NewAlias, Output, Remains, RemoveOptions, Shell, Surroundings, SyncOptions, UndoOptions,
+    Access, Afterwards, BucketOptions, Compared, CopyOptions, Existing, Filter, FindOptions, FolderNames, Form, Keys,
+    ListOptions, Mode, NewAlias, Output, Remains, RemoveOptions, Shell, Surroundings, SyncOptions, UndoOptions,
 };
 
 use crate::cli::{
@@ -20,7 +20,7 @@ use crate::credentials::ROOT;
 use crate::exit::WRONG_USE;
 
 /// Where storage directories usually are, for people who are on the server's machine, or in its container.
-const USUAL_DISKS: [&str; 3] = ["data", "/data/1", "/data"];
+const USUAL_DISKS: [&str; 4] = ["data", "/data/1", "/data", "/var/lib/stonecrop/data"];
 
 /// Carries the command out.
 ///
@@ -28,10 +28,18 @@ const USUAL_DISKS: [&str; 3] = ["data", "/data/1", "/data"];
 ///
 /// Those of the machine: what goes wrong with the command is told here.
 pub(crate) fn run(command: ShellCommand) -> anyhow::Result<ExitCode> {
+    with_shell(&command.service().clone(), async |shell| carry_out(shell, command).await)
+}
+
+/// As [`run`], for any work with a shell.
+pub(crate) fn with_shell(
+    service: &ServiceArguments,
+    work: impl AsyncFnOnce(&Shell) -> shell::Result<ExitCode>,
+) -> anyhow::Result<ExitCode> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
-    let shell = open(command.service());
-    let done = runtime.block_on(carry_out(&shell, command));
+    let shell = open(service);
+    let done = runtime.block_on(work(&shell));
     // What still waits for standard input, or for a file system that hangs, is of no use to anybody.
     runtime.shutdown_background();
     Ok(match done {
@@ -68,12 +76,15 @@ fn kept_keys(env: &Env, variables: &BTreeMap<String, String>) -> Option<Keys> {
     }
     let named = given("STONECROP_DISKS").unwrap_or_default();
     let disks = named.split(',').filter(|disk| !disk.is_empty()).chain(USUAL_DISKS);
-    let kept = disks.map(PathBuf::from).find_map(|disk| ROOT.peek(env, &disk))?;
+    let Some(kept) = disks.map(PathBuf::from).find_map(|disk| ROOT.peek(env, &disk)) else {
+        let (access_key, secret_key) = given("MINIO_ROOT_USER").zip(given("MINIO_ROOT_PASSWORD"))?;
+        return Some(Keys { access_key, secret_key, session_token: None });
+    };
     let (access_key, secret_key) = (kept.access_key.as_str().to_owned(), kept.secret_key.expose().to_owned());
     Some(Keys { access_key, secret_key, session_token: None })
 }
 
-async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Result<ExitCode> {
+pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Result<ExitCode> {
     match command {
         ShellCommand::Ls(With { own, .. }) => {
             let options = ListOptions { is_recursive: own.recursive, with_versions: own.versions };
@@ -82,8 +93,8 @@ async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Result<ExitCo
         ShellCommand::Versions(With { own, .. }) => {
             shell.list(&own.place, ListOptions { is_recursive: true, with_versions: true }).await?;
         }
-        ShellCommand::Cp(With { own, .. }) => copy(shell, own, Afterwards::Keep).await?,
-        ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete).await?,
+        ShellCommand::Cp(With { own, .. }) => copy(shell, own, Afterwards::Keep, FolderNames::OfSeveral).await?,
+        ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete, FolderNames::OfSeveral).await?,
         ShellCommand::Sync(With { own, .. }) => sync(shell, own).await?,
         ShellCommand::Mirror(With { own, .. }) => mirror(shell, own).await?,
         ShellCommand::Rm(With { own, .. }) => remove(shell, own).await?,
@@ -147,9 +158,14 @@ async fn change(shell: &Shell, command: ShellCommand) -> shell::Result<()> {
     }
 }
 
-async fn copy(shell: &Shell, own: CopyArguments, afterwards: Afterwards) -> shell::Result<()> {
+pub(crate) async fn copy(
+    shell: &Shell,
+    own: CopyArguments,
+    afterwards: Afterwards,
+    folder_names: FolderNames,
+) -> shell::Result<()> {
     let (is_recursive, mode, filter) = (own.recursive, mode(own.dry_run), filter(own.filter));
-    let options = CopyOptions { is_recursive, afterwards, mode, filter };
+    let options = CopyOptions { is_recursive, afterwards, folder_names, mode, filter };
     let (target, sources) = own.places.split_last().ok_or(shell::Error::Usage("name a source and a target"))?;
     shell.telling(own.verbose).copy(sources, target, &options).await
 }

@@ -58,14 +58,24 @@ impl Shell {
                 target.service.create_bucket(&target.bucket, headers).await.map_err(target.error())?;
             }
             if options.with_versioning {
-                let mut document = Writer::new("VersioningConfiguration");
-                document.text("Status", "Enabled");
-                let document = Some(Bytes::from(document.finish()));
-                let set = target.service.set_bucket_document(&target.bucket, "versioning", document).await;
-                set.map_err(target.error())?;
+                enable_versions(&target).await?;
             }
             let event = Event { status: "success", action: "make", bucket: &target.bucket };
             self.output.tell(&event, || format!("made {}", target.shown()))?;
+        }
+        Ok(())
+    }
+
+    /// Has buckets keep what is overwritten and deleted.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with a name, and what the service says.
+    pub async fn enable_versioning(&self, targets: &[String]) -> Result<()> {
+        for target in self.whole_buckets(targets)? {
+            enable_versions(&target).await?;
+            let event = Event { status: "success", action: "enable", bucket: &target.bucket };
+            self.output.tell(&event, || format!("{} keeps versions", target.shown()))?;
         }
         Ok(())
     }
@@ -103,4 +113,11 @@ impl Shell {
         };
         targets.iter().map(parse).collect()
     }
+}
+
+async fn enable_versions(target: &Remote) -> Result<()> {
+    let mut document = Writer::new("VersioningConfiguration");
+    document.text("Status", "Enabled");
+    let document = Some(Bytes::from(document.finish()));
+    target.service.set_bucket_document(&target.bucket, "versioning", document).await.map_err(target.error())
 }

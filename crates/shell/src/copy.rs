@@ -18,12 +18,23 @@ use crate::{Error, Result, Shell};
 pub struct CopyOptions {
     /// Whether folders are copied with all that is in them.
     pub is_recursive: bool,
+    /// Which folders keep their names below the target.
+    pub folder_names: FolderNames,
     /// What becomes of the originals.
     pub afterwards: Afterwards,
     /// Whether anything is copied at all.
     pub mode: Mode,
     /// Which files of a folder are meant.
     pub filter: Filter,
+}
+
+/// Which folders keep their names below the target; of the others only the content goes there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FolderNames {
+    /// All, if there are several sources.
+    OfSeveral,
+    /// Those that are written without a slash at the end, as `mc` has it.
+    WithoutSlash,
 }
 
 impl Shell {
@@ -35,6 +46,11 @@ impl Shell {
     /// What is wrong with the command, or with a whole folder. Single files that fail are told.
     pub async fn copy(&self, sources: &[String], target: &str, options: &CopyOptions) -> Result<()> {
         let parse = |text: &String| Place::parse(&self.services, text);
+        let keeps_name = |text: &String| match options.folder_names {
+            FolderNames::OfSeveral => 1 < sources.len(),
+            FolderNames::WithoutSlash => !matches!(text.rsplit('/').next(), Some("" | "." | "..")),
+        };
+        let keep_names: Vec<bool> = sources.iter().map(keeps_name).collect();
         let sources = sources.iter().map(parse).collect::<Result<Vec<_>>>()?;
         let is_folder = 1 < sources.len() || target.ends_with('/') || is_folder_here(Path::new(target));
         let target = match Place::parse(&self.services, target)? {
@@ -46,7 +62,7 @@ impl Shell {
             refuse_itself(source, &target, options)?;
         }
         let run = Run::new(self, options.mode);
-        for source in &sources {
+        for (source, keeps_name) in sources.iter().zip(keep_names) {
             let is_tree = match source {
                 Place::Local(path) => is_folder_here(path),
                 Place::Remote(remote) => options.is_recursive || remote.key.is_empty() || remote.key.ends_with('/'),
@@ -54,7 +70,7 @@ impl Shell {
             let copied = match (is_tree, options.is_recursive) {
                 (true, false) => Err(Error::Usage("a folder is copied with --recursive")),
                 (true, true) => {
-                    let own = if 1 < sources.len() { own_folder(&target, source)? } else { target.clone() };
+                    let own = if keeps_name { own_folder(&target, source)? } else { target.clone() };
                     match self.copy_tree(&run, source, &own, options).await {
                         // There is no such folder, but perhaps an object of this name.
                         0 if is_key(source) => self.copy_one(&run, source, &target, is_folder, options).await,

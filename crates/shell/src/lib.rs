@@ -24,6 +24,7 @@ mod pattern;
 mod place;
 mod progress;
 mod public;
+mod ready;
 mod remove;
 mod run;
 mod services;
@@ -42,7 +43,7 @@ use env::Env;
 
 pub use alias::NewAlias;
 pub use buckets::{BucketOptions, Remains};
-pub use copy::CopyOptions;
+pub use copy::{CopyOptions, FolderNames};
 pub use diff::Compared;
 pub use error::{Error, Result};
 pub use find::FindOptions;

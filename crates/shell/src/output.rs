@@ -3,20 +3,18 @@
 use std::io::{IsTerminal, Write, stderr, stdout};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
 
 use crate::text::printable_json;
 use crate::{Error, Result};
 
-/// Removes what is in the line of the cursor.
-const CLEAR_LINE: &str = "\r\u{1b}[K";
-
 /// Results go to standard output, a line each; what went wrong and how far the work is to standard error.
 pub struct Output {
     form: Form,
-    /// Whether the last line of the terminal is a progress bar.
-    has_bar: Mutex<bool>,
+    /// The progress bar in the last line of the terminal.
+    bar: Mutex<Option<ProgressBar>>,
     failures: AtomicU64,
 }
 
@@ -38,7 +36,7 @@ struct Failure<'a> {
 impl Output {
     /// Writes results in this form.
     pub fn new(form: Form) -> Self {
-        Self { form, has_bar: Mutex::new(false), failures: AtomicU64::new(0) }
+        Self { form, bar: Mutex::new(None), failures: AtomicU64::new(0) }
     }
 
     pub(crate) fn is_json(&self) -> bool {
@@ -72,11 +70,7 @@ impl Output {
     ///
     /// As [`Output::tell`].
     pub(crate) fn write(&self, bytes: &[u8]) -> Result<()> {
-        let mut has_bar = self.has_bar.lock();
-        if std::mem::take(&mut *has_bar) {
-            // The terminal is gone: nobody misses the line.
-            let _ = write!(stderr(), "{CLEAR_LINE}");
-        }
+        let _bar = self.clear_bar();
         stdout().write_all(bytes).map_err(Error::Pipe)
     }
 
@@ -94,17 +88,32 @@ impl Output {
 
     /// Says something that is no failure.
     pub(crate) fn notice(&self, text: &str) {
-        let mut has_bar = self.has_bar.lock();
-        let clear = if std::mem::take(&mut *has_bar) { CLEAR_LINE } else { "" };
+        let _bar = self.clear_bar();
         // Nobody reads: nobody misses it.
-        let _ = writeln!(stderr(), "{clear}stonecrop: {text}");
+        let _ = writeln!(stderr(), "stonecrop: {text}");
     }
 
-    /// Draws the progress bar anew; an empty one goes away.
-    pub(crate) fn draw(&self, bar: &str) {
-        let mut has_bar = self.has_bar.lock();
-        *has_bar = !bar.is_empty();
-        let _ = write!(stderr(), "{CLEAR_LINE}{bar}");
+    /// Draws the progress bar anew, with `text` cut to the terminal's width.
+    pub(crate) fn draw(&self, done: u64, all: Option<u64>, text: String) {
+        let mut bar = self.bar.lock();
+        let bar = bar.get_or_insert_with(|| {
+            let style = ProgressStyle::with_template("[{bar:10}] {wide_msg}").expect("the template is valid");
+            ProgressBar::no_length().with_style(style.progress_chars("=> "))
+        });
+        if let Some(all) = all {
+            bar.set_length(all);
+        }
+        bar.set_position(done);
+        bar.set_message(text);
+    }
+
+    /// Takes the bar away; none is drawn while the result is held.
+    pub(crate) fn clear_bar(&self) -> MutexGuard<'_, Option<ProgressBar>> {
+        let mut bar = self.bar.lock();
+        if let Some(bar) = bar.take() {
+            bar.finish_and_clear();
+        }
+        bar
     }
 
     /// How many things went wrong so far.

@@ -77,14 +77,8 @@ impl Progress {
         } else {
             String::new()
         };
-        let percent = (done * 100).checked_div(planned).unwrap_or(100).min(100);
         let planned_files = count(self.planned_files.load(Relaxed), "file");
-        format!(
-            "{percent:3} %  {} of {}, {} of {planned_files}, {rate_text}{left}",
-            size(done),
-            size(planned),
-            number(files)
-        )
+        format!("{} of {}, {rate_text}{left}, {} of {planned_files}", size(done), size(planned), number(files))
     }
 
     /// Draws a bar until the task is aborted.
@@ -99,7 +93,8 @@ impl Progress {
                 let newest = (moved - before) as f64 / (now - drawn).as_secs_f64().max(0.001);
                 rate = if rate == 0.0 { newest } else { rate + (newest - rate) * NEWEST_SHARE };
                 (before, drawn) = (moved, now);
-                output.draw(&self.line(rate));
+                let all = self.is_planned.load(Relaxed).then(|| self.planned_bytes.load(Relaxed));
+                output.draw(moved + self.bytes().1, all, self.line(rate));
             }
         };
         env.spawn.task("progress", Box::pin(draw))
@@ -131,7 +126,7 @@ mod tests {
         assert_eq!(progress.line(1024.0), "1 file, 1.0 MiB, 1.0 KiB/s");
         progress.plan_ends();
         progress.skip(1 << 20);
-        assert_eq!(progress.line(1_048_576.0), " 50 %  2.0 MiB of 4.0 MiB, 1 of 2 files, 1.0 MiB/s, 2 s left");
+        assert_eq!(progress.line(1_048_576.0), "2.0 MiB of 4.0 MiB, 1.0 MiB/s, 2 s left, 1 of 2 files");
         assert!(!progress.line(0.0).contains("left"));
         assert_eq!(span(Duration::from_secs(90_000)), "1 d 1 h");
     }

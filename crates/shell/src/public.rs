@@ -12,6 +12,9 @@ use crate::{Error, Result, Shell};
 /// How the statements that we write are called, so that we change no others.
 const OWN: &str = "StonecropPublic";
 
+/// What `mc anonymous` counts as writing.
+const WRITES: [&str; 4] = ["s3:AbortMultipartUpload", "s3:DeleteObject", "s3:ListMultipartUploadParts", "s3:PutObject"];
+
 /// What anybody may do, also without credentials.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Openness {
@@ -23,6 +26,12 @@ pub enum Openness {
     Upload,
     /// List, read and write.
     Public,
+    /// List and read: `download` of `mc anonymous`.
+    ReadOnly,
+    /// Write and delete: its `upload`.
+    WriteOnly,
+    /// Both: its `public`.
+    ReadWrite,
 }
 
 #[derive(Serialize)]
@@ -110,12 +119,17 @@ fn change(policy: &mut Value, bucket: &str, prefix: &str, openness: Openness) {
     };
     let actions: &[&str] = match openness {
         Openness::Private => return,
-        Openness::Download => &["s3:GetObject"],
+        Openness::Download | Openness::ReadOnly => &["s3:GetObject"],
         Openness::Upload => &["s3:PutObject"],
         Openness::Public => &["s3:GetObject", "s3:PutObject"],
+        Openness::WriteOnly => &WRITES,
+        Openness::ReadWrite => &[&["s3:GetObject"], &WRITES[..]].concat(),
     };
     allow("Objects", actions, format!("arn:aws:s3:::{bucket}/{prefix}*"), None);
-    if openness == Openness::Public {
+    if matches!(openness, Openness::ReadOnly | Openness::WriteOnly | Openness::ReadWrite) {
+        allow("Location", &["s3:GetBucketLocation"], format!("arn:aws:s3:::{bucket}"), None);
+    }
+    if matches!(openness, Openness::Public | Openness::ReadOnly | Openness::ReadWrite) {
         let condition = (!prefix.is_empty()).then(|| json!({ "StringLike": { "s3:prefix": [format!("{prefix}*")] } }));
         allow("List", &["s3:ListBucket"], format!("arn:aws:s3:::{bucket}"), condition);
     }

@@ -200,7 +200,7 @@ impl Run {
         self.tally.deleted.fetch_add(deleted, Relaxed);
         if let Some(bar) = self.bar.take() {
             bar.abort();
-            self.shell.output.draw("");
+            drop(self.shell.output.clear_bar());
         }
         self.summarise()
     }

@@ -7,10 +7,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Where `unsafe` may stand; a benchmark opens LMDB, which maps its file, and simulations answer for the C library.
-const UNSAFE_FOLDERS: [&str; 5] = [
+const UNSAFE_FOLDERS: [&str; 6] = [
     "crates/erasure/src/kernel/",
     "crates/env/src/file/",
     "crates/env/src/kernel_clock.rs",
+    "crates/server/src/static_glibc.rs",
     "crates/sim/src/entropy.rs",
     "benches/benches/prolly.rs",
 ];

@@ -9,9 +9,11 @@ pub(crate) mod cluster;
 pub(crate) mod disks;
 pub(crate) mod nodes;
 mod sent;
+mod speed;
 pub(crate) mod trace;
 pub(crate) mod work;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ::cluster::Cluster;
@@ -44,6 +46,8 @@ pub struct AdminState {
     pub directory: Arc<Directory>,
     /// Requests of clients.
     pub trace: trace::TraceReader,
+    /// Where this node serves S3.
+    pub s3_address: SocketAddr,
 }
 
 /// What a route answers.
@@ -77,6 +81,9 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(nodes::drain_node))
         .routes(routes!(nodes::undrain_node))
         .routes(routes!(nodes::safe_to_stop))
+        .routes(routes!(speed::own_node))
+        .routes(routes!(speed::measure_disk))
+        .routes(routes!(speed::measure_link))
         .routes(routes!(disks::add_disk))
         .routes(routes!(disks::remove_disk))
         .routes(routes!(disks::drain_disk))

@@ -46,7 +46,7 @@ fn tone(used: u64, limit: Option<u64>) -> Tone {
 
 /// What one bucket holds and may hold.
 pub(super) fn quota(BucketQuota { bucket, quota, usage }: &BucketQuota) -> String {
-    let of = |limit: Option<u64>, write: fn(u64) -> String| limit.map_or_else(|| "any number".to_owned(), write);
+    let of = |limit: Option<u64>, write: fn(u64) -> String| limit.map_or_else(|| "unlimited".to_owned(), write);
     format!(
         "{bucket}: {} of {}, {} of {} objects\n",
         bytes(usage.bytes),

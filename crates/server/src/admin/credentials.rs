@@ -28,3 +28,10 @@ pub(super) async fn find(asking: &Session) -> anyhow::Result<KeyPair> {
     let text = read_text(asking.env.files.as_ref(), &path).with_context(lacking)?;
     (ROOT.decode)(text.as_bytes()).with_context(|| format!("{path:?} is damaged")).with_context(lacking)
 }
+
+/// The keys that a server takes from this environment, as in its container.
+pub(super) fn of_server_variables() -> Option<(String, String)> {
+    let given = |name| std::env::var_os(name)?.into_string().ok().filter(|value| !value.is_empty());
+    let pairs = [("STONECROP_ACCESS_KEY", "STONECROP_SECRET_KEY"), ("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD")];
+    pairs.into_iter().find_map(|(access_key, secret_key)| given(access_key).zip(given(secret_key)))
+}

@@ -5,10 +5,13 @@
 
 mod buckets;
 mod credentials;
+mod iam;
+mod identities;
 mod overview;
 mod quantity;
 mod request;
 mod session;
+mod speedtest;
 mod table;
 mod text;
 mod trace;
@@ -21,6 +24,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use admin_api::cluster::Safety;
+use admin_api::speed::OwnNode;
 use anyhow::Context;
 use serde_json::Value;
 
@@ -42,6 +46,12 @@ pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
             return trace::run(arguments, wanted).await.map(|()| ExitCode::SUCCESS);
         }
         let session = Session::open(&arguments.endpoint, arguments).await?;
+        if let AdminCommand::Speedtest(wanted) = &arguments.command {
+            return speedtest::run(&session, arguments, wanted).await;
+        }
+        if let AdminCommand::Identity(command) = &arguments.command {
+            return identities::run(&session, arguments, command).await.map(|()| ExitCode::SUCCESS);
+        }
         match watch(&arguments.command).and_then(|watch| watch.watch) {
             Some(seconds) => follow(&session, arguments, Duration::from_secs(seconds)).await,
             None => once(&session, arguments).await,
@@ -51,7 +61,11 @@ pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
 
 async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     let AdminArguments { command, json, .. } = arguments;
-    let answer = session.ask(command).await?;
+    let mut answer = session.ask(command).await?;
+    if let AdminCommand::SafeToStop { node: None } = command {
+        let OwnNode { node, .. } = text::read(&answer)?;
+        answer = session.ask(&AdminCommand::SafeToStop { node: Some(node) }).await?;
+    }
     if *json {
         terminal::print_json(&answer)?
     } else {

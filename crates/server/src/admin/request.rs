@@ -40,7 +40,7 @@ impl Request {
         Self::new(Method::GET, path)
     }
 
-    fn post(path: &str) -> Self {
+    pub(super) fn post(path: &str) -> Self {
         Self::new(Method::POST, path)
     }
 
@@ -75,9 +75,11 @@ impl Request {
             AdminCommand::Upgrade(UpgradeAction::Status) => Self::get("upgrade"),
             AdminCommand::Upgrade(UpgradeAction::Finish) => Self::post("upgrade/finish"),
             AdminCommand::Trace(_) => Self::get("trace"),
+            AdminCommand::Speedtest(_) | AdminCommand::Identity(_) => unreachable!("they ask for themselves"),
+            AdminCommand::SafeToStop { node: None } => Self::get("node"),
             AdminCommand::Table(TableAction::Show) => Self::get("table"),
             AdminCommand::Bucket(action) => bucket(action),
-            AdminCommand::SafeToStop { node, .. } => Self::get(&format!("nodes/{node}/safe-to-stop")),
+            AdminCommand::SafeToStop { node: Some(node) } => Self::get(&format!("nodes/{node}/safe-to-stop")),
         }
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Session {
     pub(super) env: Env,
     /// As it was given.
     pub(super) url: String,
-    endpoint: Endpoint,
+    pub(super) endpoint: Endpoint,
     keys: (String, String),
 }
 
@@ -45,8 +45,10 @@ impl Session {
             Some((access_key, secret_key)) => (access_key.to_owned(), secret_key.to_owned()),
             None => {
                 let nobody = ("nobody".to_owned(), "nothing".to_owned());
-                let pair = credentials::find(&Self::new(url, arguments, nobody)?).await?;
-                (pair.access_key.as_str().to_owned(), pair.secret_key.expose().to_owned())
+                match credentials::find(&Self::new(url, arguments, nobody)?).await {
+                    Ok(pair) => (pair.access_key.as_str().to_owned(), pair.secret_key.expose().to_owned()),
+                    Err(error) => credentials::of_server_variables().ok_or(error)?,
+                }
             }
         };
         Self::new(url, arguments, keys)
@@ -82,18 +84,22 @@ impl Session {
 
     /// The answer, if it comes in time. It has also what this release does not know.
     async fn read(&self, answered: impl Future<Output = client::Result<Bytes>>) -> anyhow::Result<Value> {
-        let answered = tokio::select! {
-            answered = answered => answered,
-            () = self.env.clock.sleep(TIME_LIMIT) => {
-                let (node, seconds) = (&self.url, TIME_LIMIT.as_secs());
-                bail!("the node at {node} has not answered within {seconds} seconds: ask another one with --endpoint")
-            }
-        };
-        match answered {
+        match self.in_time(answered).await? {
             Ok(answer) => serde_json::from_slice(&answer).context("the answer is not understood"),
             Err(Error::Refused { body, .. }) if is_s3(&body) => Err(S3Address { url: self.url.clone() }.into()),
             Err(Error::Refused { status, body, .. }) => bail!("{} ({status})", plain(&reason(status, &body))),
             Err(error) => Err(error.into()),
+        }
+    }
+
+    /// What `answered` comes to, unless the node is silent.
+    pub(super) async fn in_time<T>(&self, answered: impl Future<Output = T>) -> anyhow::Result<T> {
+        tokio::select! {
+            answered = answered => Ok(answered),
+            () = self.env.clock.sleep(TIME_LIMIT) => {
+                let (node, seconds) = (&self.url, TIME_LIMIT.as_secs());
+                bail!("the node at {node} has not answered within {seconds} seconds: ask another one with --endpoint")
+            }
         }
     }
 

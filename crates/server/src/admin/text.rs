@@ -19,7 +19,9 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         AdminCommand::Info(_) => overview::of(&read(answer)?)?,
         AdminCommand::Token => format!("{}\n", read::<JoinToken>(answer)?.token),
         AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(answer)?.token),
-        AdminCommand::Trace(_) => unreachable!("it has lines of its own"),
+        AdminCommand::Trace(_) | AdminCommand::Speedtest(_) | AdminCommand::Identity(_) => {
+            unreachable!("they print for themselves")
+        }
         AdminCommand::Account(action) => account(action, answer)?,
         AdminCommand::Disk(action) => {
             format!("disk {} {}\n", read::<ChangedDisk>(answer)?.disk, disk_outcome(action))
@@ -33,7 +35,7 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         AdminCommand::Upgrade(_) => upgrade::of(&read(answer)?)?,
         AdminCommand::Bucket(BucketAction::List(_)) => buckets::list(&read(answer)?),
         AdminCommand::Bucket(BucketAction::Quota { .. }) => buckets::quota(&read(answer)?),
-        AdminCommand::SafeToStop { node, .. } => safety(*node, &read(answer)?)?,
+        AdminCommand::SafeToStop { .. } => safety(&read(answer)?)?,
     })
 }
 
@@ -95,7 +97,7 @@ fn node_outcome(action: &NodeAction) -> String {
     }
 }
 
-fn safety(node: u64, Safety { reasons, .. }: &Safety) -> Result<String, std::fmt::Error> {
+fn safety(Safety { node, reasons, .. }: &Safety) -> Result<String, std::fmt::Error> {
     if reasons.is_empty() {
         return Ok(format!("node {node} can be stopped: clients use the others\n"));
     }

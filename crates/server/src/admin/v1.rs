@@ -19,9 +19,11 @@ pub(super) fn of(command: &AdminCommand) -> Request {
     let (method, path) = match command {
         AdminCommand::Info(_) => (Method::GET, "info".to_owned()),
         AdminCommand::Token => (Method::POST, "token".to_owned()),
-        // It has neither, and says so.
+        // It has none of these, and says so.
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),
         AdminCommand::Trace(_) => (Method::GET, "trace".to_owned()),
+        AdminCommand::SafeToStop { node: None } => (Method::GET, "node".to_owned()),
+        AdminCommand::Speedtest(_) | AdminCommand::Identity(_) => unreachable!("they ask for themselves"),
         AdminCommand::Account(action) => account(action),
         AdminCommand::Disk(action) => (Method::POST, disk(action)),
         AdminCommand::Node(action) => (Method::POST, node(action)),
@@ -34,7 +36,7 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::Upgrade(UpgradeAction::Finish) => (Method::POST, "upgrade/finish".to_owned()),
         AdminCommand::Table(TableAction::Show) => (Method::GET, "table".to_owned()),
         AdminCommand::Bucket(action) => bucket(action),
-        AdminCommand::SafeToStop { node, .. } => (Method::GET, format!("node/{node}/safe-to-stop")),
+        AdminCommand::SafeToStop { node: Some(node) } => (Method::GET, format!("node/{node}/safe-to-stop")),
     };
     Request { method, path: format!("/admin/v1/{path}"), body: Bytes::new() }
 }

@@ -1,6 +1,5 @@
 //! [`Goal`]: what `--wait` waits for.
 
-use std::io::{IsTerminal, Write};
 use std::time::Duration;
 
 use admin_api::cluster::{DiskState, Overview};
@@ -13,6 +12,7 @@ use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::cli::{AdminCommand, DiskAction, HealAction, NodeAction, RebalanceAction, Wait};
+use crate::terminal::StatusLine;
 
 /// Between two looks.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -59,7 +59,7 @@ impl Goal {
     /// Waits until it is reached, and tells on standard error how far it is.
     pub(super) async fn reach(&self, session: &Session) -> anyhow::Result<()> {
         let (mut calm, mut looks) = (0, 0_u64);
-        let is_watched = std::io::stderr().is_terminal();
+        let status = StatusLine::with_bar();
         loop {
             let seen: Overview = read(&session.request(Request::get("cluster")).await?)?;
             let is_reached = match self {
@@ -68,14 +68,13 @@ impl Goal {
             };
             calm = if is_reached { calm + 1 } else { 0 };
             if calm == self.looks() {
-                // The line about what was left.
-                eprint!("{}", if is_watched { "\r\x1b[K" } else { "" });
                 return Ok(());
             }
-            if is_watched {
-                eprint!("\r{}\x1b[K", self.progress(&seen));
-                drop(std::io::stderr().flush());
-            } else if looks.is_multiple_of(LOOKS_PER_LINE) {
+            if let Some(left) = if *self == Self::Healed { seen.heal.left } else { seen.rebalance.left } {
+                status.set_left(left.bytes);
+            }
+            status.set(self.progress(&seen));
+            if status.is_hidden() && looks.is_multiple_of(LOOKS_PER_LINE) {
                 eprintln!("{}", self.progress(&seen));
             }
             looks += 1;

@@ -168,7 +168,7 @@ fn scrub_status(status: &ScrubStatus, now: u64) -> Result<String, Error> {
     for DiskScrub { node, scrub: Scrub { disk, path, size, under_way, last, due, damaged } } in &status.disks {
         let doing = match (under_way, due) {
             (Some((_, pass)), _) => format!("rereads {} of {}", bytes(pass.bytes), bytes(*size)),
-            (None, Some(due)) if now < *due => format!("next pass in {}", span((due - now) / 1000)),
+            (None, Some(due)) if now < *due => format!("due in {}", span((due - now) / 1000)),
             (None, _) => "next pass now".to_owned(),
         };
         let ended =
@@ -232,10 +232,7 @@ mod tests {
                 json!({ "under_way": pass, "last": null, "due": null }),
                 "rereads 1.0 KiB of 2.0 KiB  none yet       1  /a\n",
             ),
-            (
-                json!({ "under_way": null, "last": pass, "due": 90_000 }),
-                "next pass in 30 s  59 s ago   1.0 KiB      1  /a\n",
-            ),
+            (json!({ "under_way": null, "last": pass, "due": 90_000 }), "due in 30 s  59 s ago   1.0 KiB      1  /a\n"),
             (json!({ "under_way": null, "last": null, "due": 0 }), "next pass now  none yet       0  /a\n"),
         ];
         for (more, expected) in cases {

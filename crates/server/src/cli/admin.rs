@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 
-use super::{CONNECTION, Signing};
+use super::{CONNECTION, IdentityCommand, Signing};
 
 #[derive(Debug, Args)]
 pub(crate) struct AdminArguments {
@@ -62,6 +62,38 @@ pub(crate) struct TraceArguments {
     pub(crate) also: Vec<String>,
 }
 
+/// What is measured, and how.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct SpeedtestArguments {
+    /// Measure only these parts.
+    #[arg(long, value_name = "PART", value_delimiter = ',')]
+    pub(crate) only: Vec<SpeedtestPart>,
+
+    /// Size of the objects, up to 1GiB.
+    #[arg(long, value_name = "SIZE", default_value = "4MiB", value_parser = read_object_size)]
+    pub(crate) size: usize,
+
+    /// How long objects are written at each step.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=60))]
+    pub(crate) seconds: u64,
+
+    /// Most connections to each S3 address.
+    #[arg(long, value_name = "N", default_value_t = 256, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    pub(crate) connections: u16,
+
+    /// S3 addresses to put the load on [default: that of the node that is asked].
+    #[arg(long, value_name = "URL", value_delimiter = ',')]
+    pub(crate) s3: Vec<String>,
+}
+
+/// A part of a speed test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum SpeedtestPart {
+    Disks,
+    Links,
+    Objects,
+}
+
 /// What is asked of the cluster.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
@@ -74,6 +106,8 @@ pub(crate) enum AdminCommand {
     /// Make and remove accounts: each owns buckets, and has a root user and users of its own.
     #[command(subcommand)]
     Account(AccountAction),
+    #[command(flatten)]
+    Identity(IdentityCommand),
     /// Change which disks there are, and what they are used for.
     #[command(subcommand)]
     Disk(DiskAction),
@@ -96,6 +130,8 @@ pub(crate) enum AdminCommand {
     Upgrade(UpgradeAction),
     /// Show requests of clients as they end, until Ctrl-C.
     Trace(TraceArguments),
+    /// Measure disks, links between nodes, and objects under a rising load; name the slowest disk and link.
+    Speedtest(SpeedtestArguments),
     /// What buckets hold, and may hold.
     #[command(subcommand)]
     Bucket(BucketAction),
@@ -104,8 +140,8 @@ pub(crate) enum AdminCommand {
     Table(TableAction),
     /// Whether clients would notice if a node were stopped now. Exit code 0: they would not; 1: they would.
     SafeToStop {
-        /// Its number.
-        node: u64,
+        /// Its number [default: that of the node that is asked].
+        node: Option<u64>,
     },
 }
 
@@ -274,6 +310,11 @@ fn read_time(text: &str) -> Result<Duration, String> {
     let unit = UNITS.iter().find_map(|(name, millis)| Some((text.strip_suffix(name)?, millis)));
     let millis = unit.and_then(|(number, millis)| number.trim().parse::<u64>().ok()?.checked_mul(*millis));
     millis.map(Duration::from_millis).ok_or_else(|| "a time is a whole number with ms, s or min".to_owned())
+}
+
+fn read_object_size(text: &str) -> Result<usize, String> {
+    let size = usize::try_from(read_size(text)?).ok().filter(|size| (1..=1 << 30).contains(size));
+    size.ok_or_else(|| "objects have 1 byte to 1GiB".to_owned())
 }
 
 /// Reads a number of bytes, perhaps with a unit.

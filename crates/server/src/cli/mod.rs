@@ -4,6 +4,7 @@ mod admin;
 mod bench;
 mod container;
 mod examples;
+mod identities;
 mod key;
 mod server;
 mod shell;
@@ -18,10 +19,11 @@ use env::Env;
 
 pub(crate) use admin::{
     AccountAction, AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, NodeAction, RebalanceAction,
-    ScrubAction, TableAction, TraceArguments, UpgradeAction, Wait, Watch, read_size,
+    ScrubAction, SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch, read_size,
 };
 pub(crate) use bench::{BenchArguments, BenchOperation};
 pub(crate) use container::without_image;
+pub(crate) use identities::{AccessKeyAction, GroupAction, Holder, IdentityCommand, PolicyAction, UserAction};
 pub(crate) use key::{KeyAction, KeyArguments};
 pub(crate) use server::ServerArguments;
 pub(crate) use shell::{

@@ -27,9 +27,13 @@ pub(super) struct BasicSettings {
     #[arg(long, value_name = "IP:PORT", env = "STONECROP_ADDRESS")]
     address: Option<String>,
 
-    /// Address to serve metrics on; `off` serves none [default: 127.0.0.1:9001].
+    /// Address for metrics and `stonecrop admin`; `off` serves neither [default: 127.0.0.1:9001].
     #[arg(long, alias = "console-address", value_name = "IP:PORT|off", env = "STONECROP_ADMIN_ADDRESS")]
     admin_address: Option<String>,
+
+    /// Write the URL at which this machine reaches S3 to this file, for health checks and scripts.
+    #[arg(long, value_name = "FILE", env = "STONECROP_URL_FILE")]
+    pub(super) url_file: Option<PathBuf>,
 
     /// Data and parity shards of each stripe, `k+m` [default: by the number of disks; fixed at the first start].
     #[arg(long, value_name = "K+M", env = "STONECROP_ERASURE")]

@@ -16,6 +16,7 @@ mod machines;
 mod memory;
 mod minio;
 mod nodes;
+mod observers;
 mod ranges;
 mod root;
 mod tls;
@@ -41,6 +42,7 @@ use first_start::FirstStartSettings;
 use log::LogSettings;
 use memory::MemorySettings;
 use nodes::NodeSettings;
+use observers::ObserverSettings;
 use root::RootSettings;
 use tls::TlsSettings;
 
@@ -50,6 +52,7 @@ pub(crate) use error::Error;
 pub(crate) use log::LogFormat;
 pub(crate) use memory::MemoryBounds;
 pub(crate) use minio::MinioVariables;
+pub(crate) use observers::ObserversConfig;
 pub(crate) use root::{KeyPair, RootConfig};
 pub(crate) use tls::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
 
@@ -73,6 +76,8 @@ pub(crate) struct Settings {
     #[command(flatten)]
     log: LogSettings,
     #[command(flatten)]
+    observers: ObserverSettings,
+    #[command(flatten)]
     root: RootSettings,
     #[command(flatten)]
     first_start: FirstStartSettings,
@@ -82,6 +87,8 @@ pub(crate) struct Settings {
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
     pub(crate) addresses: Addresses,
+    /// Where the URL of S3 is written to.
+    pub(crate) url_file: Option<PathBuf>,
     pub(crate) cluster: ClusterConfig,
     pub(crate) store: StoreConfig,
     pub(crate) s3: s3::Config,
@@ -91,6 +98,7 @@ pub(crate) struct Config {
     pub(crate) keys: KeysConfig,
     pub(crate) root: RootConfig,
     pub(crate) log: LogSettings,
+    pub(crate) observers: ObserversConfig,
     /// What there should be from the first start on.
     pub(crate) plan: Plan,
     /// For the log, once there is one.
@@ -136,6 +144,7 @@ impl Settings {
         // Settings that do not go together are reported before single values.
         cluster.node = self.nodes.check(files)?;
         let keys = self.encryption.check()?;
+        let url_file = self.basic.url_file.take();
         let addresses = self.basic.check(&mut cluster, files)?;
         self.clients.check(&mut s3)?;
         let tls = self.tls.check()?;
@@ -145,6 +154,7 @@ impl Settings {
         let plan = self.first_start.check(files, s3.lifecycle_day)?;
         Ok(Config {
             addresses,
+            url_file,
             cluster,
             store,
             s3,
@@ -153,6 +163,7 @@ impl Settings {
             keys,
             root,
             log: self.log,
+            observers: self.observers.check(files)?,
             plan,
             minio: MinioVariables::default(),
         })

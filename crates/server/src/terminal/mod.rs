@@ -3,6 +3,7 @@
 //! Text is written with its colours; [`print()`] leaves them out where nobody would see them: in files and pipes, with
 //! `NO_COLOR`, on terminals that have none.
 
+mod status_line;
 mod table;
 
 use std::io::{IsTerminal, Write};
@@ -12,6 +13,7 @@ use serde::Serialize;
 use serde_json::Value;
 use shell::{printable, printable_json};
 
+pub(crate) use status_line::StatusLine;
 pub(crate) use table::{Column, Table};
 
 /// How much somebody should care.

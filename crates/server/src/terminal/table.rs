@@ -1,11 +1,13 @@
-//! [`Table`]: columns below their names. Libraries for tables with colours bring one for terminals along.
+//! [`Table`]: columns below their names.
 
-use unicode_width::UnicodeWidthStr;
+use tabled::builder::Builder;
+use tabled::settings::object::Columns;
+use tabled::settings::{Alignment, Padding, Style};
 
 use super::Tone;
 
 /// Spaces between two columns.
-const GAP: &str = "  ";
+const GAP: usize = 2;
 
 /// A column: its name, and where its cells stand.
 #[derive(Clone, Copy, Debug)]
@@ -20,14 +22,6 @@ impl Column {
     fn name(self) -> &'static str {
         match self {
             Self::Left(name) | Self::Right(name) => name,
-        }
-    }
-
-    fn pad(self, text: &str, width: usize) -> String {
-        let space = " ".repeat(width.saturating_sub(text.width()));
-        match self {
-            Self::Left(_) => format!("{text}{space}"),
-            Self::Right(_) => format!("{space}{text}"),
         }
     }
 }
@@ -64,22 +58,19 @@ impl Table {
         }
         let is_told = |column: usize| self.rows.iter().any(|row| !row[column].0.is_empty());
         let told: Vec<usize> = (0..self.columns.len()).filter(|column| is_told(*column)).collect();
-        let width = |column: usize| {
-            let cells = self.rows.iter().map(|row| row[column].0.width());
-            cells.chain([self.columns[column].name().width()]).max().unwrap_or_default()
-        };
-        let widths: Vec<usize> = told.iter().map(|column| width(*column)).collect();
         let title: Vec<_> = self.columns.iter().map(|column| (column.name().to_owned(), Tone::Title)).collect();
-        let line = |row: &Vec<(String, Tone)>| {
-            let cells = told.iter().zip(&widths).enumerate().map(|(place, (column, width))| {
-                let ((text, tone), kind) = (&row[*column], self.columns[*column]);
-                // Nothing follows the last one.
-                let is_last = place + 1 == told.len() && matches!(kind, Column::Left(_));
-                tone.paint(&kind.pad(text, if is_last { 0 } else { *width }))
-            });
-            format!("{}{}\n", self.indent, cells.collect::<Vec<_>>().join(GAP))
-        };
-        std::iter::once(&title).chain(&self.rows).map(line).collect()
+        let mut builder = Builder::new();
+        for row in std::iter::once(&title).chain(&self.rows) {
+            builder.push_record(told.iter().map(|column| &row[*column]).map(|(text, tone)| tone.paint(text)));
+        }
+        let mut table = builder.build();
+        table.with(Style::empty()).with(Padding::new(0, GAP, 0, 0));
+        for (place, column) in told.iter().enumerate() {
+            if let Column::Right(_) = self.columns[*column] {
+                table.modify(Columns::one(place), Alignment::right());
+            }
+        }
+        table.to_string().lines().map(|line| format!("{}{}\n", self.indent, line.trim_end())).collect()
     }
 }
 

@@ -13,6 +13,8 @@ fn given(id: &str, flags: &[&str], file: &str) -> Option<String> {
     let text = format!("{:?}", settings.ok()?.0);
     // The last: a group may be named as a setting in it.
     let value = text.rsplit_once(&format!(" {id}: ")).unwrap().1.split([',', ' ']).next().unwrap();
+    // A ratio is printed with a fraction.
+    let value = value.trim_end_matches(".0)");
     Some(value.trim_start_matches("Some").replace(|letter: char| !letter.is_ascii_alphanumeric(), "").to_lowercase())
 }
 

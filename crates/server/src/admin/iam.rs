@@ -1,0 +1,85 @@
+//! [`Iam`]: calls of the IAM API at a node's admin address.
+
+use anyhow::{Context, bail, ensure};
+use client::{Connection, Error};
+use s3_wire::uri::encode;
+use s3_wire::xml::Element;
+
+use super::session::Session;
+use crate::terminal::plain;
+
+/// Names and values.
+pub(super) type Parameters<'a> = &'a [(&'a str, &'a str)];
+
+/// Calls as the user of a session.
+#[derive(Clone, Copy)]
+pub(super) struct Iam<'a>(pub(super) &'a Session);
+
+impl Iam<'_> {
+    /// The whole answer to `action`.
+    pub(super) async fn call(self, action: &str, parameters: Parameters<'_>) -> anyhow::Result<Element> {
+        // To IAM no name means the caller: `key create "$UNSET"` would make a key of the root user.
+        ensure!(!parameters.contains(&("UserName", "")), "the name of the user is empty");
+        let mut form = format!("Action={action}&Version=2010-05-08");
+        form.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
+        let called = async { Connection::open(&self.0.env, &self.0.endpoint).await?.call_iam(form).await };
+        match self.0.in_time(called).await? {
+            Ok(answer) => {
+                Element::parse(&answer.body, &format!("{action}Response")).ok().context("the answer is not understood")
+            }
+            Err(Error::Refused { status, body, .. }) => match Element::parse(body.as_bytes(), "ErrorResponse") {
+                Ok(refusal) => {
+                    bail!("{} ({})", plain(&text(&refusal, "Error/Message")), plain(&text(&refusal, "Error/Code")))
+                }
+                Err(_) if body.is_empty() => {
+                    bail!("{} has no IAM ({status}): give --endpoint the S3 address", self.0.url)
+                }
+                Err(_) => bail!("{} ({status})", plain(&body)),
+            },
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// The texts at `paths` in each member of `list`, from all pages.
+    pub(super) async fn list<const N: usize>(
+        self,
+        action: &str,
+        parameters: Parameters<'_>,
+        list: &str,
+        paths: [&str; N],
+    ) -> anyhow::Result<Vec<[String; N]>> {
+        let (mut rows, mut marker) = (Vec::new(), String::new());
+        let list = format!("{action}Result/{list}");
+        loop {
+            let mut parameters = parameters.to_vec();
+            parameters.extend((!marker.is_empty()).then_some(("Marker", marker.as_str())));
+            let answer = self.call(action, &parameters).await?;
+            let members = find(&answer, &list).into_iter().flat_map(|list| list.children("member"));
+            rows.extend(members.map(|member| paths.map(|path| text(member, path))));
+            marker = text(&answer, &format!("{action}Result/Marker"));
+            if marker.is_empty() {
+                return Ok(rows);
+            }
+        }
+    }
+
+    /// As [`Iam::list`], with one text of each member.
+    pub(super) async fn names(
+        self,
+        action: &str,
+        about: (&str, &str),
+        list: &str,
+        path: &str,
+    ) -> anyhow::Result<Vec<String>> {
+        Ok(self.list(action, &[about], list, [path]).await?.into_flattened())
+    }
+}
+
+/// The text at a path such as `Error/Code`; empty if there is none.
+pub(super) fn text(element: &Element, path: &str) -> String {
+    find(element, path).map(Element::text).unwrap_or_default().to_owned()
+}
+
+fn find<'a>(element: &'a Element, path: &'a str) -> Option<&'a Element> {
+    path.split_terminator('/').try_fold(element, |element, name| element.children(name).next())
+}

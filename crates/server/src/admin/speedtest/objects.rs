@@ -1,0 +1,192 @@
+//! Objects under a load that doubles while that helps, in a bucket that is there for the test only.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use admin_api::cluster::Overview;
+use admin_api::speed::OwnNode;
+use anyhow::{Context, bail, ensure};
+use client::load::{self, Load, Operation};
+use client::{Endpoint, Scope, Service};
+use futures_util::future::try_join_all;
+use http::{HeaderMap, Uri};
+
+use super::report::{Speed, Step};
+use crate::admin::request::Request;
+use crate::admin::session::Session;
+use crate::admin::text::read;
+use crate::cli::{AdminArguments, SpeedtestArguments};
+use crate::exit;
+use crate::terminal::StatusLine;
+
+/// By how much a step must be faster than all earlier ones to count as a gain.
+const GAIN_MIN: f64 = 1.05;
+
+/// Steps without a gain after which the load rises no more. One alone may be noise.
+const FLAT_STEPS: usize = 2;
+
+/// A step begins only with so much space, and with four times what the step before has written.
+const FREE_SIZE_MIN: u64 = 1 << 30;
+
+/// When a server that has stopped answering is not waited for any more.
+const LOAD_TIME_MAX: Duration = Duration::from_secs(600);
+
+/// Adds to `steps` until more connections do not help.
+pub(super) async fn measure(
+    session: &Session,
+    arguments: &AdminArguments,
+    wanted: &SpeedtestArguments,
+    status: &StatusLine,
+    steps: &mut Vec<Step>,
+) -> anyhow::Result<()> {
+    let urls = if wanted.s3.is_empty() { vec![s3_url(session).await?] } else { wanted.s3.clone() };
+    let endpoints = urls.iter().map(|url| Ok(session.beside(url, arguments)?.endpoint));
+    let endpoints = endpoints.collect::<anyhow::Result<Vec<_>>>()?;
+    let service = Service::new(&session.env, endpoints[0].clone());
+    let bucket = &format!("stonecrop-speedtest-{:08x}", session.env.random_u128() >> 96);
+    let is_interrupted = exit::end_on_second_interrupt()?;
+    let elsewhere = || format!("cannot use {}: name this cluster's S3 address with --s3", urls[0]);
+    service.create_bucket(bucket, HeaderMap::new()).await.with_context(elsewhere)?;
+    let test = Test { session, wanted, endpoints, service, bucket };
+    let measured = async {
+        // Behind mapped ports, the address may be that of another store with the same keys.
+        session.request(Request::get(&format!("buckets/{bucket}/quota"))).await.with_context(elsewhere)?;
+        test.raise(status, &is_interrupted, steps).await
+    };
+    let measured = measured.await;
+    let removed = test.remove().await;
+    let left = || format!("the test's bucket is left: `stonecrop rb --force s3://{bucket}` removes it");
+    if removed.is_ok() { measured } else { measured.and(removed).with_context(left) }
+}
+
+/// The S3 port of the node, at the host of its admin address unless it listens elsewhere.
+async fn s3_url(session: &Session) -> anyhow::Result<String> {
+    let own: OwnNode = read(&session.request(Request::get("node")).await?)?;
+    let (address, admin): (SocketAddr, Uri) = (own.s3_address.parse()?, session.url.parse()?);
+    let (host, port) = (admin.host().unwrap_or_default(), address.port());
+    Ok(if session.endpoint.is_encrypted() {
+        format!("https://{host}:{port}")
+    } else if address.ip().is_unspecified() || address.ip().is_loopback() {
+        format!("http://{host}:{port}")
+    } else {
+        format!("http://{address}")
+    })
+}
+
+struct Test<'a> {
+    session: &'a Session,
+    wanted: &'a SpeedtestArguments,
+    endpoints: Vec<Endpoint>,
+    service: Service,
+    bucket: &'a str,
+}
+
+impl Test<'_> {
+    async fn raise(
+        &self,
+        status: &StatusLine,
+        is_interrupted: &AtomicBool,
+        steps: &mut Vec<Step>,
+    ) -> anyhow::Result<()> {
+        let (mut connections, connections_max) = (1, usize::from(self.wanted.connections));
+        loop {
+            let seen: Overview = read(&self.session.request(Request::get("cluster")).await?)?;
+            let written = steps.last().map_or(0, |step| step.put.bytes_per_second * self.wanted.seconds);
+            let fits = seen.capacity.is_none_or(|capacity| FREE_SIZE_MIN.max(4 * written) <= capacity.available);
+            ensure!(fits, "there is too little free space to go on");
+            status.set(format!("measuring objects, {} at a time", connections * self.endpoints.len()));
+            steps.push(self.step(connections).await?);
+            ensure!(!is_interrupted.load(Ordering::Relaxed), "interrupted");
+            if connections == connections_max || is_flat(steps) {
+                return Ok(());
+            }
+            self.empty().await?;
+            connections = connections_max.min(2 * connections);
+        }
+    }
+
+    async fn step(&self, concurrency: usize) -> anyhow::Result<Step> {
+        let duration = Duration::from_secs(self.wanted.seconds);
+        let put = |index: usize| Load {
+            operation: Operation::Put,
+            bucket: self.bucket.to_owned(),
+            prefix: index.to_string(),
+            object_size: self.wanted.size,
+            count: 0,
+            duration: Some(duration),
+            concurrency,
+        };
+        let written = self.load(put).await;
+        if written.is_err() {
+            // Other connections write until their time is over; the bucket cannot be emptied before.
+            self.session.env.clock.sleep(duration).await;
+        }
+        let written = written?;
+        // Each object once, so that none comes from the cache of what is read often.
+        let get = |index: usize| Load {
+            operation: Operation::Get,
+            count: written[index].operations,
+            duration: None,
+            ..put(index)
+        };
+        let read = self.load(get).await?;
+        Ok(Step { connections: concurrency * self.endpoints.len(), put: Speed::of(&written), get: Speed::of(&read) })
+    }
+
+    /// Puts a load on all endpoints at once.
+    async fn load(&self, load: impl Fn(usize) -> Load) -> anyhow::Result<Vec<load::Report>> {
+        let env = &self.session.env;
+        let loads = self
+            .endpoints
+            .iter()
+            .enumerate()
+            .map(async |(index, endpoint)| load::run(env, endpoint, &load(index)).await);
+        tokio::select! {
+            reports = try_join_all(loads) => Ok(reports?),
+            () = env.clock.sleep(LOAD_TIME_MAX) => bail!("a step has not ended within {} seconds", LOAD_TIME_MAX.as_secs()),
+        }
+    }
+
+    async fn remove(&self) -> anyhow::Result<()> {
+        self.empty().await?;
+        Ok(self.service.delete_bucket(self.bucket).await?)
+    }
+
+    async fn empty(&self) -> anyhow::Result<()> {
+        loop {
+            let page = self.service.list(self.bucket, Scope::default(), None).await?;
+            let names: Vec<_> = page.objects.into_iter().map(|object| (object.key, None)).collect();
+            if names.is_empty() {
+                return Ok(());
+            }
+            ensure!(self.service.delete_all(self.bucket, &names).await?.is_empty(), "objects cannot be deleted");
+        }
+    }
+}
+
+/// Whether the last steps have made neither writes nor reads faster.
+fn is_flat(steps: &[Step]) -> bool {
+    let (earlier, last) = steps.split_at(steps.len().saturating_sub(FLAT_STEPS));
+    let rates: [fn(&Step) -> f64; 2] = [|step| step.put.objects_per_second, |step| step.get.objects_per_second];
+    rates.into_iter().all(|rate| {
+        let best = |steps: &[Step]| steps.iter().map(rate).fold(0.0, f64::max);
+        best(last) < GAIN_MIN * best(earlier)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_load_rises_until_two_steps_gain_nothing() {
+        let speed = |rate: u32| Speed { objects_per_second: rate.into(), bytes_per_second: 0, p99_milliseconds: 0.0 };
+        let step = |&(put, get): &(u32, u32)| Step { connections: 1, put: speed(put), get: speed(get) };
+        let ends = |rates: &[(u32, u32)]| is_flat(&rates.iter().map(step).collect::<Vec<_>>());
+        assert!(!ends(&[(100, 100), (100, 100)]));
+        assert!(!ends(&[(100, 100), (200, 100), (200, 100)]));
+        assert!(!ends(&[(100, 100), (90, 90), (90, 120)]));
+        assert!(ends(&[(100, 100), (200, 100), (204, 90), (150, 103)]));
+    }
+}

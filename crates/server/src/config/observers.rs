@@ -1,0 +1,124 @@
+//! Settings of the audit log and of traces.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use env::Files;
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, HeaderName, HeaderValue, Uri};
+use percent_encoding::percent_decode_str;
+use serde::Deserialize;
+use telemetry::{AuditConfig, Destination, TracesConfig};
+
+use super::{Error, secret};
+use crate::cli::read_size;
+
+/// Half of what a full disk keeps free.
+const QUEUE_SIZE: &str = "256MiB";
+const TRACES_PATH: &str = "/v1/traces";
+
+#[derive(Debug, Default, Args, Deserialize)]
+#[command(next_help_heading = "Audit and traces")]
+#[serde(default)]
+pub(super) struct ObserverSettings {
+    /// Send an event for each request to this address. Events wait on disk until it has taken them.
+    #[arg(long, value_name = "URL", env = "STONECROP_AUDIT_WEBHOOK", hide_env_values = true)]
+    audit_webhook: Option<String>,
+
+    /// Bearer token for the webhook, or a whole Authorization header such as `Basic …`. Prefer the environment
+    /// variable: other users of a machine can read flags.
+    #[arg(long, value_name = "TOKEN", env = "STONECROP_AUDIT_TOKEN", hide_env_values = true)]
+    audit_token: Option<String>,
+
+    /// File with that token.
+    #[arg(long, value_name = "FILE", env = "STONECROP_AUDIT_TOKEN_FILE")]
+    audit_token_file: Option<PathBuf>,
+
+    /// Disk space for events that wait; further ones are dropped [default: 256MiB].
+    #[arg(long, value_name = "SIZE", env = "STONECROP_AUDIT_QUEUE_SIZE")]
+    audit_queue_size: Option<String>,
+
+    /// Send OpenTelemetry traces to this collector by OTLP over HTTP, such as `http://localhost:4318`.
+    #[arg(long, value_name = "URL", env = "STONECROP_OTLP_ENDPOINT")]
+    otlp_endpoint: Option<String>,
+
+    /// Header for the collector, with a percent-encoded value; may be repeated.
+    #[arg(
+        long,
+        value_name = "NAME=VALUE",
+        env = "STONECROP_OTLP_HEADER",
+        value_delimiter = ',',
+        hide_env_values = true
+    )]
+    otlp_header: Option<Vec<String>>,
+
+    /// Share of requests to trace, from 0 to 1, where no traceparent header decides it [default: 1].
+    #[arg(long, value_name = "RATIO", env = "STONECROP_OTLP_SAMPLE")]
+    otlp_sample: Option<f64>,
+}
+
+/// Who is told of requests.
+#[derive(Clone, Debug)]
+pub(crate) struct ObserversConfig {
+    pub(crate) audit: Option<AuditConfig>,
+    pub(crate) traces: Option<TracesConfig>,
+}
+
+impl ObserverSettings {
+    pub(super) fn check(self, files: &dyn Files) -> Result<ObserversConfig, Error> {
+        Ok(ObserversConfig { audit: self.audit(files)?, traces: self.traces()? })
+    }
+
+    fn audit(&self, files: &dyn Files) -> Result<Option<AuditConfig>, Error> {
+        let token = secret(files, self.audit_token.clone(), self.audit_token_file.clone())?;
+        let Some(url) = &self.audit_webhook else {
+            let lacking = Error::Together("--audit-token and --audit-queue-size need --audit-webhook URL");
+            return if token.is_some() || self.audit_queue_size.is_some() { Err(lacking) } else { Ok(None) };
+        };
+        let takes =
+            "--audit-webhook takes an http:// or https:// URL without a user name; --audit-token has credentials";
+        let url = read_url(url).ok_or(Error::Together(takes))?;
+        let mut headers = HeaderMap::new();
+        if let Some(token) = token {
+            let scheme = if token.contains(' ') { "" } else { "Bearer " };
+            let value = HeaderValue::try_from(format!("{scheme}{token}")).ok().filter(|_| !token.is_empty());
+            headers.insert(AUTHORIZATION, value.ok_or(Error::Together("--audit-token takes one line of text"))?);
+        }
+        let size = self.audit_queue_size.as_deref().unwrap_or(QUEUE_SIZE);
+        let queue_size_max = read_size(size).ok().filter(|size| (1 << 20..=64 << 30).contains(size));
+        let queue_size_max =
+            queue_size_max.ok_or_else(|| Error::value("--audit-queue-size takes 1MiB to 64GiB", size))?;
+        Ok(Some(AuditConfig { webhook: Destination { url, headers }, queue_size_max }))
+    }
+
+    fn traces(&self) -> Result<Option<TracesConfig>, Error> {
+        let Some(base) = &self.otlp_endpoint else {
+            let lacking = Error::Together("--otlp-header and --otlp-sample need --otlp-endpoint URL");
+            return if self.otlp_header.is_some() || self.otlp_sample.is_some() { Err(lacking) } else { Ok(None) };
+        };
+        let url = read_url(&format!("{}{TRACES_PATH}", base.trim_end_matches('/').trim_end_matches(TRACES_PATH)));
+        let takes = "--otlp-endpoint takes a URL without user name and query, such as http://localhost:4318";
+        let url = url.filter(|url| url.path().ends_with(TRACES_PATH)).ok_or(Error::Together(takes))?;
+        let headers: Option<HeaderMap> = self.otlp_header.iter().flatten().map(|pair| read_header(pair)).collect();
+        let headers = headers.ok_or(Error::Together("--otlp-header takes NAME=VALUE"))?;
+        let sample_ratio = self.otlp_sample.unwrap_or(1.0);
+        if !(0.0..=1.0).contains(&sample_ratio) {
+            return Err(Error::value("--otlp-sample takes a number from 0 to 1", sample_ratio));
+        }
+        Ok(Some(TracesConfig { collector: Destination { url, headers }, sample_ratio }))
+    }
+}
+
+/// Errors do not repeat what is refused here: it may hold a secret.
+fn read_url(text: &str) -> Option<Uri> {
+    let url: Uri = text.parse().ok()?;
+    let (authority, host) = (url.authority()?.as_str(), url.host()?);
+    let is_server = !host.is_empty() && !authority.contains('@') && (authority == host || url.port().is_some());
+    (is_server && matches!(url.scheme_str(), Some("http" | "https"))).then_some(url)
+}
+
+fn read_header(pair: &str) -> Option<(HeaderName, HeaderValue)> {
+    let (name, value) = pair.split_once('=')?;
+    let value: Vec<u8> = percent_decode_str(value.trim()).collect();
+    Some((name.trim().parse().ok()?, value.try_into().ok()?))
+}

@@ -1,0 +1,168 @@
+//! The program under the name `mc`: what init jobs and health checks of containers ask of MinIO's client.
+//!
+//! Most are our own commands for buckets and files. Where the same words mean something else, `mc`'s meaning holds.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::ExitCode;
+
+use anyhow::bail;
+use clap::{Args, Parser, Subcommand};
+use shell::{Afterwards, FolderNames};
+
+use crate::cli::{Openness, ShellCommand, With};
+use crate::shell::{carry_out, copy, with_shell};
+
+/// Flags that change nothing here. Certificates are checked in spite of `--insecure`.
+const IGNORED: [&str; 6] = ["--quiet", "-q", "--no-color", "--disable-pager", "--dp", "--insecure"];
+
+/// Those of `alias set` with a value: requests are always signed by version 4, with the bucket in the path.
+const IGNORED_OF_ALIAS: [&str; 3] = ["--api", "--path", "--lookup"];
+
+/// How commands begin in some release of `mc`, and how here.
+const SYNONYMS: [(&str, &str); 7] = [
+    ("config host", "alias"),
+    ("alias add", "alias set"),
+    ("pipe", "put"),
+    ("policy", "anonymous"),
+    ("anonymous download", "anonymous set download"),
+    ("anonymous upload", "anonymous set upload"),
+    ("anonymous public", "anonymous set public"),
+];
+
+/// Stonecrop's client in the place of MinIO's, for init jobs and health checks.
+#[derive(Debug, Parser)]
+#[command(name = "mc", version = concat!("(stonecrop) ", env!("CARGO_PKG_VERSION")), args_override_self = true)]
+#[command(max_term_width = 100)]
+enum Mc {
+    /// Wait until a server takes reads and writes.
+    Ready(With<Ready>),
+    /// Tell or set what anybody may do with a bucket.
+    #[command(subcommand)]
+    Anonymous(Anonymous),
+    /// Have a bucket keep versions.
+    #[command(subcommand)]
+    Version(Version),
+    #[command(flatten)]
+    Shell(Box<ShellCommand>),
+    #[command(external_subcommand)]
+    Other(Vec<OsString>),
+}
+
+#[derive(Debug, Args)]
+struct Ready {
+    /// The server; `local` is port 9000 of this machine.
+    alias: String,
+    /// Wait for reads only.
+    #[arg(long)]
+    cluster_read: bool,
+    /// Wait until the cluster can do without this node.
+    #[arg(long, conflicts_with = "cluster_read")]
+    maintenance: bool,
+}
+
+#[derive(Debug, Subcommand)]
+enum Anonymous {
+    /// Set what anybody may do.
+    Set(With<Grant>),
+    /// Tell it.
+    Get(With<Target>),
+}
+
+#[derive(Debug, Subcommand)]
+enum Version {
+    /// Keep what is overwritten and deleted.
+    Enable(With<Target>),
+}
+
+#[derive(Debug, Args)]
+struct Grant {
+    /// `download` (list and read), `upload` (write and delete), `public` (both) or `none`.
+    #[arg(hide_possible_values = true)]
+    permission: Openness,
+    /// ALIAS/BUCKET, perhaps with a prefix.
+    place: String,
+}
+
+#[derive(Debug, Args)]
+struct Target {
+    /// ALIAS/BUCKET.
+    place: String,
+}
+
+/// Whether the first of `words` names the program `mc`.
+pub(crate) fn is_called(words: &[OsString]) -> bool {
+    words.first().is_some_and(|program| Path::new(program).ends_with("mc"))
+}
+
+/// Carries out a command line of `mc`.
+pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
+    let done = |()| ExitCode::SUCCESS;
+    match Mc::parse_from(normalized(words)) {
+        Mc::Ready(With { own, service }) => {
+            let path = match own {
+                Ready { cluster_read: true, .. } => "/minio/health/cluster/read",
+                Ready { maintenance: true, .. } => "/minio/health/cluster?maintenance=true",
+                _ => "/minio/health/cluster",
+            };
+            with_shell(&service, async |shell| shell.wait_until_ready(&own.alias, path).await.map(done))
+        }
+        Mc::Anonymous(Anonymous::Set(With { own, service })) => {
+            let openness = match own.permission {
+                Openness::None => shell::Openness::Private,
+                Openness::Download => shell::Openness::ReadOnly,
+                Openness::Upload => shell::Openness::WriteOnly,
+                Openness::Public => shell::Openness::ReadWrite,
+            };
+            with_shell(&service, async |shell| {
+                shell.set_public(own.place.trim_end_matches('*'), openness).await.map(done)
+            })
+        }
+        Mc::Anonymous(Anonymous::Get(With { own, service })) => {
+            with_shell(&service, async |shell| shell.public(&own.place).await.map(done))
+        }
+        Mc::Version(Version::Enable(With { own, service })) => {
+            with_shell(&service, async |shell| shell.enable_versioning(&[own.place]).await.map(done))
+        }
+        Mc::Shell(command) => with_shell(&command.service().clone(), async |shell| match *command {
+            ShellCommand::Cp(With { own, .. }) => {
+                copy(shell, own, Afterwards::Keep, FolderNames::WithoutSlash).await.map(done)
+            }
+            ShellCommand::Mv(With { own, .. }) => {
+                copy(shell, own, Afterwards::Delete, FolderNames::WithoutSlash).await.map(done)
+            }
+            other => carry_out(shell, other).await,
+        }),
+        Mc::Other(words) => bail!(
+            "this mc is Stonecrop's, and has no command {:?}: `mc --help` lists those that it has. Users, policies and \
+             settings of buckets are made by `stonecrop server --provision FILE`",
+            words[0]
+        ),
+    }
+}
+
+/// `words` without what is ignored, in the newest spelling, and with `--json` where our commands take it.
+fn normalized(mut words: Vec<OsString>) -> Vec<OsString> {
+    let literal = words.split_off(words.iter().position(|word| word == "--").unwrap_or(words.len()));
+    let json = words.iter().find(|word| *word == "--json").cloned();
+    words.retain(|word| word != "--json" && !IGNORED.iter().any(|flag| word == flag));
+    for (theirs, ours) in SYNONYMS {
+        let theirs: Vec<OsString> = theirs.split(' ').map(OsString::from).collect();
+        if words[1..].starts_with(&theirs) {
+            words.splice(1..=theirs.len(), ours.split(' ').map(OsString::from));
+        }
+    }
+    if words.get(1).is_some_and(|command| command == "alias") {
+        let mut is_value = false;
+        words.retain(|word| {
+            let word = word.to_string_lossy();
+            let is_flag = IGNORED_OF_ALIAS.contains(&word.split('=').next().unwrap_or_default());
+            !std::mem::replace(&mut is_value, is_flag && !word.contains('=')) && !is_flag
+        });
+        words.splice(2..2, json);
+    } else {
+        words.extend(json);
+    }
+    words.extend(literal);
+    words
+}

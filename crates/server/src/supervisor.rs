@@ -1,0 +1,44 @@
+//! What the server tells whoever has started it: systemd, or the health check of a container.
+
+use std::io::Write;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+
+use env::UserFiles;
+use sd_notify::NotifyState;
+
+/// Requests are served. Ends `systemctl start` of a unit with `Type=notify`.
+pub(crate) fn ready(url: &str) {
+    notify(&[NotifyState::Ready, NotifyState::Status(&format!("serves S3 on {url}"))]);
+}
+
+/// The process is about to end.
+pub(crate) fn stopping() {
+    notify(&[NotifyState::Stopping, NotifyState::Status("finishes requests in progress")]);
+}
+
+/// Does nothing without `NOTIFY_SOCKET`.
+fn notify(states: &[NotifyState]) {
+    if let Err(error) = sd_notify::notify(states) {
+        tracing::warn!(%error, "cannot notify the service manager");
+    }
+}
+
+/// Where this machine reaches a listener.
+pub(crate) fn local_url(scheme: &str, mut address: SocketAddr) -> String {
+    if address.ip().is_unspecified() {
+        address.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    format!("{scheme}://{address}")
+}
+
+/// For `--url-file`. Objects are served even if it cannot be written.
+pub(crate) fn write_url(path: &Path, url: &str) {
+    let written = UserFiles.create_or_open(path).and_then(|mut file| {
+        file.set_len(0)?;
+        file.write_all(format!("{url}\n").as_bytes())
+    });
+    if let Err(error) = written {
+        tracing::warn!(?path, %error, "cannot write the file of --url-file");
+    }
+}

@@ -1,0 +1,37 @@
+//! [`StatusLine`]: what a command is doing, for who waits at a terminal.
+
+use indicatif::{ProgressBar, ProgressStyle};
+
+/// The last line of standard error, cut to the terminal's width. Gone when it is dropped.
+pub(crate) struct StatusLine(ProgressBar);
+
+impl StatusLine {
+    pub(crate) fn new() -> Self {
+        Self(ProgressBar::no_length().with_style(style("{wide_msg}")))
+    }
+
+    /// With a bar before the text.
+    pub(crate) fn with_bar() -> Self {
+        Self(ProgressBar::no_length().with_style(style("[{bar:10}] {wide_msg}")))
+    }
+
+    /// Whether nothing is shown, as in a file or a pipe.
+    pub(crate) fn is_hidden(&self) -> bool {
+        self.0.is_hidden()
+    }
+
+    pub(crate) fn set(&self, text: String) {
+        self.0.set_message(text);
+    }
+
+    /// Fills the bar by what is done of the most that was ever left.
+    pub(crate) fn set_left(&self, left: u64) {
+        let all = self.0.length().unwrap_or(0).max(left);
+        self.0.set_length(all);
+        self.0.set_position(all - left);
+    }
+}
+
+fn style(template: &str) -> ProgressStyle {
+    ProgressStyle::with_template(template).expect("the templates above are valid").progress_chars("=> ")
+}
