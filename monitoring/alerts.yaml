@@ -94,3 +94,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} may hardly open more files and sockets"
+      - alert: StonecropAuditEventsDropped
+        expr: increase(stonecrop_audit_events_total{outcome="dropped"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops audit events: the queue is full, or cannot be written"

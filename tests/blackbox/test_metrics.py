@@ -18,7 +18,7 @@ MONITORING = pathlib.Path(__file__).parents[2] / "monitoring"
 # What is there only once it has happened, or with settings that this server does not have.
 LATER = {
     "stonecrop_certificate_expires_seconds", "stonecrop_scrub_completed_seconds", "stonecrop_shards_lost",
-    "stonecrop_stripes_waiting_for_repair", "stonecrop_clock_offset_seconds",
+    "stonecrop_stripes_waiting_for_repair", "stonecrop_clock_offset_seconds", "stonecrop_audit_events_total",
 }  # fmt: skip
 LINE = re.compile(r"^([a-z_0-9]+)(?:\{(.*)\})? (\S+)$")
 # Labels that Prometheus adds.

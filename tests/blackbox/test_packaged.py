@@ -1,0 +1,78 @@
+"""What packages rely on: notices to systemd, the URL for health checks, and the program under the name `mc`."""
+
+import json
+import socket
+import subprocess
+import tempfile
+
+import pytest
+import urllib3
+
+from stonecrop import ACCESS_KEY, SECRET_KEY, binary
+
+HTTP = urllib3.PoolManager(retries=False)
+
+
+@pytest.fixture
+def mc(tmp_path):
+    (tmp_path / "mc").symlink_to(binary().resolve())
+
+    def run(line, code=0):
+        done = subprocess.run(["./mc", *line.split()], cwd=tmp_path, env={"HOME": tmp_path}, input="piped", capture_output=True, text=True)
+        assert done.returncode == code, done
+        return done.stdout + done.stderr
+
+    return run
+
+
+def test_systemd_is_told_when_the_server_serves_and_stops(make_server, tmp_path):
+    # The path of a socket is short.
+    with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(f"{folder}/notify")
+        systemd.settimeout(120)
+        own = make_server(flags=["--url-file", tmp_path / "url"], environment={"NOTIFY_SOCKET": f"{folder}/notify"}).spawn()
+        assert b"READY=1" in systemd.recv(4096).splitlines()
+        assert own.client().list_buckets()["Buckets"] == []
+        assert (tmp_path / "url").read_text() == f"{own.endpoint}\n"
+        own.stop()
+        assert b"STOPPING=1" in systemd.recv(4096).splitlines()
+
+
+def test_mc_ready_waits_for_the_server(make_server, mc, tmp_path):
+    own = make_server()
+    alias = {"HOME": tmp_path, "MC_HOST_store": f"http://{ACCESS_KEY}:{SECRET_KEY}@{own.host}"}
+    waiting = subprocess.Popen([tmp_path / "mc", "ready", "store"], env=alias, stdout=subprocess.PIPE, text=True)
+    try:
+        assert "is not ready" in waiting.stdout.readline()
+        own.start()
+        assert waiting.wait(120) == 0 and waiting.stdout.read().endswith("The cluster 'store' is ready\n")
+    finally:
+        waiting.kill()
+    assert "nowhere" in mc("ready nowhere", code=1)
+
+
+def test_init_jobs_mean_what_they_mean_to_mc(make_server, mc, tmp_path):
+    own = make_server().start()
+    mc(f"alias set store {own.endpoint} {ACCESS_KEY} wrong-secret", code=1)
+    mc(f"--quiet config host add store {own.endpoint} {ACCESS_KEY} {SECRET_KEY} --api S3v4 --path=auto")
+    assert json.loads(mc("alias list --json"))["URL"] == own.endpoint
+    assert json.loads(mc("--json mb --ignore-existing -p store/assets"))["bucket"] == "assets"
+    mc("pipe store/assets/greeting")
+    (tmp_path / "seed").mkdir()
+    (tmp_path / "seed/file").touch()
+    mc("cp -r seed store/assets")
+    mc("cp -r seed/ store/assets")
+    assert [entry["Key"] for entry in own.client().list_objects(Bucket="assets")["Contents"]] == ["file", "greeting", "seed/file"]
+    requests = [("GET", ""), ("GET", "/greeting"), ("PUT", "/new"), ("DELETE", "/new")]
+    for line, statuses in [
+        ("anonymous set download", [200, 200, 403, 403]),
+        ("policy set upload", [403, 403, 200, 204]),
+        ("policy public", [200, 200, 200, 204]),
+        ("anonymous set none", [403] * 4),
+    ]:
+        mc(f"{line} store/assets")
+        assert [HTTP.request(method, f"{own.endpoint}/assets{path}").status for method, path in requests] == statuses, line
+    assert "private" in mc("anonymous get store/assets")
+    mc("version enable store/assets")
+    assert own.client().get_bucket_versioning(Bucket="assets")["Status"] == "Enabled"
+    assert "--provision" in mc("admin user add store ann secret", code=1)
