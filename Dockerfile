@@ -2,26 +2,29 @@
 #   docker build -t stonecrop .
 #   docker run -p 9000:9000 -v disk1:/data/1 -v disk2:/data/2 stonecrop /data/1 /data/2
 # Or mount one at /data, and say `server /data`, as containers of MinIO do.
+ARG BASE=debian:bookworm-slim
+
+# scripts/package has a binary already, and leaves this stage out.
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
-RUN cargo build --release --locked --package server
+RUN cargo build --release --locked --package stonecrop
 
-FROM debian:bookworm-slim
-# A new volume takes its owner from the directory that it is mounted on.
-RUN useradd --system --uid 10001 stonecrop && mkdir -p $(seq -f /data/%g 16) && chown -R stonecrop /data
+FROM $BASE
+# curl is what health checks of compose files call.
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/* /var/cache/apt/*
+# A new volume takes its owner from the directory that it is mounted on. Aliases are kept at home, whoever the user is.
+RUN useradd --system --uid 10001 stonecrop \
+    && install -d -o stonecrop /data $(seq -f /data/%g 16) $(seq -f /data%g 4) /export \
+    && install -d -m 1777 /home/stonecrop \
+    && ln -s /usr/local/bin/stonecrop /usr/bin/mc && ln -s /usr/local/bin/minio /usr/bin/minio
+COPY packaging/container/ /usr/local/bin/
 COPY --from=build /source/target/release/stonecrop /usr/local/bin/stonecrop
-# Commands that name the program themselves may have its former name. Who stores in /data itself has no use for the empty
-# directories there.
-RUN ln -s stonecrop /usr/local/bin/minio \
-    && printf '%s\n' '#!/bin/sh' \
-        'case " $STONECROP_DISKS $MINIO_VOLUMES $* " in *" /data "*) rmdir /data/* 2>/dev/null ;; esac' \
-        'exec stonecrop server "$@"' > /usr/local/bin/start && chmod 755 /usr/local/bin/start
-# Whom to believe when it asks an identity provider by https.
-COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 USER stonecrop
-ENV STONECROP_ADDRESS=0.0.0.0:9000 STONECROP_ADMIN_ADDRESS=0.0.0.0:9001
+# /dev/shm can be written to where the root file system cannot.
+ENV HOME=/home/stonecrop STONECROP_ADDRESS=0.0.0.0:9000 STONECROP_ADMIN_ADDRESS=0.0.0.0:9001 STONECROP_URL_FILE=/dev/shm/stonecrop.url
 EXPOSE 9000 9001 9002
 STOPSIGNAL SIGTERM
+HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["healthcheck"]
 ENTRYPOINT ["start"]
 CMD ["/data/1"]
