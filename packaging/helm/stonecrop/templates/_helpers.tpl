@@ -1,0 +1,60 @@
+{{- define "stonecrop.name" -}}
+{{- $name := .Values.nameOverride | default .Chart.Name -}}
+{{- $full := contains $name .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $name) -}}
+{{- .Values.fullnameOverride | default $full | trunc 52 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "stonecrop.labels" -}}
+app.kubernetes.io/name: {{ .Values.nameOverride | default .Chart.Name | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "stonecrop.replicas" -}}
+{{- eq .Values.mode "standalone" | ternary 1 (int .Values.replicas) -}}
+{{- end -}}
+
+{{/* Of a claim; takes persistence and size. */}}
+{{- define "stonecrop.claim" -}}
+accessModes: [{{ .persistence.accessMode }}]
+{{- with .persistence.storageClass }}
+storageClassName: {{ eq . "-" | ternary "" . | quote }}
+{{- end }}
+resources:
+  requests:
+    storage: {{ .size | quote }}
+{{- end -}}
+
+{{/* Buckets, users and policies as the file of --provision. */}}
+{{- define "stonecrop.plan" -}}
+{{- $buckets := list }}{{ $users := list }}{{ $policies := list }}
+{{- range .Values.buckets }}
+  {{- if .purge }}{{ fail "buckets: purge is not supported, the chart deletes nothing" }}{{ end }}
+  {{- $bucket := dict "name" .name "access" (.policy | default "none") }}
+  {{- if .versioning }}{{ $_ := set $bucket "versioning" true }}{{ end }}
+  {{- if .objectlocking }}{{ $_ := set $bucket "object_lock" true }}{{ end }}
+  {{- $buckets = append $buckets $bucket }}
+{{- end }}
+{{- range .Values.policies }}
+  {{- $statements := list }}
+  {{- range .statements }}
+    {{- $statement := dict "Effect" (.effect | default "Allow") "Action" .actions "Resource" .resources }}
+    {{- $conditions := dict }}
+    {{- range .conditions }}
+      {{- range $operator, $members := . }}
+        {{- $_ := merge $conditions (dict $operator (printf "{%s}" $members | mustFromJson)) }}
+      {{- end }}
+    {{- end }}
+    {{- if $conditions }}{{ $_ := set $statement "Condition" $conditions }}{{ end }}
+    {{- $statements = append $statements $statement }}
+  {{- end }}
+  {{- $policies = append $policies (dict "name" .name "policy" (dict "Version" "2012-10-17" "Statement" $statements)) }}
+{{- end }}
+{{- $builtin := dict "readwrite" "AmazonS3FullAccess" "readonly" "AmazonS3ReadOnlyAccess" "consoleAdmin" "AdministratorAccess" }}
+{{- range .Values.users }}
+  {{- $key := dict "access_key" .accessKey "secret_key" (required "users: each needs a secretKey" .secretKey) }}
+  {{- $names := list }}
+  {{- range .policy | default "" | splitList "," | compact }}{{ $names = append $names (get $builtin . | default .) }}{{ end }}
+  {{- $users = append $users (dict "name" .accessKey "keys" (list $key) "policies" $names) }}
+{{- end }}
+{{- dict "buckets" $buckets "users" $users "policies" $policies | toJson }}
+{{- end -}}

@@ -1,0 +1,32 @@
+{{- $name := include "stonecrop.name" . }}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-svc
+  labels: {{- include "stonecrop.labels" $ | nindent 4 }}
+spec:
+  clusterIP: None
+  # Nodes become ready by finding each other.
+  publishNotReadyAddresses: true
+  selector: {{- include "stonecrop.labels" . | nindent 4 }}
+  ports:
+    - {name: nodes, port: 9002}
+{{- range $port, $service := dict "s3" .Values.service "admin" .Values.consoleService }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}{{ if eq $port "admin" }}-console{{ end }}
+  labels: {{- include "stonecrop.labels" $ | nindent 4 }}
+  annotations: {{ toJson $service.annotations }}
+spec:
+  {{- pick $service "type" "clusterIP" "externalIPs" "loadBalancerIP" "loadBalancerSourceRanges" | toYaml | nindent 2 }}
+  selector: {{- include "stonecrop.labels" $ | nindent 4 }}
+  ports:
+    - name: {{ $port }}
+      port: {{ int $service.port }}
+      targetPort: {{ $port }}
+      {{- if eq $service.type "NodePort" }}
+      nodePort: {{ int $service.nodePort }}
+      {{- end }}
+{{- end }}
