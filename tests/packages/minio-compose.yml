@@ -1,0 +1,31 @@
+# A compose file as projects have it for MinIO. scripts/check-packages changes the names of the images, and nothing else.
+services:
+  minio:
+    image: minio/minio:latest
+    command: server /data --console-address ":9001"
+    environment:
+      MINIO_ROOT_USER: minioadmin
+      MINIO_ROOT_PASSWORD: minioadmin
+    volumes:
+      - objects:/data
+    healthcheck:
+      test: ["CMD", "mc", "ready", "local"]
+      interval: 5s
+      timeout: 5s
+      retries: 5
+
+  init:
+    image: minio/mc:latest
+    depends_on:
+      minio:
+        condition: service_healthy
+    entrypoint: >
+      /bin/sh -ec "
+      until /usr/bin/mc alias set store http://minio:9000 minioadmin minioadmin; do sleep 1; done;
+      /usr/bin/mc mb --ignore-existing store/assets store/private;
+      /usr/bin/mc anonymous set download store/assets;
+      echo hello | mc pipe store/assets/greeting;
+      "
+
+volumes:
+  objects:
