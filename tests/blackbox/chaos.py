@@ -74,9 +74,9 @@ def play(name, scenario, chaos, examine=lambda _: [], repeats=False):
     """
     cluster = chaos.cluster
     clients = 4 if name in FEW_CLIENTS else 8
+    first_term, _ = cluster.office()
     retries = PERSISTENT if repeats else SDK_RETRIES if name in NONE_MAY_FAIL else {}
     load = chaos.load = Load(cluster, clients, **retries).start()
-    first_term, _ = cluster.office()
     violations = []
     chaos.phase("calm")
     try:

@@ -5,10 +5,10 @@ import hashlib
 import random
 import threading
 import time
+import urllib.parse
 
 from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError, EndpointConnectionError, HTTPClientError
 
-from cluster import AllNodes
 from history import ABSENT, FAILED, OK, REFUSED, UNKNOWN, Operation, parse, render
 
 BUCKET = "chaos"
@@ -22,7 +22,7 @@ class Load:
     """Clients that go on until `stop`; keys change every few seconds, so that old ones rest and are read at the end."""
 
     def __init__(self, cluster, clients=8, seed=1, roams=False, **settings):
-        # Whether each attempt goes to another node, as behind a load balancer.
+        # Whether a request is repeated at the next node, as by a load balancer.
         self.roams = roams
         self.cluster, self.seed, self.settings = cluster, seed, settings
         self.operations = collections.deque()
@@ -37,7 +37,18 @@ class Load:
             if node not in self.connections:
                 self.connections[node] = self.cluster.client(node, **settings)
                 if self.roams:
-                    AllNodes(self.cluster).spread(self.connections[node])
+                    self.roam(node)
+
+    def roam(self, node):
+        hosts = [urllib.parse.urlsplit(self.cluster.endpoints[other]).netloc for other in self.cluster.nodes]
+        own = self.cluster.nodes.index(node)
+
+        def choose(request, **_):
+            host = hosts[(own + request.context["retries"]["attempt"] - 1) % len(hosts)]
+            request.url = urllib.parse.urlsplit(request.url)._replace(netloc=host).geturl()
+
+        # Before it is signed.
+        self.connections[node].meta.events.register_first("request-created", choose)
 
     def start(self):
         self.connect()
@@ -70,7 +81,8 @@ class Load:
 
     def read_everything(self):
         """Reads each key and lists all through every node; what is found joins the history."""
-        self.roams, self.connections = False, {}
+        if self.roams:
+            self.roams, self.connections = False, {}
         self.connect()
         reader = Client(self, len(self.threads))
         keys = sorted({operation.key for operation in self.operations if operation.kind != "list"})
