@@ -350,7 +350,7 @@ fn now() -> Duration {
 }
 
 #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
-async fn sleep(span: Duration) {
+pub(super) async fn sleep(span: Duration) {
     tokio::time::sleep(span).await;
 }
 

@@ -34,10 +34,6 @@ pub(super) struct Ledger {
 pub(super) struct Told {
     made: BTreeSet<u32>,
     refused: BTreeSet<u32>,
-    /// The number of the newest change.
-    last: u32,
-    /// The ledger, while it is known.
-    page: Option<Page>,
 }
 
 /// The ledger and its version.
@@ -51,24 +47,28 @@ impl Ledger {
     /// The ledger is not what was told.
     #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
+        let mut known = None;
+        let mut number = 0;
         while turmoil::elapsed() < until {
             tokio::time::sleep(self.dice.millis(0, PAUSE_MILLIS)).await;
-            let Some(page) = self.told.lock().page.take() else {
-                self.read().await?;
+            let Some((version, mut numbers)) = known.take() else {
+                known = self.read().await?;
                 continue;
             };
-            let machine = self.leader().filter(|_| self.dice.below(4) != 0).unwrap_or_else(|| self.any());
-            self.change(machine, page).await;
+            number += 1;
+            numbers.push(number);
+            let set = self.set(version, &numbers).await;
+            self.history.lock().note(turmoil::elapsed(), &format!("ledger: {number} {set:?}"));
+            match set {
+                Set::Made(version) => {
+                    self.told.lock().made.insert(number);
+                    known = Some((version, numbers));
+                }
+                Set::Refused => drop(self.told.lock().refused.insert(number)),
+                Set::Unknown => {}
+            }
         }
         Ok(())
-    }
-
-    /// Has the leader make one change at once, to the ledger as it was last seen.
-    pub(super) async fn change_at_leader(&self) {
-        let page = self.told.lock().page.take();
-        if let Some((machine, page)) = self.leader().zip(page) {
-            self.change(machine, page).await;
-        }
     }
 
     /// Compares the ledger with what was told, once there is an answer.
@@ -78,7 +78,7 @@ impl Ledger {
     /// It is not what was told, or there is no answer until virtual time `deadline`.
     #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
-        while !self.read().await? {
+        while self.read().await?.is_none() {
             if deadline < turmoil::elapsed() {
                 return Err(Violation("the ledger stays unreadable though nothing fails any more".to_owned()));
             }
@@ -87,46 +87,29 @@ impl Ledger {
         Ok(())
     }
 
-    /// Whether there was an answer.
-    async fn read(&self) -> Result<bool, Violation> {
+    async fn read(&self) -> Result<Option<Page>, Violation> {
         let machine = &self.machines[self.any()];
         let read = machine.door.visit(|node| async move {
             let reading = node.cluster.consensus().read().await?;
             query::document(reading.view.as_ref(), NAME)
         });
-        let Ok(Ok(document)) = read.await else { return Ok(false) };
+        let Ok(Ok(document)) = read.await else { return Ok(None) };
         let (version, bytes) = document.map_or((0, Vec::new()), |found| (found.version, found.value.to_vec()));
         let number = |bytes: &[u8]| u32::from_le_bytes(bytes.try_into().expect("four bytes"));
         let numbers: Vec<u32> = bytes.chunks_exact(4).map(number).collect();
-        let mut told = self.told.lock();
+        let told = self.told.lock();
         if let Some(number) = numbers.iter().find(|number| told.refused.contains(number)) {
             return Err(Violation(format!("change {number} of the ledger was made, and was told to have failed")));
         }
         if let Some(number) = told.made.iter().find(|number| !numbers.contains(number)) {
             return Err(Violation(format!("change {number} of the ledger is lost")));
         }
-        told.page = Some((version, numbers));
-        Ok(true)
+        Ok(Some((version, numbers)))
     }
 
-    async fn change(&self, machine: usize, (version, mut numbers): Page) {
-        self.told.lock().last += 1;
-        let number = self.told.lock().last;
-        numbers.push(number);
-        let set = self.set(machine, version, &numbers).await;
-        self.history.lock().note(turmoil::elapsed(), &format!("ledger: {number} {set:?}"));
-        let mut told = self.told.lock();
-        match set {
-            Set::Made(version) => {
-                told.made.insert(number);
-                told.page = Some((version, numbers));
-            }
-            Set::Refused => drop(told.refused.insert(number)),
-            Set::Unknown => {}
-        }
-    }
-
-    async fn set(&self, machine: usize, version: u64, numbers: &[u32]) -> Set {
+    async fn set(&self, version: u64, numbers: &[u32]) -> Set {
+        let leader = self.machines.iter().position(|machine| machine.is_leader());
+        let machine = leader.filter(|_| self.dice.below(4) != 0).unwrap_or_else(|| self.any());
         let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
         let value = numbers.iter().flat_map(|number| number.to_le_bytes()).collect();
         let command = Command::SetDocument(SetDocument { name: NAME.to_owned(), expected, value: Some(value) });
@@ -141,10 +124,6 @@ impl Ledger {
             }
             _ => Set::Unknown,
         }
-    }
-
-    fn leader(&self) -> Option<usize> {
-        self.machines.iter().position(|machine| machine.is_leader())
     }
 
     fn any(&self) -> usize {

@@ -187,9 +187,9 @@ impl World {
         run_steps(sim, &machines, self.span + PATIENCE, |sim| nemesis.act(sim))?;
 
         nemesis.relent(sim);
-        let (relented, last, keeper) = (sim.elapsed(), client(CLIENTS), ledger.clone());
+        let (relented, last) = (sim.elapsed(), client(CLIENTS));
         sim.client("last-look", async move {
-            keeper.look(CONVALESCENCE).await?;
+            ledger.look(CONVALESCENCE).await?;
             last.look(CONVALESCENCE).await?;
             if self.has_past {
                 historian.look(CONVALESCENCE).await?;
@@ -211,7 +211,7 @@ impl World {
                 step(sim, &machines)?;
             }
         }
-        unknown_outcomes::play(sim, &ledger, &dice)?;
+        unknown_outcomes::play(sim, &machines, &dice)?;
         history.lock().check()
     }
 }

@@ -7,13 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use store::Error;
+use store::bucket::Bucket;
 use store::put::PutRequest;
+use tokio::sync::oneshot;
 
-use super::client::{BUCKET, read};
-use super::ledger::Ledger;
+use super::client::{BUCKET, read, sleep};
+use super::door::Missed;
 use super::machine::Machine;
 use super::usurper::{self, Usurpation};
-use super::{PATIENCE, run_steps};
+use super::{LOOK_PERIOD, PATIENCE, run_steps};
 use crate::dice::Dice;
 use crate::oracle::Violation;
 
@@ -22,67 +25,92 @@ const WORLDS: u64 = 4;
 const KEY: &str = "proposed-twice";
 /// Long enough for a command to be decided, and too short for an election.
 const MUTE_SPAN: Duration = Duration::from_millis(100);
+/// Long enough for the simulation to end its step.
+const STEP: Duration = Duration::from_millis(2);
+
+type Answer = Result<Result<(), Error>, Missed>;
 
 /// Plays what the world has machines for, if the dice say so.
 ///
 /// # Errors
 ///
 /// Somebody was told that what took effect had failed.
-pub(super) fn play(sim: &mut turmoil::Sim<'_>, ledger: &Arc<Ledger>, dice: &Dice) -> Result<(), Violation> {
-    let machines = &ledger.machines;
+pub(super) fn play(
+    sim: &mut turmoil::Sim<'_>,
+    machines: &Arc<Vec<Arc<Machine>>>,
+    dice: &Dice,
+) -> Result<(), Violation> {
+    let Some(leader) = machines.iter().position(|machine| machine.is_leader()) else { return Ok(()) };
     if machines.len() == 1 || dice.below(WORLDS) != 0 {
         return Ok(());
     }
-    if machines.len() == usurper::MACHINES {
-        return lose_entry(sim, ledger, dice);
+    if machines.len() != usurper::MACHINES {
+        sim.client("lost-answer", lose_answer(machines.clone(), leader));
+        return run_steps(sim, machines, PATIENCE, |_| ());
     }
-    sim.client("refused-repetition", refuse_repetition(machines.clone()));
-    run_steps(sim, machines, PATIENCE, |_| ())
-}
-
-/// A change of the ledger is the entry that its leader loses, and that comes back. The usurper has no space: it would
-/// refuse the change if it were asked for it.
-fn lose_entry(sim: &mut turmoil::Sim<'_>, ledger: &Arc<Ledger>, dice: &Dice) -> Result<(), Violation> {
-    let machines = &ledger.machines;
-    let mut usurpation = Usurpation::begin(sim, machines, dice);
-    machines.iter().filter(|machine| !machine.is_leader()).for_each(|machine| machine.fill_disk());
-    let keeper = ledger.clone();
-    sim.client("lost-entry", async move {
-        keeper.change_at_leader().await;
-        keeper.machines.iter().for_each(|machine| machine.free_disks());
-        Ok(keeper.look(PATIENCE).await?)
-    });
+    let (ready, mut is_ready) = oneshot::channel();
+    let mut usurpation = None;
+    sim.client("lost-entry", lose_entry(machines.clone(), leader, ready));
     run_steps(sim, machines, PATIENCE, |sim| {
+        if is_ready.try_recv().is_ok() {
+            usurpation = Usurpation::begin(sim, machines, dice);
+        }
         usurpation.take_if(|usurpation| !usurpation.act(sim, machines));
     })
 }
 
+/// The leader loses the entry of an object to a usurper, which has no space when it is asked for the same; then the
+/// entry comes back. The usurpation is to begin when this is `ready`.
+async fn lose_entry(machines: Arc<Vec<Arc<Machine>>>, leader: usize, ready: oneshot::Sender<()>) -> turmoil::Result {
+    let leader = &machines[leader];
+    let Some(bucket) = prepare(leader).await else { return Ok(()) };
+    machines.iter().filter(|machine| machine.name != leader.name).for_each(|machine| machine.fill_disk());
+    let _ = ready.send(());
+    sleep(STEP).await;
+    let answer = put(leader, bucket, KEY).await;
+    Ok(check(&machines, answer).await?)
+}
+
 /// The leader stores an object, its answer is lost, and it has no space when it is asked again.
-#[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
-async fn refuse_repetition(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
-    let Some(number) = machines.iter().position(|machine| machine.is_leader()) else { return Ok(()) };
-    let (leader, follower) = (&machines[number], &machines[(number + 1) % machines.len()]);
-    let found = follower.door.visit(|node| async move { node.store.buckets().find(BUCKET).await });
-    let Ok(Ok(bucket)) = found.await else { return Ok(()) };
-    let put = |key: &'static str| {
-        let (bucket, body) = (bucket.clone(), Box::new(Bytes::from_static(b"stored")));
-        follower
-            .door
-            .visit(move |node| async move { node.store.put_object(&bucket, key, PutRequest::default(), body).await })
-    };
-    // It leaves a connection open: none can be made while the leader is mute.
-    let _ = put("proposed-once").await;
+async fn lose_answer(machines: Arc<Vec<Arc<Machine>>>, leader: usize) -> turmoil::Result {
+    let (leader, follower) = (&machines[leader], &machines[(leader + 1) % machines.len()]);
+    let Some(bucket) = prepare(follower).await else { return Ok(()) };
     turmoil::partition_oneway(leader.name.as_str(), follower.name.as_str());
     let fill = async {
-        tokio::time::sleep(MUTE_SPAN).await;
+        sleep(MUTE_SPAN).await;
         turmoil::repair_oneway(leader.name.as_str(), follower.name.as_str());
         machines.iter().for_each(|machine| machine.fill_disk());
     };
-    let (answer, ()) = tokio::join!(put(KEY), fill);
+    let (answer, ()) = tokio::join!(put(follower, bucket, KEY), fill);
+    Ok(check(&machines, answer).await?)
+}
+
+/// Does what a PUT needs and could not get during the fault: finds the bucket, and leaves connections open.
+async fn prepare(machine: &Machine) -> Option<Bucket> {
+    let bucket = machine.door.visit(|node| async move { node.store.buckets().find(BUCKET).await }).await.ok()?.ok()?;
+    put(machine, bucket.clone(), "proposed-once").await.ok()?.ok()?;
+    Some(bucket)
+}
+
+async fn put(machine: &Machine, bucket: Bucket, key: &'static str) -> Answer {
+    let (request, body) = (PutRequest::default(), Box::new(Bytes::from_static(b"stored")));
+    machine
+        .door
+        .visit(move |node| async move { node.store.put_object(&bucket, key, request, body).await.map(drop) })
+        .await
+}
+
+/// Gives all disks space again, and looks whether an object that was refused is there.
+async fn check(machines: &[Arc<Machine>], answer: Answer) -> Result<(), Violation> {
     machines.iter().for_each(|machine| machine.free_disks());
-    let stored = leader.door.visit(|node| async move { read(&node.store, BUCKET, KEY).await }).await;
-    if let (Ok(Err(store::Error::DiskFull)), Ok(Ok(_))) = (answer, stored) {
-        return Err(Violation("an object is stored that was refused for want of space".to_owned()).into());
+    if !matches!(answer, Ok(Err(Error::DiskFull))) {
+        return Ok(());
     }
-    Ok(())
+    loop {
+        match machines[0].door.visit(|node| async move { read(&node.store, BUCKET, KEY).await }).await {
+            Ok(Ok(_)) => return Err(Violation("an object is stored that was refused for want of space".to_owned())),
+            Ok(Err(Error::NoSuchKey)) => return Ok(()),
+            _ => sleep(LOOK_PERIOD).await,
+        }
+    }
 }
