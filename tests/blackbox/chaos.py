@@ -61,7 +61,11 @@ def busy_machine(count):
 
 def run(name, seconds, directory, loopback=False, repeats=False):
     """Starts a cluster, and breaks it as the scenario says with phases of `seconds`."""
-    cluster = Cluster(directory, loopback).up(NODES, DISKS)
+    cluster = Cluster(directory, loopback)
+    if name in NEED_NAMESPACES:
+        # It would put the nodes on loopback, where nothing can be cut.
+        cluster.environment.pop("STONECROP_CLUSTER_PORT", None)
+    cluster.up(NODES, DISKS)
     wait_until(lambda: len(cluster.voters()) == 3, 60, "three voters")
     return play(name, SCENARIOS[name], Chaos(cluster, seconds), repeats=repeats)
 
