@@ -12,7 +12,7 @@ fn simulate(arguments: &[&str]) -> (Output, String) {
 fn a_dozen_worlds_are_linearizable_and_become_whole() {
     let (output, text) = simulate(&["--seed", "1000", "--runs", "12", "--seconds", "4"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
-    let operations = |line: &str| line.split(' ').nth(2)?.parse::<u32>().ok();
+    let operations = |line: &str| line.strip_prefix("seed ")?.split(' ').nth(1)?.parse::<u32>().ok();
     let idle = text.lines().filter(|line| operations(line).is_some_and(|count| count < 15)).count();
     assert!(idle < 3, "many worlds did next to nothing:\n{text}");
 }

@@ -156,9 +156,15 @@ impl World {
         let client = |number: usize| Client::new(number, machines.clone(), history.clone(), seeds[number]);
         let mut nemesis = Nemesis::new(machines.clone(), history.clone(), upgrading.clone(), dice.below(u64::MAX));
 
-        sim.client("operator", operator::found(machines.clone()));
+        let (founding, first) = (operator::found(machines.clone()), client(0));
+        sim.client("operator", async move {
+            founding.await?;
+            // Before the first fault, or clients might spend all their time waiting for their bucket.
+            first.prepare().await;
+            Ok(())
+        });
         run_steps(sim, &machines, PATIENCE, |_| ())?;
-        let (first, clients): (Client, Vec<Client>) = (client(0), (0..CLIENTS).map(client).collect());
+        let clients: Vec<Client> = (0..CLIENTS).map(client).collect();
         let ledger = Arc::new(Ledger {
             machines: machines.clone(),
             history: history.clone(),
@@ -172,7 +178,6 @@ impl World {
         let historian = Arc::new(Historian::new(machines.clone(), history.clone(), self.seed.rotate_left(32)));
         let taking = historian.clone();
         sim.client("clients", async move {
-            first.prepare().await;
             let clients = try_join_all(clients.into_iter().map(|client| client.work(self.span)));
             let past = async { if self.has_past { taking.work(self.span).await } else { Ok(()) } };
             tokio::try_join!(
