@@ -89,3 +89,14 @@ def test_a_directory_removed_while_running_is_named_in_the_log_and_the_server_go
     assert server.health("live") == 200
     assert server.metrics()["stonecrop_disks_in_service"] == 5
     server.stop()
+
+
+def test_a_download_that_arrived_is_logged_as_complete(make_server):
+    server = make_server().start()
+    s3 = server.client()
+    s3.create_bucket(Bucket="logged")
+    s3.put_object(Bucket="logged", Key="k", Body=bytes(300_000))
+    s3.get_object(Bucket="logged", Key="k")["Body"].read()
+    server.stop()
+    [event] = [line for line in server.log().splitlines() if '"operation":"GetObject"' in line]
+    assert '"complete":true' in event

@@ -206,7 +206,8 @@ impl AccessLog {
         let ready = self.received.last_at().max(self.started);
         self.turn_around = Some(self.clock.monotonic().saturating_sub(ready));
         self.complete = body.is_end_stream();
-        http::Response::from_parts(head, Body::new(LoggedBody { body, log: self }))
+        let promised = head.headers.get(CONTENT_LENGTH).and_then(|size| size.to_str().ok()?.parse().ok());
+        http::Response::from_parts(head, Body::new(LoggedBody { body, promised, log: self }))
     }
 
     /// The size of the object that an answer is from.
@@ -333,6 +334,8 @@ impl Drop for AccessLog {
 /// The body of a response, and the record that is dropped, and so written, with it.
 struct LoggedBody {
     body: Body,
+    /// Its `Content-Length`. After so many bytes hyper drops it without asking for its end.
+    promised: Option<u64>,
     log: AccessLog,
 }
 
@@ -355,7 +358,8 @@ impl http_body::Body for LoggedBody {
             }
             Poll::Ready(None) | Poll::Pending => {}
         }
-        this.log.complete |= matches!(frame, Poll::Ready(None)) || this.body.is_end_stream();
+        this.log.complete |=
+            matches!(frame, Poll::Ready(None)) || this.body.is_end_stream() || this.promised == Some(this.log.sent);
         frame
     }
 
