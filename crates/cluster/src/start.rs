@@ -320,7 +320,11 @@ impl Parts {
         };
         if self.consensus.is_leader() {
             // A node that is alone can be written to as soon as it has started.
-            controller.work().await?;
+            match controller.work().await {
+                // Another one may have been elected meanwhile. A consensus that has failed ends the node by itself.
+                Err(Error::Consensus { reason }) => tracing::warn!(reason, "the members could not be changed yet"),
+                worked => worked?,
+            }
         }
         if begins {
             // A first start that was interrupted may have found one disk only. Later the node serves meanwhile.
