@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use crate::disk_state::ObservedState;
 use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::fleet::Fleet;
 use crate::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
@@ -73,12 +73,24 @@ impl Controller {
         }
     }
 
+    /// The round that a node's start waits for. Another leader may be elected meanwhile, which does not end the start;
+    /// a consensus that has failed ends the node by itself.
+    pub(crate) async fn work_at_start(&mut self) -> Result<()> {
+        match self.work().await {
+            Err(Error::Consensus { reason }) => {
+                tracing::warn!(reason, "the members could not be changed yet");
+                Ok(())
+            }
+            worked => worked,
+        }
+    }
+
     /// One round.
     ///
     /// # Errors
     ///
     /// Whatever the metadata refuses.
-    pub(crate) async fn work(&mut self) -> Result<()> {
+    async fn work(&mut self) -> Result<()> {
         let view = self.consensus.read().await?.view;
         let fleet = Fleet::read(view.as_ref())?;
         let down = self.down.borrow().clone();

@@ -320,11 +320,7 @@ impl Parts {
         };
         if self.consensus.is_leader() {
             // A node that is alone can be written to as soon as it has started.
-            match controller.work().await {
-                // Another one may have been elected meanwhile. A consensus that has failed ends the node by itself.
-                Err(Error::Consensus { reason }) => tracing::warn!(reason, "the members could not be changed yet"),
-                worked => worked?,
-            }
+            controller.work_at_start().await?;
         }
         if begins {
             // A first start that was interrupted may have found one disk only. Later the node serves meanwhile.
