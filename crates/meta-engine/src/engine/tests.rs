@@ -356,6 +356,21 @@ fn a_mirror_is_replaced_while_running() {
 }
 
 #[test]
+fn what_only_a_mirror_without_packs_has_acknowledged_survives_a_restart() {
+    let files = new_files(2, 1);
+    let all = directories(2);
+    let opened = open(&files, &all[..1], 1).unwrap();
+    run(&opened, 1..28);
+    let newcomer = Mirror::vacant(&env_of(&files, 1), all[1].clone()).unwrap();
+    block_on(opened.log.join(&newcomer)).unwrap();
+    opened.engine.retire_mirror(&all[0]);
+    assert_eq!(run(&opened, 28..34), (33, 33));
+    let opened = open(&files.kill(), &all, 2).unwrap();
+    check_recovered(&opened, replay(&opened).unwrap(), (33, 33), "with the packs of one and the log of the other");
+    block_on(opened.engine.close());
+}
+
+#[test]
 fn a_directory_that_vanishes_is_noticed_and_made_a_mirror_again() {
     let files = new_files(2, 1);
     let all = directories(2);

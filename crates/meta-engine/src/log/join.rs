@@ -18,10 +18,14 @@ impl MetaLog {
     pub(crate) async fn join(&self, mirror: &Arc<Mirror>) -> Result<()> {
         let (id, older, sources) = self.begin_joining(mirror);
         // Once the new segment is acknowledged, the sources hold the older ones to their ends.
-        let joined = match self.change_and_wait(|_| {}).await {
-            Ok(()) => self.copy_segments(older, sources, mirror).await,
-            Err(error) => Err(error),
+        let joining = async {
+            self.change_and_wait(|_| {}).await?;
+            self.copy_segments(older, sources, mirror).await?;
+            // Before it counts: it may then be the only one to have an entry, and a start empties what is no mirror.
+            let (mirror, lineage_id) = (mirror.clone(), self.shared.state.lock().tail.lineage_id);
+            self.env.blocking(move || mirror.confirm(lineage_id)).await
         };
+        let joined = joining.await;
         let mut state = self.shared.state.lock();
         let finished: Option<Finished> = match &joined {
             Ok(()) => {
