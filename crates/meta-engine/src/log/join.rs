@@ -23,7 +23,7 @@ impl MetaLog {
             self.copy_segments(older, sources, mirror).await?;
             // Before it counts: it may then be the only one to have an entry, and a start empties what is no mirror.
             let (mirror, lineage_id) = (mirror.clone(), self.shared.state.lock().tail.lineage_id);
-            self.env.blocking(move || mirror.confirm(lineage_id)).await
+            self.env.blocking(move || declare(&mirror, lineage_id)).await
         };
         let joined = joining.await;
         let mut state = self.shared.state.lock();
@@ -68,6 +68,18 @@ impl MetaLog {
         }
         Ok(())
     }
+}
+
+/// Makes the directory a mirror, unless its writer has failed: that could not mark it while it was none.
+fn declare(mirror: &Mirror, lineage_id: u128) -> Result<()> {
+    if mirror.in_service() {
+        mirror.confirm(lineage_id)?;
+    }
+    if !mirror.in_service() {
+        mirror.mark_retired();
+        return Err(Error::Unavailable);
+    }
+    Ok(())
 }
 
 fn copy_segment(shared: &Shared, segment: SegmentName, sources: &[Arc<Mirror>], target: &Mirror) -> Result<()> {
