@@ -14,6 +14,7 @@
 mod call;
 mod levels;
 mod peers;
+mod resolver;
 mod server;
 #[cfg(test)]
 mod tests;

@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 
 use super::call::{Answer, Call, CallError, Class, Method};
 use super::levels::{self, Levels};
+use super::resolver::Resolver;
 use super::tls::{Tls, connect_as_stranger, is_of_another_cluster};
 use super::wire::{self, Pieces};
 
@@ -47,6 +48,7 @@ pub(crate) struct Peers {
     announced: ArcSwap<Addresses>,
     /// Where a node was not found the last time.
     failed: Mutex<Addresses>,
+    resolver: Resolver,
     pools: Mutex<BTreeMap<(NodeId, Class), Arc<Pool>>>,
     /// See [`Peers::see_out`].
     stragglers: Arc<Semaphore>,
@@ -96,6 +98,7 @@ impl Peers {
             addresses: ArcSwap::default(),
             announced: ArcSwap::default(),
             failed: Mutex::default(),
+            resolver: Resolver::default(),
             pools: Mutex::default(),
             stragglers: Arc::new(Semaphore::new(STRAGGLERS_MAX)),
         }
@@ -238,7 +241,7 @@ impl Peers {
         let tls = self.tls.get().ok_or("this node has no certificate")?;
         let mut search = Search { peers: self, node, address: Some(address.clone()) };
         let connecting = async {
-            let stream = self.env.net.connect(address.clone()).await?;
+            let stream = self.resolver.connect(&self.env, &address).await?;
             tls.connect(node, stream).await
         };
         let stream = tokio::select! {
