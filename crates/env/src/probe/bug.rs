@@ -23,6 +23,40 @@ pub enum Bug {
     IfNoneMatchIgnored,
     /// A command that is proposed twice is carried out twice.
     OutcomesForgotten,
+    /// A name is dropped as if the same command had not given the write another.
+    DropDecidedAtOnce,
+    /// CopyObject does not mark the write as shared.
+    CopyUnmarked,
+    /// Restored and merged keys do not mark their writes as shared.
+    RestoredKeysUnmarked,
+    /// UploadPartCopy does not mark the write as shared.
+    PartCopyUnmarked,
+    /// That a write is shared is not looked at when a name is dropped.
+    MarksIgnored,
+    /// A fork does not count as copied.
+    ForkWithoutTime,
+    /// A bucket that is forked does not count as copied.
+    SourceWithoutTime,
+    /// A restored bucket keeps the time at which it was copied before.
+    RestoreTimeForgotten,
+    /// A write counts as first named by a clock that is ahead.
+    ProposerClock,
+    /// A bucket that loses a snapshot counts as never copied, though it has another.
+    AloneAfterCopy,
+    /// A bucket without snapshots counts as never copied, though there are forks.
+    RelativesForgotten,
+    /// The walk over all names leaves out the parts of uploads.
+    UploadsNotWalked,
+    /// The walk over all names leaves out annotations.
+    AnnotationsNotWalked,
+    /// The walk reads the names in one state, and the writes in a later one.
+    WalkOfTwoMoments,
+    /// What a walk finds is not retired.
+    NeverWalked,
+    /// Repair changes the manifest in the record that names a write, not in the index by write.
+    RepairInRecord,
+    /// A start forgets where the pages of emptied packs went.
+    EmptiedAddressLost,
     /// Writes whose shards may have been collected are committed.
     IntentEpochIgnored,
     /// Shards of writes under way count as orphans.
@@ -65,7 +99,7 @@ pub enum Bug {
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 46] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -76,6 +110,23 @@ impl Bug {
         Self::IfMatchIgnored,
         Self::IfNoneMatchIgnored,
         Self::OutcomesForgotten,
+        Self::DropDecidedAtOnce,
+        Self::CopyUnmarked,
+        Self::RestoredKeysUnmarked,
+        Self::PartCopyUnmarked,
+        Self::MarksIgnored,
+        Self::ForkWithoutTime,
+        Self::SourceWithoutTime,
+        Self::RestoreTimeForgotten,
+        Self::ProposerClock,
+        Self::AloneAfterCopy,
+        Self::RelativesForgotten,
+        Self::UploadsNotWalked,
+        Self::AnnotationsNotWalked,
+        Self::WalkOfTwoMoments,
+        Self::NeverWalked,
+        Self::RepairInRecord,
+        Self::EmptiedAddressLost,
         Self::IntentEpochIgnored,
         Self::ActiveWritesCollected,
         Self::PinsIgnored,
