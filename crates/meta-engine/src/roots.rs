@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use meta::level::{self, Level, refuse_unreached};
-use prolly::{PackId, RootRef};
+use prolly::{FrameRef, Location, PackId, RootRef};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -41,6 +41,8 @@ pub(crate) struct RootRecord {
     pub(crate) applied: Option<LogId>,
     pub(crate) membership: Option<Vec<u8>>,
     pub(crate) packs: PackList,
+    /// The lists that say where the pages of emptied packs are.
+    pub(crate) forwards: Vec<FrameRef>,
 }
 
 /// The order of the fields is part of the format.
@@ -53,6 +55,9 @@ struct RootBody {
     membership: Option<Vec<u8>>,
     packs: Vec<(u32, u64, PackDigest)>,
 }
+
+/// What follows the body where addresses are forwarded: pack, offset, length and start of the hash of each list.
+type ForwardFields = Vec<(u32, u32, u32, [u8; 4])>;
 
 /// Term, node, index.
 type LogIdFields = (u64, u64, u64);
@@ -78,7 +83,16 @@ impl RootRecord {
             membership: self.membership.clone(),
             packs: self.packs.iter().map(|(id, pack)| (id.0, pack.length, pack.digest)).collect(),
         };
-        let body = postcard::to_stdvec(&body).expect("root records always encode");
+        let mut body = postcard::to_stdvec(&body).expect("root records always encode");
+        if !self.forwards.is_empty() {
+            assert!(level::LASTING_ADDRESSES <= self.level, "an older release would not find the pages");
+            let lists: ForwardFields = self
+                .forwards
+                .iter()
+                .map(|FrameRef { address, hash_start }| (address.pack.0, address.offset, address.length, *hash_start))
+                .collect();
+            body.extend(postcard::to_stdvec(&lists).expect("numbers always encode"));
+        }
         let length = u32::try_from(body.len()).expect("a pack list is far below 4 GiB");
         let mut bytes = Vec::with_capacity(HEADER_SIZE + body.len() + HASH_SIZE);
         bytes.extend_from_slice(&MAGIC);
@@ -113,8 +127,14 @@ impl RootRecord {
         if header[16..32] != lineage_id.to_le_bytes() {
             return Err(Error::ForeignMirror { first: path.with_file_name("mirror"), second: path.to_path_buf() });
         }
-        let body: RootBody = postcard::from_bytes(body).map_err(|_| unsupported())?;
+        let (body, rest): (RootBody, _) = postcard::take_from_bytes(body).map_err(|_| unsupported())?;
+        let forwards: ForwardFields =
+            if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest).map_err(|_| unsupported())? };
         let forest = RootRef::decode(&mut body.forest.as_slice())?;
+        let forward = |(pack, offset, length, hash_start)| FrameRef {
+            address: Location { pack: PackId(pack), offset, length },
+            hash_start,
+        };
         let list = |(id, length, digest)| (PackId(id), ListedPack { length, digest });
         Ok(Some(Self {
             number: u64::from_le_bytes(std::array::from_fn(|i| header[32 + i])),
@@ -125,6 +145,7 @@ impl RootRecord {
             applied: body.applied.map(|(term, node, index)| LogId { term, node, index }),
             membership: body.membership,
             packs: body.packs.into_iter().map(list).collect(),
+            forwards: forwards.into_iter().map(forward).collect(),
         }))
     }
 }
@@ -171,13 +192,20 @@ mod tests {
             applied: Some(LogId { term: 1, node: 2, index: 3 }),
             membership: Some(vec![1, 2]),
             packs: packs.collect(),
+            forwards: Vec::new(),
         }
+    }
+
+    fn forwarding() -> RootRecord {
+        let address = Location { pack: PackId(3), offset: 300, length: 52 };
+        RootRecord { level: 4, forwards: vec![FrameRef { address, hash_start: [9; 4] }], ..record() }
     }
 
     #[test]
     fn decode_inverts_encode() {
-        let bytes = record().encode(5);
-        assert_eq!(RootRecord::decode(&bytes, 5, 1, Path::new("root.1")).unwrap(), Some(record()));
+        for record in [record(), forwarding()] {
+            assert_eq!(RootRecord::decode(&record.encode(5), 5, 4, Path::new("root.1")).unwrap(), Some(record));
+        }
     }
 
     #[test]
@@ -214,6 +242,7 @@ mod tests {
         let new = RootRecord { applied: None, membership: None, packs: PackList::new(), ..record() };
         samples.add(1, "new", new.encode(5));
         samples.add(2, "root", RootRecord { level: 2, ..record() }.encode(5));
+        samples.add(4, "forwarding", forwarding().encode(5));
         samples.check();
     }
 }

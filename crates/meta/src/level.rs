@@ -42,6 +42,15 @@ pub const HIGHEST: Level = 4;
 /// committed.
 pub const OWN_MANIFESTS: Level = 3;
 
+/// From this level on, pages may keep their addresses when their pack is emptied.
+pub const LASTING_ADDRESSES: Level = 4;
+
+/// From this level on, snapshots outlive their bucket, and a bucket can refuse the default schedule.
+pub const LASTING_SNAPSHOTS: Level = 4;
+
+/// From this level on, a part of an upload may name the write of an object.
+pub const SHARED_PARTS: Level = 4;
+
 /// Tree and key of the record that says the level of a state.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 

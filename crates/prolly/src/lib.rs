@@ -4,14 +4,14 @@
 //! make the same pages, and the same root hash, whatever the order in which they came; a [`RootRef`] is a snapshot.
 //! Writers fold sorted edits into new pages ([`Tree::apply`]) and hand these to a [`PageSink`]; readers walk from a
 //! root through a [`PageStore`]. [`Packs`] is that store: a [`PackWriter`] writes one pack a flush to a
-//! [`pack::PackStorage`], which the caller implements, and decoded pages stay in a bounded cache. [`mark`] and
-//! [`collect()`] find and evacuate sparse packs.
+//! [`pack::PackStorage`], which the caller implements, and decoded pages stay in a bounded cache. A [`Marking`]
+//! finds sparse packs, and [`collect()`] or [`Packs::forward`] empties them.
 //!
 //! Invariants: equal records under equal parameters have equal roots; a page, once sealed, never changes; a value over
 //! 1 KiB never lies in a leaf. This crate knows nothing of files, buckets or async. Formats: `docs/formats/`.
 //!
 //! Read `boundary` (the rule), `page`, `path` and `cursor` first; then `edit`, from `build` to `apply`; then `diff`,
-//! `merge` and `sync`, which need no more than that; then `pack` and `collect`.
+//! `merge` and `sync`, which need no more than that; then `pack`, `mark` and `collect`.
 
 mod boundary;
 pub mod collect;
@@ -21,6 +21,7 @@ mod edit;
 mod error;
 mod hash;
 mod location;
+pub mod mark;
 pub mod merge;
 pub mod pack;
 mod page;
@@ -40,11 +41,12 @@ mod tests;
 mod tree;
 pub mod varint;
 
-pub use collect::{collect, mark};
+pub use collect::collect;
 pub use cursor::Cursor;
 pub use error::{Error, Result};
 pub use hash::Hash;
-pub use location::{Location, PackId};
+pub use location::{FrameRef, Location, PackId};
+pub use mark::Marking;
 pub use pack::{PackWriter, Packs, PacksConfig, SealedPack};
 pub use page::Page;
 pub use params::{Params, ParamsHash, Schema, TreeKey};

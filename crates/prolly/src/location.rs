@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::hash::Hash;
+
 /// Number of a pack. Numbers ascend and are never used twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct PackId(pub u32);
@@ -45,5 +47,21 @@ impl Location {
             length: u32::from_le_bytes([l0, l1, l2, 0]),
         };
         (location, flags)
+    }
+}
+
+/// A frame by its address, with enough of its hash to notice a copy of the pack in which another lies there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FrameRef {
+    /// Its address.
+    pub address: Location,
+    /// The first bytes of its hash.
+    pub hash_start: [u8; 4],
+}
+
+impl FrameRef {
+    pub(crate) fn new(hash: &Hash, address: Location) -> Self {
+        let [a, b, c, d, ..] = *hash.as_bytes();
+        Self { address, hash_start: [a, b, c, d] }
     }
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::error::Result;
 use crate::hash::Hash;
-use crate::location::Location;
+use crate::location::{Location, PackId};
 use crate::page::Page;
 
 /// Reads pages and blobs. `Packs` is the implementation that lasts.
@@ -28,6 +28,11 @@ pub trait PageStore: Send + Sync {
     /// The same pages and blobs as far as they are in memory; the others are
     /// [`NotInMemory`](crate::Error::NotInMemory). Never blocks for long.
     fn in_memory(&self) -> &dyn PageStore;
+
+    /// The pack that holds the frame at `location` now: another than it names if that was emptied.
+    fn holder(&self, location: Location) -> PackId {
+        location.pack
+    }
 }
 
 /// Takes new pages and blobs. What was put need not be readable before the sink is sealed, a matter of its type.

@@ -55,7 +55,8 @@ impl Base {
 
     /// No trees at all, on the same ground.
     pub(super) fn bare(&self) -> Self {
-        Self::new(self.ground.clone(), self.ground.empty_tree(), PackList::new())
+        let ground = Ground { packs: self.ground.packs.without(|_| true), ..self.ground.clone() };
+        Self::new(ground.clone(), ground.empty_tree(), PackList::new())
     }
 
     pub(super) fn ground(&self) -> &Ground {

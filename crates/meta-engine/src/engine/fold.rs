@@ -2,15 +2,18 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use env::Bug;
 use meta::TreeId;
-use prolly::{Edit, Hash, Location, PackId, PackWriter, Page, PageSink, Tree};
+use prolly::mark::Live;
+use prolly::{Edit, Hash, Location, PackId, PackWriter, Packs, Page, PageSink, RootRef, Tree};
 
-use super::base::{Base, roots_of};
+use super::base::{Base, Ground, roots_of};
 use crate::error::Result;
 use crate::overlay::{Change, Overlay, TreeOverlay};
 use crate::packs::MirroredPacks;
+use crate::roots::PackList;
 
 /// The trees of `base` with the changes of `overlay`, in new packs that are durable on return. No root record names
 /// them.
@@ -53,9 +56,17 @@ impl PageSink for Once {
     }
 }
 
-/// The trees of `base` with everything moved out of `victims`, in new packs that are durable on return.
-pub(super) fn evacuate(base: &Base, victims: &BTreeSet<PackId>, storage: &MirroredPacks) -> Result<Base> {
-    let ground = base.ground();
+/// The trees of `base` with what is live in the `emptied` packs copied into new ones, under the same addresses; durable
+/// on return.
+pub(super) fn forward(base: &Base, emptied: &Live, storage: &MirroredPacks) -> Result<Base> {
+    let live = emptied.values().flatten().copied();
+    let (store, sealed) = base.ground().packs.forward(|pack| emptied.contains_key(&pack), live)?;
+    moved_base(base, emptied, store, *base.forest().root(), storage.take_sealed(&sealed))
+}
+
+/// As [`forward`], but under new addresses: all pages above the moved ones are rewritten.
+pub(super) fn evacuate(base: &Base, emptied: &Live, storage: &MirroredPacks) -> Result<Base> {
+    let (ground, victims) = (base.ground(), &emptied.keys().copied().collect::<BTreeSet<PackId>>());
     let (ids, roots): (Vec<TreeId>, Vec<_>) = roots_of(base.forest())?.into_iter().unzip();
     let mut writer = ground.packs.writer();
     let moved = prolly::collect(ground.packs.as_ref(), &roots, victims, &mut writer)?;
@@ -70,10 +81,15 @@ pub(super) fn evacuate(base: &Base, victims: &BTreeSet<PackId>, storage: &Mirror
     let mut writer = ground.packs.writer();
     let moved = prolly::collect(ground.packs.as_ref(), &[*forest.root()], victims, &mut writer)?;
     sealed.append(&mut writer.seal()?);
-    let mut packs = base.packs().clone();
-    packs.retain(|id, _| !victims.contains(id));
-    packs.append(&mut storage.take_sealed(&sealed));
-    Ok(Base::new(ground.clone(), ground.open_tree(moved[0])?, packs))
+    let store = ground.packs.without(|pack| victims.contains(&pack));
+    moved_base(base, emptied, store, moved[0], storage.take_sealed(&sealed))
+}
+
+/// What takes the place of `base` once `packs` have taken that of the `emptied` ones.
+fn moved_base(base: &Base, emptied: &Live, store: Arc<Packs>, forest: RootRef, mut packs: PackList) -> Result<Base> {
+    packs.extend(base.packs().iter().filter(|(id, _)| !emptied.contains_key(id)));
+    let ground = Ground { packs: store, ..base.ground().clone() };
+    Ok(Base::new(ground.clone(), ground.open_tree(forest)?, packs))
 }
 
 fn edits_of(changes: &TreeOverlay) -> Vec<Edit<'_>> {

@@ -22,6 +22,9 @@
 
 mod agreement;
 mod base;
+mod collector;
+#[cfg(test)]
+mod collector_tests;
 mod core;
 mod effects;
 mod fold;
@@ -95,6 +98,8 @@ pub struct MetaConfig {
     pub pack_bytes_max: u32,
     /// Packs are not examined for garbage before they have grown by this many bytes.
     pub collect_bytes_min: u64,
+    /// Pages that are read in search of garbage before a flush may come between.
+    pub collect_step_pages: usize,
     /// Size of a preallocated segment of the log, in bytes.
     pub log_segment_bytes: u64,
     /// Memory for the newest entries of the log, in bytes.
@@ -117,6 +122,7 @@ impl Default for MetaConfig {
             page_cache_bytes: 64 << 20,
             pack_bytes_max: 256 << 20,
             collect_bytes_min: 32 << 20,
+            collect_step_pages: 1 << 16,
             log_segment_bytes: 16 << 20,
             log_cache_bytes: 8 << 20,
             log_queue_bytes_max: 32 << 20,

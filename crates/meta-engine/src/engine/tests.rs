@@ -96,7 +96,7 @@ fn all_trees() -> [TreeId; 6] {
     [TreeId::Catalog, one, two, copy_of(0), copy_of(1), copy_of(2)]
 }
 
-fn records_of(view: &dyn View, tree: TreeId) -> Result<Vec<(Bytes, Bytes)>> {
+pub(super) fn records_of(view: &dyn View, tree: TreeId) -> Result<Vec<(Bytes, Bytes)>> {
     let mut cursor = view.cursor(tree)?;
     let mut records = Vec::new();
     while let Some(record) = cursor.next()? {

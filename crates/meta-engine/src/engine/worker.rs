@@ -1,34 +1,24 @@
 //! The background worker: folds overlays into trees, fills mirrors, empties sparse packs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use prolly::{PackId, RootRef, SealedPack};
+use prolly::{PackId, SealedPack};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::oneshot;
 
 use super::Durable;
-use super::base::{Base, roots_of, state_hash};
+use super::base::{Base, state_hash};
+use super::collector::Collector;
 use super::core::Core;
-use super::fold::{evacuate, fold};
+use super::fold::fold;
 use super::layers::Marks;
 use super::snapshot_fetch::FetchedSnapshot;
 use super::snapshot_install::Installed;
 use crate::error::{Error, Result};
 use crate::mirror::{Mirror, change_each};
 use crate::roots::{PackList, RootRecord};
-
-/// A pack is sparse when less than this share of it is live, in percent.
-const LIVE_PERCENT_MIN: u64 = 70;
-/// Packs are examined once they have grown by this share of what was live at the last look, in percent.
-const GROWTH_PERCENT: u64 = 50;
-/// Or once their number has grown by this: restarts leave small packs.
-const GROWTH_PACKS_MIN: usize = 64;
-/// Packs below this size count as sparse, so that they are merged.
-const SMALL_PACK_SIZE: u64 = 1 << 20;
-/// No further pack is emptied once this many live bytes are moved: flushes wait meanwhile.
-const EVACUATED_BYTES_MAX: u64 = 64 << 20;
 
 /// Work for the worker.
 pub(super) enum Job {
@@ -59,15 +49,7 @@ pub(super) struct Worker {
     next_number: u64,
     /// Trees that were replaced, while somebody may still read them.
     old_bases: Vec<Weak<Base>>,
-    examined: Examined,
-}
-
-/// What the last look at the packs found.
-#[derive(Default)]
-struct Examined {
-    live_bytes: u64,
-    pack_count: usize,
-    forest: Option<RootRef>,
+    collector: Collector,
 }
 
 /// Where a worker begins.
@@ -81,20 +63,24 @@ pub(super) struct Start {
 impl Worker {
     pub(super) fn new(core: Arc<Core>, jobs: Receiver<Job>, start: Start) -> Self {
         let Start { newest, previous, next_number, fills } = start;
-        let examined = Examined::default();
-        Self { core, jobs, fills, newest, previous, next_number, old_bases: Vec::new(), examined }
+        let collector = Collector::default();
+        Self { core, jobs, fills, newest, previous, next_number, old_bases: Vec::new(), collector }
     }
 
     /// The worker's work.
     pub(super) async fn run(mut self) {
         loop {
-            let job = if self.fills.is_empty() {
+            let job = if self.fills.is_empty() && !self.collector.is_under_way() {
                 self.jobs.recv().await
             } else {
                 match self.jobs.try_recv() {
                     Ok(job) => Some(job),
                     Err(TryRecvError::Empty) => {
-                        self.fill_some();
+                        if self.fills.is_empty() {
+                            self.collect_some().await
+                        } else {
+                            self.fill_some()
+                        }
                         tokio::task::yield_now().await;
                         continue;
                     }
@@ -108,6 +94,8 @@ impl Worker {
                     self.fills.push(Fill { mirror, missing, done: Some(done) });
                 }
                 Some(Job::Install(fetched, done)) => {
+                    // The new trees may reach pages that the present ones do not.
+                    self.collector.abandon();
                     // Whoever asked may have gone.
                     let _ = done.send(self.install(*fetched));
                 }
@@ -126,9 +114,7 @@ impl Worker {
             // Whoever asked may have gone.
             let _ = done.send(result);
         }
-        if let Err(error) = self.collect().await.and_then(|()| self.let_go_of_previous()) {
-            tracing::error!(%error, source = ?error, "cannot collect metadata packs");
-        }
+        self.collect_some().await;
     }
 
     /// Folds all that is applied into the trees and makes it durable.
@@ -160,6 +146,7 @@ impl Worker {
             applied: marks.applied,
             membership: marks.membership.as_ref().map(|membership| membership.to_vec()),
             packs: base.packs().clone(),
+            forwards: base.ground().packs.forward_lists().to_vec(),
         };
         // Used up even by a failure: some mirror may have the record.
         self.next_number += 1;
@@ -179,6 +166,10 @@ impl Worker {
     pub(super) fn retire_base(&mut self, base: Arc<Base>) {
         self.old_bases.push(Arc::downgrade(&base));
         drop(base);
+        self.discard_unneeded();
+    }
+
+    fn discard_unneeded(&mut self) {
         self.core.snapshots.expire();
         self.core.fetching.expire();
         self.old_bases.retain(|base| 0 < base.strong_count());
@@ -211,35 +202,24 @@ impl Worker {
         Ok(())
     }
 
-    /// Empties the sparsest packs if the packs have grown enough since the last look, or if space is short.
+    /// Takes one step of the collection of packs, if one is under way or due.
+    async fn collect_some(&mut self) {
+        if let Err(error) = self.collect().await.and_then(|()| self.let_go_of_previous()) {
+            tracing::error!(%error, source = ?error, "cannot collect metadata packs");
+            self.collector.abandon();
+        }
+    }
+
     async fn collect(&mut self) -> Result<()> {
         let base = self.core.current().base.clone();
-        let (bytes, count) = (base.stored_bytes(), base.packs().len());
-        let live = self.examined.live_bytes;
-        let has_grown = live + live * GROWTH_PERCENT / 100 + self.core.config.collect_bytes_min < bytes;
-        let is_new = self.examined.forest != Some(*base.forest().root());
-        let is_due = has_grown || (is_new && self.core.is_short_of_space());
-        if !is_due && count < self.examined.pack_count + GROWTH_PACKS_MIN {
-            return Ok(());
-        }
-        let mut roots: Vec<_> = roots_of(base.forest())?.into_iter().map(|(_, root)| root).collect();
-        roots.push(*base.forest().root());
-        let live = prolly::mark(base.ground().packs.as_ref(), &roots)?;
-        let live_bytes = |id: &PackId| live.packs.get(id).map_or(0, |pack| pack.bytes);
-        let live_bytes_all = base.packs().keys().map(live_bytes).sum();
-        let forest = Some(*base.forest().root());
-        self.examined = Examined { live_bytes: live_bytes_all, pack_count: count, forest };
-        let victims = sparse_packs(base.packs(), live_bytes);
-        if victims.is_empty() {
-            return Ok(());
-        }
         let Some(marks) = self.newest.as_ref().map(Marks::of_record) else { return Ok(()) };
-        let evacuated = Arc::new(evacuate(&base, &victims, &self.core.storage)?);
+        // A pack that is half written must not keep a disk full.
+        let collected = self.collector.step(&self.core, &base).inspect_err(|_| self.discard_unneeded())?;
+        let Some(collected) = collected.map(Arc::new) else { return Ok(()) };
         give_way().await;
-        self.write_record(&evacuated, &marks)?;
-        self.examined.pack_count = evacuated.packs().len();
-        tracing::info!(emptied = victims.len(), before = bytes, after = evacuated.stored_bytes(), "collected packs");
-        self.core.replace_base(evacuated);
+        self.write_record(&collected, &marks)?;
+        tracing::info!(before = base.stored_bytes(), after = collected.stored_bytes(), "collected packs");
+        self.core.replace_base(collected);
         self.retire_base(base);
         Ok(())
     }
@@ -298,32 +278,4 @@ impl Drop for Worker {
 /// the worker then pauses for as long as its disks take.
 async fn give_way() {
     tokio::task::yield_now().await;
-}
-
-/// The packs with the smallest live share, as many as may be moved at a time.
-fn sparse_packs(packs: &PackList, live_bytes: impl Fn(&PackId) -> u64) -> BTreeSet<PackId> {
-    let is_sparse = |id: &PackId, length: u64| live_bytes(id) * 100 < length * LIVE_PERCENT_MIN;
-    let mut small: Vec<PackId> = Vec::new();
-    let mut sparse: Vec<(u64, PackId)> = Vec::new();
-    for (id, pack) in packs {
-        if is_sparse(id, pack.length) {
-            sparse.push((live_bytes(id) * 100 / pack.length.max(1), *id));
-        } else if pack.length < SMALL_PACK_SIZE {
-            small.push(*id);
-        }
-    }
-    // One small pack cannot be merged with anything.
-    if small.len() < 2 {
-        small.clear();
-    }
-    sparse.sort_unstable();
-    let mut moved = 0;
-    let candidates = sparse.into_iter().map(|(_, id)| id).chain(small);
-    candidates
-        .take_while(|id| {
-            let has_space = moved < EVACUATED_BYTES_MAX;
-            moved += live_bytes(id);
-            has_space
-        })
-        .collect()
 }

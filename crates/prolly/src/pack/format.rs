@@ -26,6 +26,8 @@ pub(super) const FRAME_LENGTH_END: u32 = 1 << 24;
 pub(super) enum Kind {
     Page = 1,
     Blob = 2,
+    /// The addresses of frames that were moved into this pack.
+    Forwards = 3,
 }
 
 /// A frame that passed its checksum.
@@ -117,6 +119,7 @@ pub(super) fn decode_frame(bytes: &Bytes) -> std::result::Result<Frame, &'static
     let kind = match header[7] {
         1 => Kind::Page,
         2 => Kind::Blob,
+        3 => Kind::Forwards,
         _ => return Err("a frame has an unknown kind"),
     };
     let hash = Hash::from_bytes(std::array::from_fn(|i| header[8 + i]));

@@ -2,6 +2,7 @@
 
 mod cache;
 mod format;
+mod forwards;
 mod packs;
 mod scrub;
 mod storage;

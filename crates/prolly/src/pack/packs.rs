@@ -8,12 +8,13 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::cache::{Cache, Cached};
-use super::format::{self, FooterEntry, Kind};
+use super::format::{self, FooterEntry, Frame, Kind};
+use super::forwards::Forwards;
 use super::storage::{Damage, PackStorage};
 use super::writer::PackWriter;
 use crate::error::{Error, Result};
 use crate::hash::Hash;
-use crate::location::{Location, PackId};
+use crate::location::{FrameRef, Location, PackId};
 use crate::page::Page;
 use crate::store::PageStore;
 
@@ -41,8 +42,9 @@ pub struct SealedPack {
 pub struct Packs {
     pub(super) storage: Arc<dyn PackStorage>,
     pub(super) config: PacksConfig,
-    cached: CachedPages,
-    writing: Mutex<Writing>,
+    pub(super) forwards: Forwards,
+    cached: Arc<CachedPages>,
+    writing: Arc<Mutex<Writing>>,
 }
 
 /// What of a store's packs is in memory.
@@ -66,10 +68,17 @@ impl Packs {
         let present = storage.list().map_err(|source| io_error("list", PackId(0), source))?;
         let newest = present.into_iter().chain(listed.iter().map(|pack| pack.id)).max();
         let next = newest.map_or(Some(PackId(1)), |newest| newest.0.checked_add(1).map(PackId));
-        let writing = Mutex::new(Writing { next, open: BTreeSet::new() });
-        let packs = Packs { storage, config, cached: CachedPages(Cache::new(config.cache_bytes)), writing };
+        let writing = Arc::new(Mutex::new(Writing { next, open: BTreeSet::new() }));
+        let cached = Arc::new(CachedPages(Cache::new(config.cache_bytes)));
+        let packs = Packs { storage, config, forwards: Forwards::default(), cached, writing };
         listed.iter().try_for_each(|pack| packs.check_ends(pack))?;
         Ok(Arc::new(packs))
+    }
+
+    /// The same packs and cache, with other forwarded addresses.
+    pub(super) fn with_forwards(&self, forwards: Forwards) -> Arc<Self> {
+        let (storage, cached, writing) = (self.storage.clone(), self.cached.clone(), self.writing.clone());
+        Arc::new(Self { storage, config: self.config, forwards, cached, writing })
     }
 
     /// Checks that a listed pack is ours and was sealed at the listed length.
@@ -183,23 +192,27 @@ impl Packs {
         Ok((Location { pack, offset, length }, frame.hash))
     }
 
-    /// Reads the frame at `location`, which must hold `hash`, and decodes it.
+    /// Reads a frame of whatever kind.
+    pub(super) fn frame(&self, wanted: FrameRef) -> Result<Frame> {
+        self.read_frame(wanted.address, |frame| FrameRef::new(&frame.hash, wanted.address) == wanted, Ok)
+    }
+
+    /// Reads the frame at `location`, which must be the wanted one, and decodes it.
     fn read_frame<T>(
         &self,
-        hash: &Hash,
         location: Location,
-        kind: Kind,
-        decode: impl Fn(Bytes) -> Result<T>,
+        is_wanted: impl Fn(&Frame) -> bool,
+        decode: impl Fn(Frame) -> Result<T>,
     ) -> Result<T> {
-        let Location { pack, offset, length } = location;
+        let Location { pack, offset, length } = self.forwards.resolve(location);
         let piece = Piece { pack, offset: u64::from(offset), length: length as usize };
         self.read_checked(piece, |bytes| {
             let bad = |reason| corrupt(pack, piece.offset, reason);
             let frame = format::decode_frame(bytes).map_err(bad)?;
-            if frame.kind != kind || frame.hash != *hash {
+            if !is_wanted(&frame) {
                 return Err(bad("another frame lies there"));
             }
-            decode(frame.body).map_err(|error| match error {
+            decode(frame).map_err(|error| match error {
                 Error::Malformed { reason, .. } => bad(reason),
                 error => error,
             })
@@ -289,6 +302,10 @@ pub(super) struct Piece {
     pub(super) length: usize,
 }
 
+fn holds(kind: Kind, hash: &Hash) -> impl Fn(&Frame) -> bool {
+    move |frame| frame.kind == kind && frame.hash == *hash
+}
+
 fn corrupt(pack: PackId, offset: u64, reason: &'static str) -> Error {
     Error::Corrupt { pack, offset: u32::try_from(offset).unwrap_or(u32::MAX), reason }
 }
@@ -303,7 +320,7 @@ impl PageStore for Packs {
             Err(Error::NotInMemory) => {}
             found => return found,
         }
-        let page = self.read_frame(hash, location, Kind::Page, |body| Page::decode(*hash, body))?;
+        let page = self.read_frame(location, holds(Kind::Page, hash), |frame| Page::decode(*hash, frame.body))?;
         let page = Arc::new(page);
         self.remember(location, &page);
         Ok(page)
@@ -314,13 +331,17 @@ impl PageStore for Packs {
             Err(Error::NotInMemory) => {}
             found => return found,
         }
-        let blob = self.read_frame(hash, location, Kind::Blob, Ok)?;
+        let blob = self.read_frame(location, holds(Kind::Blob, hash), |frame| Ok(frame.body))?;
         self.cached.0.insert(location, Cached::Blob(Arc::new(blob.clone())));
         Ok(blob)
     }
 
     fn in_memory(&self) -> &dyn PageStore {
-        &self.cached
+        self.cached.as_ref()
+    }
+
+    fn holder(&self, location: Location) -> PackId {
+        self.forwards.resolve(location).pack
     }
 }
 

@@ -76,7 +76,7 @@ fn is_header(bytes: &[u8], pack: PackId, lineage_id: &[u8; 16]) -> bool {
 fn verify_frame(bytes: &Bytes) -> bool {
     match format::decode_frame(bytes) {
         Err(_) => false,
-        Ok(frame) if frame.kind == Kind::Blob => Hash::of_blob(&frame.body) == frame.hash,
+        Ok(frame) if frame.kind != Kind::Page => Hash::of_blob(&frame.body) == frame.hash,
         Ok(frame) => Page::decode(frame.hash, frame.body).is_ok_and(|page| page.verify()),
     }
 }

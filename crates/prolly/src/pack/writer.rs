@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use super::format::{self, FooterEntry, Kind};
+use super::format::{self, FooterEntry, Frame, Kind};
+use super::forwards::{self, LIST_SIZE_MAX};
 use super::packs::{Packs, SealedPack, io_error};
 use super::storage::PackFile;
 use crate::error::Result;
 use crate::hash::Hash;
-use crate::location::{Location, PackId};
+use crate::location::{FrameRef, Location, PackId};
 use crate::page::Page;
 use crate::store::PageSink;
 
@@ -19,6 +20,8 @@ pub struct PackWriter {
     packs: Arc<Packs>,
     open: Option<OpenPack>,
     sealed: Vec<SealedPack>,
+    /// The lists of forwarded addresses in the sealed packs.
+    lists: Vec<FrameRef>,
 }
 
 /// The pack being written.
@@ -29,6 +32,8 @@ struct OpenPack {
     length: u32,
     buffer: Vec<u8>,
     footer: Vec<FooterEntry>,
+    /// The encoded addresses of the frames that were moved here.
+    forwards: Vec<u8>,
 }
 
 impl OpenPack {
@@ -38,7 +43,7 @@ impl OpenPack {
         let file = created.inspect_err(|_| packs.end([id]))?;
         let mut buffer = Vec::with_capacity(BUFFER_SIZE + (64 << 10));
         buffer.extend_from_slice(&format::encode_header(id, &packs.config.lineage_id));
-        Ok(OpenPack { id, file, length: format::FRAMES_AT, buffer, footer: Vec::new() })
+        Ok(OpenPack { id, file, length: format::FRAMES_AT, buffer, footer: Vec::new(), forwards: Vec::new() })
     }
 
     fn put(&mut self, kind: Kind, hash: &Hash, body: &[u8]) -> Result<Location> {
@@ -58,7 +63,11 @@ impl OpenPack {
         Ok(())
     }
 
-    fn seal(mut self) -> Result<SealedPack> {
+    fn seal(mut self, lists: &mut Vec<FrameRef>) -> Result<SealedPack> {
+        for list in std::mem::take(&mut self.forwards).chunks(LIST_SIZE_MAX) {
+            let hash = Hash::of_blob(list);
+            lists.push(FrameRef::new(&hash, self.put(Kind::Forwards, &hash, list)?));
+        }
         let footer = format::encode_footer(&mut self.footer);
         self.buffer.extend_from_slice(&footer);
         self.flush()?;
@@ -70,7 +79,7 @@ impl OpenPack {
 
 impl PackWriter {
     pub(super) fn new(packs: Arc<Packs>) -> Self {
-        PackWriter { packs, open: None, sealed: Vec::new() }
+        PackWriter { packs, open: None, sealed: Vec::new(), lists: Vec::new() }
     }
 
     /// Makes everything put durable and returns the packs written, none if nothing was put. The caller lists them in
@@ -84,10 +93,24 @@ impl PackWriter {
         Ok(self.sealed.clone())
     }
 
+    /// As [`PackWriter::seal`]; also says where the lists of forwarded addresses are.
+    pub(super) fn seal_with_lists(mut self) -> Result<(Vec<SealedPack>, Vec<FrameRef>)> {
+        self.seal_open()?;
+        Ok((self.sealed.clone(), self.lists.clone()))
+    }
+
+    /// Adds a frame that keeps its `address`.
+    pub(super) fn put_moved(&mut self, address: Location, frame: &Frame) -> Result<()> {
+        let here = self.put(frame.kind, &frame.hash, &frame.body)?;
+        let open = self.open.as_mut().expect("the frame was just put into it");
+        forwards::encode_entry(address, here.offset, &mut open.forwards);
+        Ok(())
+    }
+
     fn seal_open(&mut self) -> Result<()> {
         let Some(open) = self.open.take() else { return Ok(()) };
         let id = open.id;
-        let sealed = open.seal().inspect_err(|_| self.packs.end([id]))?;
+        let sealed = open.seal(&mut self.lists).inspect_err(|_| self.packs.end([id]))?;
         self.sealed.push(sealed);
         Ok(())
     }
