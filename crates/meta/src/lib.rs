@@ -15,6 +15,7 @@ mod apply;
 mod codec;
 pub mod command;
 mod consensus;
+pub mod deleted;
 mod error;
 mod keys;
 pub mod level;

@@ -3,7 +3,7 @@
 use super::check_name;
 use super::draft::{Decision, Draft};
 use super::lifecycle_index_build;
-use super::{fork, manifest, snapshot};
+use super::{deleted_bucket, fork, manifest, snapshot};
 use crate::command::{
     CONFIGURATION_SIZE_MAX, ChangeBucketConfiguration, CreateBucket, DeleteBucket, DrainUploads,
     SetBucketConfiguration, SetBucketVersioning,
@@ -85,14 +85,13 @@ pub(super) fn remove(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<
     leave(draft, command, &record)
 }
 
-/// Removes all that belongs to a bucket.
+/// Removes all that belongs to a bucket, but for its snapshots.
 fn leave(draft: &mut Draft<'_>, command: &DeleteBucket, record: &BucketRecord) -> Decision<Reply> {
-    snapshot::leave_none(draft, command.bucket)?;
-    if let Some(origin) = record.origin {
-        fork::leave(draft, origin, command.bucket)?;
+    if snapshot::leave_none(draft, command.bucket)? {
+        forget(draft, command.bucket, record)?;
+    } else {
+        deleted_bucket::keep(draft, command.bucket, record)?;
     }
-    draft.remove(TreeId::Catalog, keys::bucket_name(&record.name));
-    remove_documents(draft, command.bucket)?;
     lifecycle_index_build::drain(draft, command.bucket, record);
     if record.quota.is_some() {
         draft.remove(TreeId::Internal, keys::usage(command.bucket));
@@ -106,6 +105,15 @@ fn leave(draft: &mut Draft<'_>, command: &DeleteBucket, record: &BucketRecord) -
         draft.put(TreeId::Internal, keys::draining(command.bucket), &DrainingRecord::default());
     }
     Ok(Reply::Done)
+}
+
+/// Removes a bucket that has no snapshots from the catalog.
+pub(super) fn forget(draft: &mut Draft<'_>, bucket: BucketId, record: &BucketRecord) -> Result<()> {
+    if let Some(origin) = record.origin {
+        fork::leave(draft, origin, bucket)?;
+    }
+    draft.remove(TreeId::Catalog, keys::bucket_name(&record.name));
+    remove_documents(draft, bucket)
 }
 
 /// Removes a bucket's record and its configurations.

@@ -1,16 +1,20 @@
 //! Copying the record of an object: its writes get one more name, and are marked as shared for ever.
 
+use env::Bug;
+
 use super::draft::{Decision, Draft, ResultKey};
 use super::object::{self, Subject, check_precondition};
 use super::version::Key;
-use super::{KEY_SIZE_MAX, annotation, check_name, lifecycle, lock, manifest};
-use crate::command::{CopyDetails, CopyKey, CopyObject, DeleteObject, ObjectBase, Precondition};
+use super::{KEY_SIZE_MAX, annotation, check_name, lifecycle, lock, manifest, upload};
+use crate::command::{CopyDetails, CopyKey, CopyObject, CopyPart, DeleteObject, ObjectBase, Precondition};
 use crate::error::{Error, Result};
 use crate::keys;
-use crate::outcome::{ObjectPut, Refusal, Reply};
+use crate::outcome::{InvalidManifest, ObjectPut, Refusal, Reply};
 use crate::query;
-use crate::record::{BucketRecord, ObjectRecord, RememberedReply, VersionLock, VersionName, VersionRecord};
-use crate::view::BucketId;
+use crate::record::{
+    BucketRecord, ObjectRecord, PartRecord, RememberedReply, UnknownFields, VersionLock, VersionName, VersionRecord,
+};
+use crate::view::{BucketId, TreeId};
 
 /// Annotations by name, with their small bodies.
 type Annotations = Vec<(String, ObjectRecord)>;
@@ -23,14 +27,7 @@ pub(super) fn object(draft: &mut Draft<'_>, command: &CopyObject) -> Decision<Re
     }
     let bucket = draft.require_bucket(command.bucket)?;
     let from = draft.require_source(command.from)?;
-    let source = match command.source_version {
-        None => query::object(draft.view(), command.from, &command.source_key)?,
-        Some(name) => {
-            query::version(draft.view(), command.from, &command.source_key, name)?.and_then(VersionRecord::object)
-        }
-    };
-    check_base(source.as_ref(), Some(&command.source))?;
-    let source = source.ok_or(Refusal::NoSuchKey)?;
+    let source = require(draft, command.from, (&command.source_key, command.source_version), &command.source)?;
     // Its keys open only among the relatives of its bucket.
     if source.encryption.is_some() && from.origin.unwrap_or(command.from) != bucket.origin.unwrap_or(command.bucket) {
         return Err(Refusal::Unrelated.into());
@@ -40,6 +37,9 @@ pub(super) fn object(draft: &mut Draft<'_>, command: &CopyObject) -> Decision<Re
     let CopyDetails { headers, user_metadata, tags, storage_class, acl, retention, hold } = command.details.clone();
     let lock = VersionLock { retention, hold };
     let copy = ObjectRecord { headers, user_metadata, tags, storage_class, acl, lock, ..source };
+    if !Bug::CopyUnmarked.is_planted() {
+        share(draft, &copy, command.bucket, &keys::object(&command.key))?;
+    }
     let put = put(draft, (command.bucket, &bucket), &command.key, current, (copy, Vec::new()))?;
     draft.remember(result, RememberedReply::Put(put.clone()))?;
     Ok(Reply::ObjectPut(put))
@@ -65,9 +65,55 @@ pub(super) fn key(draft: &mut Draft<'_>, command: &CopyKey) -> Decision<Reply> {
     };
     let annotations = annotations_of(draft, from, key, &source)?;
     let copy = ObjectRecord { acl: None, lock: VersionLock::default(), ..source };
+    if !Bug::RestoredKeysUnmarked.is_planted() {
+        share(draft, &copy, bucket, &keys::object(key))?;
+    }
     let put = put(draft, (bucket, &record), key, current, (copy, annotations))?;
     draft.remember(result, RememberedReply::Put(put.clone()))?;
     Ok(Reply::ObjectPut(put))
+}
+
+pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply> {
+    let of_upload = upload::require_part(draft, command.bucket, &command.key, command.upload, command.number)?;
+    draft.require_source(command.from)?;
+    let source = require(draft, command.from, (&command.source_key, command.source_version), &command.source)?;
+    let ([segment], None, None) = (source.segments(), &source.encryption, &of_upload.encryption) else {
+        return Err(Refusal::InvalidManifest(InvalidManifest::Size).into());
+    };
+    let (tree, key) = (TreeId::Uploads(command.bucket), keys::part(command.upload, command.number));
+    let previous: Option<PartRecord> = draft.read(tree, &key)?;
+    let modified = draft.date_above(previous.as_ref().map(|previous| previous.modified));
+    if !Bug::PartCopyUnmarked.is_planted() {
+        // Under the key of the source, by which reports of damage go on calling it.
+        share(draft, &source, command.from, &keys::object(&command.source_key))?;
+    }
+    let (segment, unknown) = (segment.clone(), UnknownFields::default());
+    let ObjectRecord { etag, checksum, .. } = source;
+    draft.put(tree, key, &PartRecord { modified, etag, checksum, segment, plain_size: None, unknown });
+    if let Some(previous) = previous {
+        manifest::drop_name(draft, &previous.segment, None)?;
+    }
+    Ok(Reply::PartPut { modified })
+}
+
+/// Marks the writes of a record that is, or is about to be, under `key`.
+fn share(draft: &mut Draft<'_>, record: &ObjectRecord, bucket: BucketId, key: &[u8]) -> Result<()> {
+    record.segments().iter().try_for_each(|segment| manifest::share(draft, segment, TreeId::Objects(bucket), key))
+}
+
+/// The source of a copy, which must be what the proposer has read.
+fn require(
+    draft: &Draft<'_>,
+    bucket: BucketId,
+    (key, version): (&str, Option<VersionName>),
+    expected: &ObjectBase,
+) -> Decision<ObjectRecord> {
+    let source = match version {
+        None => query::object(draft.view(), bucket, key)?,
+        Some(name) => query::version(draft.view(), bucket, key, name)?.and_then(VersionRecord::object),
+    };
+    check_base(source.as_ref(), Some(expected))?;
+    Ok(source.ok_or(Refusal::NoSuchKey)?)
 }
 
 /// Refuses unless the object is the one that the proposer has read.
@@ -88,7 +134,7 @@ fn annotations_of(draft: &Draft<'_>, bucket: BucketId, key: &str, object: &Objec
     query::annotations(draft.view(), bucket, version)?.into_iter().map(with_body).collect()
 }
 
-/// Makes `copy`, whose segments were read from the state, the version above `current`.
+/// Makes `copy`, whose segments were read from the state and are marked as shared, the version above `current`.
 fn put(
     draft: &mut Draft<'_>,
     (bucket, record): (BucketId, &BucketRecord),
@@ -99,13 +145,8 @@ fn put(
     let lifecycle = lifecycle::of(draft, bucket, record)?;
     let key = Key::of(bucket, record, name, lifecycle.as_ref());
     let version = VersionName::from(object::new_id(draft, &key));
-    for segment in copy.segments() {
-        manifest::share(draft, segment, key.tree(), &key.current())?;
-    }
     for (name, annotation) in &annotations {
-        for segment in annotation.segments() {
-            manifest::share(draft, segment, key.tree(), &keys::annotation(key.name, version, name))?;
-        }
+        share(draft, annotation, bucket, &keys::annotation(key.name, version, name))?;
     }
     let lock = lock::of_new_version(draft, record, copy.lock)?;
     let copy = ObjectRecord { lock, noncurrent_since: None, annotations: annotations.len() as u64, ..copy };

@@ -11,6 +11,7 @@ use crate::command::LogStamp;
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
+use crate::query;
 use crate::record::{
     BucketRecord, DueRecord, Hlc, ObjectRecord, Record, RememberedReply, ResultRecord, ResultSlotRecord,
 };
@@ -219,7 +220,7 @@ impl<'a> Draft<'a> {
 
     /// The record of a bucket or snapshot that must exist, and whose records may be copied.
     pub(super) fn require_source(&self, bucket: BucketId) -> Decision<BucketRecord> {
-        let record = self.read(TreeId::Catalog, &keys::bucket(bucket))?.ok_or(Refusal::NoSuchBucket)?;
+        let record = query::bucket_by_id(self.view, bucket)?.ok_or(Refusal::NoSuchBucket)?;
         if self.state.ungathered.is_some() { Err(Refusal::Preparing.into()) } else { Ok(record) }
     }
 
@@ -236,8 +237,7 @@ impl<'a> Draft<'a> {
 
     /// The record of a bucket that must exist, and may change.
     pub(super) fn require_bucket(&self, bucket: BucketId) -> Decision<BucketRecord> {
-        let record: Option<BucketRecord> = self.read(TreeId::Catalog, &keys::bucket(bucket))?;
-        match record {
+        match query::bucket_by_id(self.view, bucket)? {
             Some(record) if record.snapshot_of.is_some() => Err(Refusal::IsSnapshot.into()),
             record => Ok(record.ok_or(Refusal::NoSuchBucket)?),
         }

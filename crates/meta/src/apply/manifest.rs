@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use env::{Bug, Moment};
+use env::{Bug, Moment, UnixMillis};
 
 use super::draft::{Decision, Draft};
 use crate::error::{Error, Result};
@@ -101,6 +101,9 @@ pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
     let mut record = WriteRecord::named_by(tree, key.to_vec());
     if owns_manifests(draft) {
         (record.manifest, record.first_named) = (Some(segment.clone()), Some(draft.now()));
+        if Bug::ProposerClock.is_planted() {
+            record.first_named = Some(Hlc::from_millis(UnixMillis(draft.now().millis().0 + 1000)));
+        }
     }
     draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
     for (&stripe, exception) in &segment.exceptions {
@@ -158,7 +161,9 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
     }
     let WriteRecord { manifest, first_named, is_shared, .. } = require_write(draft, segment.write_id)?;
     let may_be_copied = copied.is_some_and(|copied| first_named.is_none_or(|first_named| first_named < copied));
-    if may_be_copied || is_shared || draft.shared.contains(&segment.write_id) {
+    let is_shared = is_shared && !Bug::MarksIgnored.is_planted();
+    let becomes_shared = draft.shared.contains(&segment.write_id) && !Bug::DropDecidedAtOnce.is_planted();
+    if may_be_copied || is_shared || becomes_shared {
         draft.state.unnamed_since = Some(draft.now());
     } else {
         retire(draft, manifest.as_ref().unwrap_or(segment));

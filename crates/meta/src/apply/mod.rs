@@ -12,6 +12,7 @@ mod annotation;
 mod append;
 mod bucket;
 mod copy;
+mod deleted_bucket;
 mod draft;
 mod fork;
 mod internal;
@@ -99,6 +100,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::ForkBucket(command) => fork::create(&mut draft, command),
         Command::RemoveBucket(command) => bucket::remove(&mut draft, command),
         Command::CopyObject(command) => copy::object(&mut draft, command),
+        Command::CopyPart(command) => copy::part(&mut draft, command),
         Command::CopyKey(command) => copy::key(&mut draft, command),
     };
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use env::Bug;
+
 use super::draft::{Decision, Draft};
 use super::manifest::{add_repair, remove_repair, repair_key};
 use crate::command::{RepairDone, RepairedStripe, ReportMissing};
@@ -80,7 +82,7 @@ fn change_exceptions<S: Shards>(
     let write: Option<WriteRecord> = draft.read(TreeId::Internal, &write_key)?;
     // Of what is retired the shards are about to be deleted: nothing is worth repairing.
     let mut write = write.filter(|write| !write.is_retired()).ok_or(Refusal::NoSuchWrite)?;
-    if let Some(manifest) = &mut write.manifest {
+    if let Some(manifest) = write.manifest.as_mut().filter(|_| !Bug::RepairInRecord.is_planted()) {
         if change_segment(draft, manifest, stripes, change)? {
             draft.put(TreeId::Internal, write_key, &write);
         }

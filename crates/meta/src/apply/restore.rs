@@ -1,5 +1,7 @@
 //! Restoring a bucket: the tree of a snapshot takes the place of its own, which becomes a snapshot. No name is lost.
 
+use env::Bug;
+
 use super::draft::{Decision, Draft};
 use super::{lifecycle_index_build, quota, snapshot};
 use crate::command::{RestoreBucket, TakeSnapshot};
@@ -30,6 +32,7 @@ pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decisio
         Some((lifecycle, _)) => lifecycle_index_build::replace(draft, bucket, record, Some(lifecycle))?,
         None => lifecycle_index_build::renew(draft, bucket, record),
     };
-    draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { copied: Some(draft.now()), ..record });
+    let copied = if Bug::RestoreTimeForgotten.is_planted() { record.copied } else { Some(draft.now()) };
+    draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { copied, ..record });
     Ok(Reply::BucketCreated(undo))
 }

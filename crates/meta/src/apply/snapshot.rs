@@ -1,14 +1,14 @@
 //! Snapshots: a bucket as it was, as a bucket of its own whose tree is a copy.
 
-use env::UnixMillis;
+use env::{Bug, UnixMillis};
 
-use super::check_name;
 use super::draft::{Decision, Draft};
+use super::{bucket, check_name};
 use crate::command::{
     DropReason, DropSnapshot, FORK_BASE, SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX, SetSnapshot,
     SnapshotTerm, TakeSnapshot,
 };
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
 use crate::record::{BucketRecord, Hlc, SnapshotKind, SnapshotRecord, UnknownFields};
@@ -93,7 +93,7 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetSnapshot) -> Decision<Repl
 
 pub(super) fn drop(draft: &mut Draft<'_>, command: &DropSnapshot) -> Decision<Reply> {
     let (id, key, record) = require(draft, command.snapshot)?;
-    let bucket = draft.require_bucket(id)?;
+    let bucket: BucketRecord = draft.read(TreeId::Catalog, &keys::bucket(id))?.ok_or(Refusal::NoSuchBucket)?;
     let is_due = match command.reason {
         DropReason::Requested => true,
         DropReason::Expired => record.is_expired(draft.proven()),
@@ -106,20 +106,23 @@ pub(super) fn drop(draft: &mut Draft<'_>, command: &DropSnapshot) -> Decision<Re
     }
     remove(draft, key, &record)?;
     let was_last = draft.count(&keys::snapshots_of(id), 2)? == 1;
-    if was_last && bucket.origin.is_none() && draft.count(&keys::forks_of(id), 1)? == 0 {
+    let has_forks = bucket.origin.is_some() || 0 < draft.count(&keys::forks_of(id), 1)?;
+    if was_last && bucket.is_deleted() {
+        bucket::forget(draft, id, &bucket)?;
+    } else if (was_last || Bug::AloneAfterCopy.is_planted()) && (!has_forks || Bug::RelativesForgotten.is_planted()) {
         // It has no relative left: whatever it drops from now on is nobody's, unless it is marked as shared.
         draft.put(TreeId::Catalog, keys::bucket(id), &BucketRecord { copied: None, ..bucket });
     }
     Ok(Reply::Done)
 }
 
-/// Refuses to delete a bucket that has snapshots, but for the one that a fork began with, which this removes.
-pub(super) fn leave_none(draft: &mut Draft<'_>, bucket: BucketId) -> Decision<()> {
+/// Whether a bucket that is deleted leaves no snapshots. Removes the one that a fork began with if it is the only one.
+pub(super) fn leave_none(draft: &mut Draft<'_>, bucket: BucketId) -> Decision<bool> {
     let key = keys::snapshot(bucket, FORK_BASE);
     match (draft.count(&keys::snapshots_of(bucket), 2)?, draft.read::<SnapshotRecord>(TreeId::Catalog, &key)?) {
-        (0, _) => Ok(()),
-        (1, Some(base)) if base.kind == SnapshotKind::ForkBase => remove(draft, key, &base),
-        _ => Err(Refusal::HasSnapshots.into()),
+        (0, _) => Ok(true),
+        (1, Some(base)) if base.kind == SnapshotKind::ForkBase => remove(draft, key, &base).map(|()| true),
+        _ => Ok(false),
     }
 }
 
@@ -141,13 +144,19 @@ fn remove(draft: &mut Draft<'_>, key: Vec<u8>, record: &SnapshotRecord) -> Decis
 fn require(draft: &Draft<'_>, snapshot: BucketId) -> Decision<(BucketId, Vec<u8>, SnapshotRecord)> {
     let record: BucketRecord = draft.read(TreeId::Catalog, &keys::bucket(snapshot))?.ok_or(Refusal::NoSuchBucket)?;
     let bucket = record.snapshot_of.ok_or(Refusal::NoSuchBucket)?;
-    let (_, name) = record.name.rsplit_once(SNAPSHOT_SEPARATOR).ok_or(Error::Inconsistent("a snapshot has no name"))?;
-    let key = keys::snapshot(bucket, name);
+    let key = keys::snapshot(bucket, own_name(&record)?);
     let record = draft.read(TreeId::Catalog, &key)?.ok_or(Error::Inconsistent("a snapshot is not listed"))?;
     Ok((bucket, key, record))
 }
 
+/// What a snapshot is called among those of its bucket.
+pub(super) fn own_name(snapshot: &BucketRecord) -> Result<&str> {
+    let (_, name) =
+        snapshot.name.rsplit_once(SNAPSHOT_SEPARATOR).ok_or(Error::Inconsistent("a snapshot has no name"))?;
+    Ok(name)
+}
+
 /// The end of a period that begins now.
-fn after(draft: &Draft<'_>, millis: u64) -> UnixMillis {
+pub(super) fn after(draft: &Draft<'_>, millis: u64) -> UnixMillis {
     UnixMillis(draft.date().millis().0.saturating_add(millis))
 }

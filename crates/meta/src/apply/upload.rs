@@ -37,10 +37,7 @@ pub(super) fn create(draft: &mut Draft<'_>, command: &CreateUpload) -> Decision<
 
 pub(super) fn put_part(draft: &mut Draft<'_>, command: &PutPart) -> Decision<Reply> {
     let PutPart { bucket, key, upload, number, part, intent_epoch } = command;
-    let (_, of_upload) = require_upload(draft, *bucket, key, *upload)?;
-    if !(1..=PART_NUMBER_MAX).contains(number) {
-        return Err(Refusal::InvalidPartNumber(*number).into());
-    }
+    let of_upload = require_part(draft, *bucket, key, *upload, *number)?;
     let tree = TreeId::Uploads(*bucket);
     let part_key = keys::part(*upload, *number);
     let previous: Option<PartRecord> = draft.read(tree, &part_key)?;
@@ -179,6 +176,18 @@ pub(super) fn drop_upload(
     lifecycle::leave_upload(draft, lifecycle, key, id);
     remove_upload(draft, bucket, key, id, stored.iter().map(|(number, part)| (number, part)));
     Ok(())
+}
+
+/// An upload that must exist, and can have a part of this number.
+pub(super) fn require_part(
+    draft: &Draft<'_>,
+    bucket: BucketId,
+    key: &str,
+    id: UploadId,
+    number: u16,
+) -> Decision<UploadRecord> {
+    let (_, upload) = require_upload(draft, bucket, key, id)?;
+    if (1..=PART_NUMBER_MAX).contains(&number) { Ok(upload) } else { Err(Refusal::InvalidPartNumber(number).into()) }
 }
 
 /// An upload that must exist, and its bucket.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{ObjectBase, Precondition};
-use crate::record::{LegalHold, Retention, VersionName, WriteId};
+use crate::record::{LegalHold, Retention, UploadId, VersionName, WriteId};
 use crate::view::BucketId;
 
 /// Puts an object with the bytes of another, without its annotations.
@@ -68,4 +68,25 @@ pub struct CopyKey {
     pub target: Option<ObjectBase>,
     /// Identity of the copying, for replays.
     pub write_id: WriteId,
+}
+
+/// Puts a part with the bytes, entity tag and checksum of an object of one segment. Neither side is encrypted.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CopyPart {
+    /// The bucket or snapshot of the source.
+    pub from: BucketId,
+    /// The key of the source.
+    pub source_key: String,
+    /// The version of the source; `None` is the current one.
+    pub source_version: Option<VersionName>,
+    /// What the source must still be.
+    pub source: ObjectBase,
+    /// The bucket of the upload.
+    pub bucket: BucketId,
+    /// The key of the upload.
+    pub key: String,
+    /// The upload.
+    pub upload: UploadId,
+    /// The number of the part.
+    pub number: u16,
 }

@@ -23,7 +23,7 @@ pub use self::bucket::{
     CONFIGURATION_SIZE_MAX, ChangeBucketConfiguration, CreateBucket, DeleteBucket, Expire, Lifecycle,
     SetBucketConfiguration, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle, StepLifecycle,
 };
-pub use self::copy::{CopyDetails, CopyKey, CopyObject};
+pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
 pub use self::internal::{
     AdvanceIntentEpoch, DocumentState, FreeRetired, PinWrite, RaiseLevel, RepairDone, RepairedStripe, ReportMissing,
     SetDocument, SetDocuments, SetTable, UnpinWrite,
@@ -134,6 +134,8 @@ pub enum Command {
     CopyObject(Box<CopyObject>),
     /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut) or [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
     CopyKey(Box<CopyKey>),
+    /// Answers [`Reply::PartPut`](crate::Reply::PartPut).
+    CopyPart(Box<CopyPart>),
 }
 
 impl Command {
@@ -146,7 +148,7 @@ impl Command {
             Self::ChangeBucketConfiguration(command) => command.change.value.is_some(),
             Self::SetObjectDetail(_) | Self::StripeBody(_) | Self::AppendObject(_) | Self::RenameObject(_) => true,
             Self::PutAnnotation(_) | Self::PutAnnotated(_) | Self::TakeSnapshot(_) => true,
-            Self::ForkBucket(_) | Self::CopyObject(_) => true,
+            Self::ForkBucket(_) | Self::CopyObject(_) | Self::CopyPart(_) => true,
             Self::CopyKey(command) => command.source.is_some(),
             Self::SetLifecycle(command) => command.lifecycle.is_some(),
             _ => false,
@@ -158,6 +160,7 @@ impl Command {
         match self {
             // Whoever reads it must be able to go on at the new level.
             Self::RaiseLevel(command) => command.to.max(2),
+            Self::CopyPart(_) => level::SHARED_PARTS,
             Self::TakeSnapshot(_)
             | Self::DropSnapshot(_)
             | Self::GatherManifests(_)
@@ -242,6 +245,7 @@ impl Command {
             | Self::EndWalk(_) => true,
             // A part, or a body, that was replaced and freed since must not come back: nothing remembers it.
             Self::PutPart(_)
+            | Self::CopyPart(_)
             | Self::StripeBody(_)
             | Self::CreateBucket(_)
             | Self::DeleteBucket(_)

@@ -1,6 +1,7 @@
 //! Keys of the catalog: buckets and what belongs to them as a whole.
 
 use super::{escape, escaped};
+use crate::deleted;
 use crate::record::ConfigurationKind;
 use crate::view::BucketId;
 
@@ -12,10 +13,12 @@ const BUCKET: u8 = 0x02;
 const SNAPSHOT: u8 = 0x04;
 /// Catalog: fork by its origin.
 const FORK: u8 = 0x05;
+/// Catalog: deleted bucket by name. Apart from the others, so that only those list it who ask for it.
+const DELETED_NAME: u8 = 0x06;
 
 /// Bucket by name.
 pub(crate) fn bucket_name(name: &str) -> Vec<u8> {
-    escaped(BUCKET_NAME, name.as_bytes())
+    escaped(if name.starts_with(deleted::PREFIX) { DELETED_NAME } else { BUCKET_NAME }, name.as_bytes())
 }
 
 /// A bucket's record: document 0 of the bucket.

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::scan;
 use crate::command::SNAPSHOT_SEPARATOR;
+use crate::deleted;
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::record::{BucketNameRecord, BucketRecord, ConfigurationKind, ConfigurationRecord, SnapshotRecord};
@@ -73,7 +74,8 @@ pub fn snapshots(view: &dyn View, bucket: BucketId, prefix: &str) -> Result<Vec<
 ///
 /// [`crate::Error`] when the state cannot be read.
 pub fn bucket_by_id(view: &dyn View, bucket: BucketId) -> Result<Option<BucketRecord>> {
-    read(view, TreeId::Catalog, &keys::bucket(bucket))
+    let record: Option<BucketRecord> = read(view, TreeId::Catalog, &keys::bucket(bucket))?;
+    Ok(record.filter(|record| !record.is_deleted()))
 }
 
 /// What a configuration of a bucket says; `None` when there is none of this kind.
@@ -87,7 +89,7 @@ pub fn bucket_configuration(view: &dyn View, bucket: BucketId, kind: Configurati
 }
 
 /// At most `limit` buckets with names that start with `prefix` and lie above `after`. Snapshots are among them only
-/// where `prefix` asks for those of one bucket.
+/// where `prefix` asks for those of one bucket, and deleted buckets only where it starts with [`deleted::PREFIX`].
 ///
 /// # Errors
 ///
@@ -113,6 +115,22 @@ pub fn list_buckets(view: &dyn View, prefix: &str, after: &str, limit: usize) ->
         page.buckets.extend(snapshots.filter(|snapshot| after < snapshot.record.name.as_str()));
         page.buckets.sort_by(|left, right| left.record.name.cmp(&right.record.name));
         page.truncated |= 0 < limit && limit < page.buckets.len();
+        page.buckets.truncate(limit);
+    }
+    Ok(page)
+}
+
+/// At most `limit` of all buckets that may have snapshots, behind `after`: those that exist, then the deleted ones.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn list_buckets_and_deleted(view: &dyn View, after: &str, limit: usize) -> Result<BucketPage> {
+    let mut page = list_buckets(view, "", after, limit)?;
+    if !page.truncated {
+        let rest = list_buckets(view, deleted::PREFIX, after, limit)?;
+        page.buckets.extend(rest.buckets);
+        page.truncated = rest.truncated || limit < page.buckets.len();
         page.buckets.truncate(limit);
     }
     Ok(page)
@@ -157,6 +175,7 @@ pub fn draining_buckets(view: &dyn View, limit: usize) -> Result<Vec<BucketId>> 
 
 /// A bucket whose name exists.
 pub(super) fn require(view: &dyn View, id: BucketId) -> Result<Bucket> {
-    let record = bucket_by_id(view, id)?.ok_or(Error::Inconsistent("a bucket's name has no bucket"))?;
+    let record =
+        read(view, TreeId::Catalog, &keys::bucket(id))?.ok_or(Error::Inconsistent("a bucket's name has no bucket"))?;
     Ok(Bucket { id, record })
 }

@@ -27,8 +27,8 @@ use crate::view::{TreeId, View};
 pub(crate) use annotation::annotations;
 pub use annotation::{Annotations, annotation, list_annotations};
 pub use bucket::{
-    Bucket, BucketPage, bucket, bucket_by_id, bucket_configuration, draining_buckets, list_buckets, nearest_relatives,
-    snapshots,
+    Bucket, BucketPage, bucket, bucket_by_id, bucket_configuration, draining_buckets, list_buckets,
+    list_buckets_and_deleted, nearest_relatives, snapshots,
 };
 pub use changes::{ChangePage, ChangedKey, KeySelection, changed_keys, differ, is_same_key};
 pub use internal::{
@@ -44,7 +44,7 @@ pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, 
 pub use manifests::Manifests;
 pub use name_walk::NameWalk;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};
-pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshots_by_age};
+pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshot_count, snapshots_by_age};
 pub use upload::{PartPage, completed_upload, list_parts, part, parts, upload};
 pub(crate) use version::{decode_version, locate_null_version, locate_version, newest_versions, visit_versions};
 pub use version::{hiding_marker, version, version_without_body};

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
 use bytes::Bytes;
+use env::Bug;
 
 use super::{draining_buckets, nearest_relatives};
 use crate::error::{Error, Result};
@@ -111,6 +112,8 @@ impl NameWalk {
     /// Strikes out what one record names.
     fn read(&mut self, tree: TreeId, key: &[u8], value: &Bytes) -> Result<()> {
         match tree {
+            TreeId::Objects(_) if Bug::AnnotationsNotWalked.is_planted() && keys::is_annotation(key) => {}
+            TreeId::Uploads(_) if Bug::UploadsNotWalked.is_planted() => {}
             TreeId::Objects(_) if keys::names_writes(key) => {
                 let found = super::decode_version(tree, key, value)?;
                 found.segments().iter().for_each(|segment| self.strike_out(segment.write_id));

@@ -8,7 +8,7 @@ use super::bucket::{Bucket, require};
 use super::{decode_version, scan};
 use crate::error::Result;
 use crate::keys;
-use crate::record::{Body, Hlc, SnapshotRecord, WriteId};
+use crate::record::{Body, Hlc, SnapshotRecord, StateRecord, WriteId};
 use crate::view::{BucketId, TreeId, View, decode, read};
 
 /// A snapshot.
@@ -28,6 +28,16 @@ pub struct Snapshot {
 pub fn snapshot_by_name(view: &dyn View, bucket: BucketId, name: &str) -> Result<Option<Snapshot>> {
     let record: Option<SnapshotRecord> = read(view, TreeId::Catalog, &keys::snapshot(bucket, name))?;
     record.map(|record| Ok(Snapshot { bucket: require(view, record.id)?, record })).transpose()
+}
+
+/// How many snapshots all buckets have together.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn snapshot_count(view: &dyn View) -> Result<u64> {
+    let state: Option<StateRecord> = read(view, TreeId::Internal, &keys::state())?;
+    Ok(state.map_or(0, |state| state.snapshots))
 }
 
 /// The snapshots of a bucket in the order in which they were taken.

@@ -43,6 +43,13 @@ pub struct BucketRecord {
     pub unknown: UnknownFields,
 }
 
+impl BucketRecord {
+    /// Whether it is deleted, and stays only for its snapshots.
+    pub fn is_deleted(&self) -> bool {
+        crate::deleted::former_name(&self.name).is_some()
+    }
+}
+
 const NAME: u8 = 0;
 const CREATED: u8 = 1;
 const OWNER: u8 = 2;

@@ -16,7 +16,7 @@ use meta::record::{
 use meta::{BucketId, Command};
 use placement::{DiskId, Epoch, GroupId};
 
-use crate::past_commands::{copy_key, copy_object, drop, fork, restore, set, take};
+use crate::past_commands::{copy_key, copy_object, copy_part, drop, fork, restore, set, take};
 use crate::values::*;
 
 const BUCKET: BucketId = BucketId(300);
@@ -283,6 +283,7 @@ fn commands() -> Vec<(String, Command)> {
         ForkBucket: [fork()],
         RemoveBucket: [Command::RemoveBucket(DeleteBucket { bucket })],
         CopyObject: [copy_object()],
+        CopyPart: [copy_part()],
         CopyKey: [copy_key()],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };

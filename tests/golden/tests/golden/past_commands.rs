@@ -91,3 +91,16 @@ pub(crate) fn copy_key() -> Command {
         write_id: WRITE,
     }))
 }
+
+pub(crate) fn copy_part() -> Command {
+    Command::CopyPart(Box::new(CopyPart {
+        from: SNAPSHOT,
+        source_key: "source".to_owned(),
+        source_version: Some(VersionName::Id(VERSION)),
+        source: base(400),
+        bucket: BUCKET,
+        key: "key".to_owned(),
+        upload: crate::values::UPLOAD,
+        number: 300,
+    }))
+}

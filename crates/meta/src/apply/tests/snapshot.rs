@@ -7,10 +7,12 @@ use crate::command::{
     Command, DeleteBucket, DropReason, DropSnapshot, ForkBucket, LogStamp, RestoreBucket, SNAPSHOT_COUNT_MAX,
     SetSnapshot, SnapshotTerm, TakeSnapshot,
 };
+use crate::level;
+use crate::lifecycle::DAY_MILLIS;
 use crate::outcome::{Refusal, Reply};
 use crate::query;
 use crate::record::{Hlc, SnapshotKind};
-use crate::view::BucketId;
+use crate::view::{BucketId, TreeId};
 
 fn take(fixture: &mut Fixture, command: TakeSnapshot) -> BucketId {
     match fixture.apply(Command::TakeSnapshot(command)) {
@@ -101,4 +103,28 @@ fn a_bucket_counts_as_copied_until_its_last_relative_is_gone() {
         });
         assert_eq!(is_copied, [true, true, false], "{order:?}");
     }
+}
+
+#[test]
+fn scheduled_snapshots_outlive_their_bucket_by_a_week_whatever_was_proposed_before() {
+    let mut fixture = Fixture::new();
+    let (bucket, put) = (fixture.bucket, fixture.striped("late", 1000));
+    let plain = TakeSnapshot::manual(bucket, "s".to_owned());
+    let snapshot = take(&mut fixture, TakeSnapshot { kind: SnapshotKind::Scheduled, ..plain });
+    fixture.apply(Command::DeleteBucket(DeleteBucket { bucket })).unwrap();
+    assert_eq!(fixture.put(put).unwrap_err(), Refusal::NoSuchBucket);
+    assert_eq!(fixture.refusal(dropping(snapshot, DropReason::Unscheduled { configured: Hlc::ZERO })), Refusal::NotDue);
+    fixture.time += 7 * DAY_MILLIS - 1000;
+    assert_eq!(fixture.refusal(dropping(snapshot, DropReason::Expired)), Refusal::NotDue);
+    fixture.time += 2000;
+    fixture.apply(dropping(snapshot, DropReason::Expired)).unwrap();
+    assert_eq!(fixture.view.records(TreeId::Catalog).count(), 0);
+}
+
+#[test]
+fn a_bucket_with_snapshots_stays_while_older_releases_may_apply_its_deletion() {
+    let mut fixture = Fixture::at(level::LASTING_SNAPSHOTS - 1);
+    let bucket = fixture.bucket;
+    take(&mut fixture, TakeSnapshot::manual(bucket, "s".to_owned()));
+    assert_eq!(fixture.refusal(Command::DeleteBucket(DeleteBucket { bucket })), Refusal::HasSnapshots);
 }

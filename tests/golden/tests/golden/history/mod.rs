@@ -175,3 +175,8 @@ fn a_log_of_level_2_has_the_effects_that_it_had() {
 fn a_log_of_level_3_has_the_effects_that_it_had() {
     check(3);
 }
+
+#[test]
+fn a_log_of_level_4_has_the_effects_that_it_had() {
+    check(4);
+}

@@ -55,6 +55,19 @@ impl Writer {
         })
     }
 
+    /// Removes a fork with its snapshots, or one of those that such a fork has left.
+    pub(super) fn abandon_fork(&mut self, view: &dyn View) -> Option<Command> {
+        let prefix = if self.once_in(2) { "fork" } else { meta::deleted::PREFIX };
+        let Bucket { id: bucket, record } = self.pick(query::list_buckets(view, prefix, "", 100).unwrap().buckets)?;
+        Some(match &query::snapshots(view, bucket, "").unwrap()[..] {
+            [first, ..] if record.is_deleted() => {
+                Command::DropSnapshot(DropSnapshot { snapshot: first.id, reason: DropReason::Requested })
+            }
+            [] | [_] => Command::TakeSnapshot(TakeSnapshot::undo(bucket, "last".to_owned())),
+            _ => Command::RemoveBucket(DeleteBucket { bucket }),
+        })
+    }
+
     pub(super) fn copy_object(&mut self, view: &dyn View) -> Option<Command> {
         let from = self.bucket(view);
         let (source_key, source) = self.object(view, &from)?;

@@ -47,6 +47,15 @@ impl Writer {
         })))
     }
 
+    pub(super) fn copy_part(&mut self, view: &dyn View) -> Option<Command> {
+        let (from, bucket) = (self.bucket(view), self.bucket(view));
+        let (source_key, source) = self.object(view, &from).filter(|(_, source)| source.segments().len() == 1)?;
+        let (key, upload, _) = self.upload(view, &bucket)?;
+        let (from, bucket, source) = (from.id, bucket.id, ObjectBase::of(&source));
+        let command = CopyPart { from, source_key, source_version: None, source, bucket, key, upload, number: 4 };
+        Some(Command::CopyPart(Box::new(command)))
+    }
+
     pub(super) fn complete_upload(&mut self, view: &dyn View) -> Option<Command> {
         let bucket = self.bucket(view);
         let (key, upload, _) = self.upload(view, &bucket)?;

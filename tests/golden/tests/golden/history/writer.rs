@@ -73,6 +73,9 @@ const MAKERS_OF_LEVEL_3: [(u64, Maker); 11] = [
     (1, Writer::gather_manifests),
 ];
 
+/// And from level 4 on.
+const MAKERS_OF_LEVEL_4: [(u64, Maker); 2] = [(4, Writer::copy_part), (10, Writer::abandon_fork)];
+
 /// Chooses commands. Everything follows from the level.
 pub(super) struct Writer {
     level: u16,
@@ -123,7 +126,8 @@ impl Writer {
     fn commands(&mut self, view: &dyn View) -> Vec<Command> {
         let count = 1 + self.below(3);
         let newer: &[_] = if self.level < 3 { &[] } else { &MAKERS_OF_LEVEL_3 };
-        let makers = || MAKERS.iter().chain(newer);
+        let newest: &[_] = if self.level < 4 { &[] } else { &MAKERS_OF_LEVEL_4 };
+        let makers = || MAKERS.iter().chain(newer).chain(newest);
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
         while (commands.len() as u64) < count {

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::model::{ModelBucket, ModelVersion, Stored, Subject, condition_on};
 use super::{History, KEYS};
-use crate::command::{Command, CopyDetails, CopyKey, CopyObject, ObjectBase};
+use crate::command::{Command, CopyDetails, CopyKey, CopyObject, CopyPart, ObjectBase};
 use crate::outcome::{Refusal, Reply};
 use crate::query::{self, KeySelection};
-use crate::record::{Etag, Hlc, VersionName};
+use crate::record::{Etag, Hlc, VersionLock, VersionName};
 use crate::view::BucketId;
 
 impl History {
@@ -62,6 +62,26 @@ impl History {
             CopyKey { from, bucket: id, key: key.to_owned(), source, target, write_id: self.fixture.write_id() };
         if self.apply_copy(Command::CopyKey(Box::new(command)), expected, (bucket, key), model.current(key).cloned()) {
             assert!(query::is_same_key(&self.fixture.view, [from, id], key).unwrap());
+        }
+    }
+
+    /// Makes an object a part of the first upload of a bucket.
+    pub(super) fn copy_part(&mut self, from: usize, source_key: &str, bucket: usize, number: u16) {
+        let Some((from, model)) = self.pick_source(from) else { return };
+        let Some(stored) = model.current(source_key).cloned() else { return };
+        if self.pick_upload(bucket, 0).is_none() {
+            self.create_upload(bucket, source_key);
+        }
+        let Some((upload, key)) = self.pick_upload(bucket, 0) else { return };
+        let source = ObjectBase::of(&query::object(&self.fixture.view, from, source_key).unwrap().unwrap());
+        let (source_key, source_version) = (source_key.to_owned(), None);
+        let command =
+            CopyPart { from, source_key, source_version, source, bucket: self.fixture.bucket, key, upload, number };
+        let is_copied = self.fixture.apply(Command::CopyPart(Box::new(command))).is_ok();
+        assert_eq!(is_copied, stored.writes.len() == 1 && self.check_gathered().is_ok());
+        if is_copied {
+            let part = Stored { lock: VersionLock::default(), annotations: BTreeMap::new(), ..stored };
+            self.model(bucket).uploads.get_mut(&upload).unwrap().parts.insert(number, part);
         }
     }
 

@@ -15,7 +15,11 @@ impl History {
     pub(super) fn restore(&mut self, snapshot: usize, name: usize, ends_rules: bool) {
         let Some(index) = snapshot.checked_rem(self.snapshots.len()) else { return };
         let (from, id, undo) = (self.snapshots[index].id, self.snapshots[index].of, format!("s{name}"));
-        let bucket = self.buckets.iter().position(|bucket| bucket.as_ref().is_some_and(|(own, _)| *own == id)).unwrap();
+        let bucket = self.buckets.iter().position(|bucket| bucket.as_ref().is_some_and(|(own, _)| *own == id));
+        let Some(bucket) = bucket else {
+            let command = Command::RestoreBucket(Box::new(RestoreBucket { bucket: id, from, undo, lifecycle: None }));
+            return assert_eq!(self.fixture.apply(command), Err(Refusal::NoSuchBucket));
+        };
         let (before, now) = (self.fixture.view.clone(), self.fixture.now());
         let record = query::bucket_by_id(&before, id).unwrap().unwrap();
         let rules = LifecycleRules { day_millis: DAY_MILLIS, rules: Vec::new(), unknown: UnknownFields::default() };
@@ -58,12 +62,11 @@ impl History {
             return;
         }
         let allowed = self.enter(bucket).and(self.check_gathered()).and_then(|()| self.check_no_lock(bucket));
-        let id = self.fixture.bucket;
-        let expected = allowed.and(self.check_no_snapshots(id));
+        let (id, now) = (self.fixture.bucket, self.fixture.now());
+        let expected = allowed.and(self.check_deletable(id));
         assert_eq!(self.fixture.apply(Command::RemoveBucket(DeleteBucket { bucket: id })), expected);
         if expected.is_ok() {
-            self.buckets[bucket] = None;
-            self.snapshots.retain(|snapshot| snapshot.of != id);
+            self.note_deletion(bucket, now);
         }
     }
 

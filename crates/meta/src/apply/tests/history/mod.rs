@@ -82,6 +82,7 @@ enum Step {
     RemoveBucket(usize),
     CopyObject { from: (usize, usize, usize), bucket: usize, key: usize, stale: bool, condition: usize },
     CopyKey { from: usize, bucket: usize, key: usize, stale: bool },
+    CopyPart { from: usize, key: usize, bucket: usize, number: u16 },
     Compare(usize, usize),
 }
 
@@ -279,6 +280,7 @@ impl History {
                 self.copy_object(from, (bucket, KEYS[key]), stale, condition)
             }
             Step::CopyKey { from, bucket, key, stale } => self.copy_key(from, (bucket, KEYS[key]), stale),
+            Step::CopyPart { from, key, bucket, number } => self.copy_part(from, KEYS[key], bucket, number),
             Step::Compare(first, second) => self.compare(first, second),
             Step::Walk { is_now, is_late } => self.walk(is_now, is_late),
             Step::ProposeLate(index) => self.propose_late(index),
@@ -489,14 +491,13 @@ impl History {
             let id = self.fixture.bucket;
             match self.model(bucket).keys.is_empty() {
                 false => Err(Refusal::BucketNotEmpty),
-                true => self.check_no_snapshots(id),
+                true => self.check_deletable(id),
             }
         });
-        let command = DeleteBucket { bucket: self.fixture.bucket };
+        let (command, now) = (DeleteBucket { bucket: self.fixture.bucket }, self.fixture.now());
         assert_eq!(self.fixture.apply(Command::DeleteBucket(command)), expected);
         if expected.is_ok() {
-            self.buckets[bucket] = None;
-            self.snapshots.retain(|snapshot| snapshot.of != self.fixture.bucket);
+            self.note_deletion(bucket, now);
         }
     }
 

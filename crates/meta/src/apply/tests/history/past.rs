@@ -1,5 +1,7 @@
 //! Snapshots, and walks over all names, against the model.
 
+use std::collections::BTreeSet;
+
 use env::UnixMillis;
 use proptest::prelude::*;
 
@@ -9,6 +11,7 @@ use crate::command::{
     SnapshotTerm, TakeSnapshot,
 };
 use crate::level;
+use crate::lifecycle::DAY_MILLIS;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::query::{self, NameWalk};
 use crate::record::WriteId;
@@ -44,6 +47,8 @@ pub(super) fn past_step() -> impl Strategy<Value = Step> {
         ),
         5 => (index(), bucket(), key(), stale())
             .prop_map(|(from, bucket, key, stale)| Step::CopyKey { from, bucket, key, stale }),
+        4 => (index(), key(), bucket(), 1_u16..3)
+            .prop_map(|(from, key, bucket, number)| Step::CopyPart { from, key, bucket, number }),
         2 => (index(), index()).prop_map(|(first, second)| Step::Compare(first, second)),
         4 => any::<(bool, bool)>().prop_map(|(is_now, is_late)| Step::Walk { is_now, is_late }),
         2 => index().prop_map(Step::ProposeLate),
@@ -79,11 +84,25 @@ impl History {
     }
 
     /// What its snapshots say to the deletion of a bucket.
-    pub(super) fn check_no_snapshots(&self, bucket: BucketId) -> Outcome {
+    pub(super) fn check_deletable(&self, bucket: BucketId) -> Outcome {
         match self.snapshots.iter().filter(|snapshot| snapshot.of == bucket).collect::<Vec<_>>()[..] {
-            [] => Ok(Reply::Done),
             [base] if base.name == FORK_BASE => base.check_unlocked(self.fixture.now()),
-            _ => Err(Refusal::HasSnapshots),
+            _ => Ok(Reply::Done),
+        }
+    }
+
+    /// Notes that a bucket was deleted at `now`.
+    pub(super) fn note_deletion(&mut self, bucket: usize, now: UnixMillis) {
+        let (id, _) = self.buckets[bucket].take().unwrap();
+        if self.snapshots.iter().all(|snapshot| snapshot.of != id || snapshot.name == FORK_BASE) {
+            self.snapshots.retain(|snapshot| snapshot.of != id);
+        }
+        for snapshot in self.snapshots.iter_mut().filter(|snapshot| snapshot.of == id) {
+            if snapshot.expires.is_some() || snapshot.name == FORK_BASE {
+                snapshot.expires = snapshot.expires.max(Some(UnixMillis(now.0 + 7 * DAY_MILLIS)));
+            }
+            let name = format!("deleted_{}_{}--at-{}", BUCKETS[bucket], id.0, snapshot.name);
+            assert_eq!(query::bucket(&self.fixture.view, &name).unwrap().unwrap().id, snapshot.id);
         }
     }
 
@@ -190,7 +209,13 @@ impl History {
 
     /// Snapshots are as the buckets were.
     pub(super) fn check_snapshots(&self) {
-        for ModelSnapshot { id, model, .. } in &self.snapshots {
+        let listed = query::list_buckets_and_deleted(&self.fixture.view, "", usize::MAX).unwrap().buckets;
+        let expected = self.buckets.iter().flatten().map(|(id, _)| *id).chain(self.snapshots.iter().map(|it| it.of));
+        // The first is the fixture's own.
+        assert_eq!(listed[1..].iter().map(|bucket| bucket.id).collect::<BTreeSet<_>>(), expected.collect());
+        for ModelSnapshot { id, of, name, model, expires, .. } in &self.snapshots {
+            let found = query::snapshot_by_name(&self.fixture.view, *of, name).unwrap().unwrap();
+            assert_eq!(found.record.expires, *expires);
             self.check_objects(*id, model);
             self.check_versions(*id, model);
         }

@@ -1,0 +1,40 @@
+//! What stays of a bucket that is deleted while it has snapshots: its record under another name ([`crate::deleted`]),
+//! its configurations, and its place among the forks of its origin, whose writes these snapshots may name.
+
+use super::draft::{Decision, Draft};
+use super::snapshot;
+use crate::command::SNAPSHOT_SEPARATOR;
+use crate::lifecycle::DAY_MILLIS;
+use crate::outcome::Refusal;
+use crate::query::{self, Snapshot};
+use crate::record::{BucketNameRecord, BucketRecord, SnapshotKind, SnapshotRecord, UnknownFields};
+use crate::view::{BucketId, TreeId};
+use crate::{deleted, keys, level};
+
+/// How long no snapshot expires after the deletion of its bucket.
+const GRACE_MILLIS: u64 = 7 * DAY_MILLIS;
+
+/// Renames a bucket and its snapshots, and gives these time.
+pub(super) fn keep(draft: &mut Draft<'_>, id: BucketId, record: &BucketRecord) -> Decision<()> {
+    if draft.view().level() < level::LASTING_SNAPSHOTS {
+        return Err(Refusal::HasSnapshots.into());
+    }
+    let (name, earliest) = (deleted::name(&record.name, id), snapshot::after(draft, GRACE_MILLIS));
+    for Snapshot { bucket, record } in query::snapshots_by_age(draft.view(), id)? {
+        let own_name = snapshot::own_name(&bucket.record)?;
+        let expires = match record.kind {
+            SnapshotKind::Manual | SnapshotKind::Undo => record.expires.map(|expires| expires.max(earliest)),
+            // What would have ended them is gone.
+            SnapshotKind::Scheduled | SnapshotKind::ForkBase => record.expires.max(Some(earliest)),
+        };
+        draft.put(TreeId::Catalog, keys::snapshot(id, own_name), &SnapshotRecord { expires, ..record });
+        let name = format!("{name}{SNAPSHOT_SEPARATOR}{own_name}");
+        draft.put(TreeId::Catalog, keys::bucket(bucket.id), &BucketRecord { name, ..bucket.record });
+    }
+    draft.remove(TreeId::Catalog, keys::bucket_name(&record.name));
+    draft.put(TreeId::Catalog, keys::bucket_name(&name), &BucketNameRecord { id, unknown: UnknownFields::default() });
+    // The new stamp refuses what its schedule has proposed before.
+    let kept = BucketRecord { name, configured: draft.now(), quota: None, lifecycle: None, ..record.clone() };
+    draft.put(TreeId::Catalog, keys::bucket(id), &kept);
+    Ok(())
+}
