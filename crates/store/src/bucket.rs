@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cluster::{Capacity, Cluster};
 use env::UnixMillis;
-pub use meta::BucketId;
 use meta::command::{
     ChangeBucketConfiguration, CreateBucket, DeleteBucket, DropReason, DropSnapshot, SetBucketConfiguration,
     SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle,
@@ -13,6 +12,7 @@ use meta::command::{
 pub use meta::command::{SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX};
 use meta::record::BucketRecord;
 pub use meta::record::{BucketLock, ConfigurationKind, DefaultRetention, Hlc, Quota, RetentionPeriod, Versioning};
+pub use meta::{BucketId, deleted};
 use meta::{Command, Reading, query};
 
 use crate::error::{Error, Result};
@@ -103,6 +103,18 @@ impl Bucket {
             found_at,
         }
     }
+
+    /// Whether it is a deleted bucket, or a snapshot of one.
+    pub fn is_deleted(&self) -> bool {
+        self.name.starts_with(deleted::PREFIX)
+    }
+
+    /// The name of the bucket that this is, was, or is a snapshot of.
+    pub fn plain_name(&self) -> &str {
+        let of_snapshot = self.snapshot_of.and_then(|_| self.name.rsplit_once(SNAPSHOT_SEPARATOR));
+        let name = of_snapshot.map_or(self.name.as_str(), |(bucket, _)| bucket);
+        deleted::former_name(name).unwrap_or(name)
+    }
 }
 
 /// Makes, finds, configures and removes buckets.
@@ -125,7 +137,7 @@ impl Buckets<'_> {
         self.find(&name).await
     }
 
-    /// Deletes an empty bucket, or a snapshot with all that is in it.
+    /// Deletes an empty bucket, whose snapshots stay, or a snapshot with all that is in it.
     ///
     /// # Errors
     ///

@@ -181,6 +181,10 @@ impl Uploads<'_> {
         upload: &UploadId,
         part: impl Into<PartTarget>,
     ) -> Result<Copied> {
+        let part = part.into();
+        if let Some(copied) = self.copy_part_record((source, range), bucket, upload, &part).await? {
+            return Ok(copied);
+        }
         let _turn = self.store.begin_copy().await?;
         let reader = self.store.open_source(source, range).await?;
         let source_version = reader.object.version;

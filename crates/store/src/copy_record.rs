@@ -1,19 +1,22 @@
-//! CopyObject without reading or writing a shard.
+//! CopyObject and UploadPartCopy without reading or writing a shard.
 //!
-//! Clients cannot tell it from a copy of the bytes. So it is not for multipart objects, whose copies are whole and have
-//! another entity tag, nor for what is encrypted, as a copy is the way to give an object new keys.
+//! The copy of a multipart object keeps its parts and its entity tag. What is encrypted is not copied like this, as a
+//! copy is the way to give an object new keys.
 
-use meta::command::{CopyDetails, CopyObject, ObjectBase};
-use meta::record::ObjectRecord;
-use meta::{Command, Refusal, level};
+use meta::command::{CopyDetails, CopyObject, CopyPart, ObjectBase};
+use meta::record::{ObjectRecord, PART_NUMBER_MAX};
+use meta::{Command, Refusal, Reply, level};
 
 use crate::bucket::Bucket;
 use crate::checksum::ChecksumKind;
 use crate::copy::{AnnotationDirective, Copied, CopyRequest, CopySource, with_own};
-use crate::error::{ProposeError, Result};
+use crate::error::{Error, ProposeError, Result};
+use crate::etag::Etag;
+use crate::get::ByteRange;
 use crate::object::Object;
-use crate::put::PutResult;
+use crate::put::{CHECKSUM_DEFAULT, OBJECT_SIZE_MAX, PutResult};
 use crate::store::Store;
+use crate::upload::{PartTarget, UploadId, Uploads};
 
 impl Store {
     /// Copies the record of an object. `None`: nothing has happened, and a copy of the bytes has to do it, or to say
@@ -52,17 +55,73 @@ impl Store {
     }
 }
 
+impl Uploads<'_> {
+    /// As [`Store::copy_record`], for a part that is a whole object of one write.
+    pub(crate) async fn copy_part_record(
+        self,
+        (source, range): (&CopySource, Option<ByteRange>),
+        bucket: &Bucket,
+        upload: &UploadId,
+        part: &PartTarget,
+    ) -> Result<Option<Copied>> {
+        let has_keys = source.customer_key.is_some() || part.customer_key.is_some();
+        if has_keys || self.store.cluster().consensus().newest().view.level() < level::SHARED_PARTS {
+            return Ok(None);
+        }
+        let found = self.store.object_without_body(&source.bucket, &source.key, source.version).await?;
+        if !is_one_write(&found.record, range) || source.conditions.check(&Object::of(&found)?).is_err() {
+            return Ok(None);
+        }
+        let (id, of_upload) = self.find(bucket, upload).await?;
+        let algorithm = of_upload.checksum.map_or(CHECKSUM_DEFAULT, |(algorithm, _)| algorithm);
+        let checksum = found.record.checksum.clone().filter(|checksum| checksum.algorithm() == algorithm);
+        if checksum.is_none() || of_upload.encryption.is_some() {
+            return Ok(None);
+        }
+        let command = CopyPart {
+            from: source.bucket.id,
+            source_key: source.key.clone(),
+            source_version: source.version,
+            source: ObjectBase::of(&found.record),
+            bucket: bucket.id,
+            key: upload.key.clone(),
+            upload: id,
+            number: part.number,
+        };
+        let modified = match self.store.metadata().propose(Command::CopyPart(Box::new(command))).await {
+            Ok(Reply::PartPut { modified }) => modified.millis(),
+            Ok(_) => return Err(Error::unexpected_reply()),
+            Err(ProposeError::Refused(Refusal::BaseChanged { .. } | Refusal::Preparing)) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        let (etag, size) = (found.record.etag.clone(), found.record.size);
+        let result = PutResult { etag, checksum, size, modified, version: None, encryption: None };
+        Ok(Some(Copied { result, source_version: found.version() }))
+    }
+}
+
+/// Whether this range of an object is all of one plain write, whose MD5 is known.
+fn is_one_write(source: &ObjectRecord, range: Option<ByteRange>) -> bool {
+    let is_all = range.is_none_or(|range| range == ByteRange::Between(0, source.size.saturating_sub(1)));
+    let is_whole = source.parts.is_empty() && source.segments().len() == 1 && matches!(source.etag, Etag::Md5(_));
+    is_all && is_whole && source.encryption.is_none()
+}
+
 /// Whether the copy would have the shards, the entity tag and the checksum of its source, and nothing else to store.
 fn is_stored_alike(source: &ObjectRecord, request: &CopyRequest) -> bool {
-    let is_whole = source.parts.is_empty() && !source.segments().is_empty();
+    let has_shards = !source.segments().is_empty() && source.size <= OBJECT_SIZE_MAX;
+    // A copy is also the way to go on appending to an object that has as many parts as it may.
+    let has_room = source.parts.len() < usize::from(PART_NUMBER_MAX);
     let is_plain = source.encryption.is_none() && request.protection.is_none();
     let keeps_checksum = source.checksum.as_ref().is_some_and(|checksum| {
-        checksum.kind() == ChecksumKind::FullObject
-            && request.checksum_algorithm.is_none_or(|asked| asked == checksum.algorithm())
+        // Who names an algorithm gets a checksum of the whole, also where the source has one of parts.
+        request
+            .checksum_algorithm
+            .is_none_or(|asked| (asked, ChecksumKind::FullObject) == (checksum.algorithm(), checksum.kind()))
     });
     let is_bare = source.annotations == 0 || matches!(request.annotations, AnnotationDirective::Exclude);
     let has_tags = request.expected_tags.as_ref().is_none_or(|expected| *expected == source.tags);
-    is_whole && is_plain && keeps_checksum && is_bare && has_tags
+    has_shards && has_room && is_plain && keeps_checksum && is_bare && has_tags
 }
 
 fn details(source: ObjectRecord, request: CopyRequest) -> CopyDetails {

@@ -19,7 +19,7 @@ use crate::list::Listings;
 use crate::maintenance::{Maintenance, Queues};
 use crate::metadata::Metadata;
 use crate::object_settings::ObjectSettings;
-use crate::past::Past;
+use crate::past::{HeldCache, Past, Schedule};
 use crate::shards::Shards;
 use crate::upload::Uploads;
 
@@ -58,6 +58,12 @@ pub struct StoreConfig {
     pub lifecycle_day: Duration,
     /// Most bytes a second that repair reads and writes while stripes can still lose a shard.
     pub repair_rate: u64,
+    /// The schedule of snapshots for buckets that have none of their own, forks excepted.
+    pub snapshots: Option<Schedule>,
+    /// Records that the walk over all names reads in one step.
+    pub walk_step_size: usize,
+    /// How long it rests after each step, at least.
+    pub walk_rest_min: Duration,
 }
 
 impl Default for StoreConfig {
@@ -76,6 +82,9 @@ impl Default for StoreConfig {
             census_period: DAY,
             lifecycle_day: DAY,
             repair_rate: 200 << 20,
+            snapshots: None,
+            walk_step_size: 4096,
+            walk_rest_min: Duration::ZERO,
         }
     }
 }
@@ -94,6 +103,7 @@ struct Shared {
     bodies: Arc<BodyStore>,
     keys: ObjectKeys,
     copies: Semaphore,
+    held: HeldCache,
 }
 
 impl Store {
@@ -117,9 +127,10 @@ impl Store {
             shard_unit: config.shard_unit,
             discards,
         };
+        let held = HeldCache::new(bodies.env().clock.clone());
         let copies = Semaphore::new(memory_size / (STRIPES_MIN * stripe_size));
         let (bodies, keys) = (Arc::new(bodies), ObjectKeys::default());
-        let store = Self { shared: Arc::new(Shared { cluster, config, metadata, bodies, keys, copies }) };
+        let store = Self { shared: Arc::new(Shared { cluster, config, metadata, bodies, keys, copies, held }) };
         let maintenance = Maintenance::new(store.clone(), memory_size);
         maintenance.answer_operators();
         Ok((store, maintenance, Queues { faults, discarded }))
@@ -132,7 +143,7 @@ impl Store {
 
     /// Where snapshots are taken, and buckets are restored, forked, compared and merged.
     pub fn past(&self) -> Past<'_> {
-        Past { metadata: self.metadata() }
+        Past { metadata: self.metadata(), default_schedule: self.config().snapshots.as_ref(), held: &self.shared.held }
     }
 
     /// Where the keys and the versions of a bucket are listed.

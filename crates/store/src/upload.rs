@@ -299,7 +299,11 @@ impl Uploads<'_> {
         Ok(())
     }
 
-    async fn find(self, bucket: &Bucket, upload: &UploadId) -> Result<(meta::record::UploadId, UploadRecord)> {
+    pub(crate) async fn find(
+        self,
+        bucket: &Bucket,
+        upload: &UploadId,
+    ) -> Result<(meta::record::UploadId, UploadRecord)> {
         let (bucket, reading) = (bucket.id, self.store.metadata().read_since(bucket.found_at).await?);
         let id = meta::record::UploadId::parse(&upload.token).ok_or(Error::NoSuchUpload)?;
         let key = upload.key.clone();

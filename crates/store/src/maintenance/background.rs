@@ -222,9 +222,9 @@ async fn reclaim(maintenance: Maintenance) {
     let mut orders = maintenance.reclaimer().orders.subscribe();
     loop {
         tokio::select! {
-            () = maintenance.shared.store.env().clock.sleep(maintenance.reclaimer().pause()) => {
+            () = maintenance.shared.store.env().clock.sleep(maintenance.reclaimer().period()) => {
                 if maintenance.shared.store.cluster().is_leader() {
-                    log_failure("reclaim", maintenance.reclaimer().run().await);
+                    log_failure("reclaim", maintenance.reclaimer().run_if_due().await);
                 }
             }
             Ok(()) = orders.changed() => {

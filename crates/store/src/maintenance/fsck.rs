@@ -172,9 +172,13 @@ impl Fsck {
         let mut after = String::new();
         loop {
             let from = after.clone();
-            let page = self.store.metadata().query(move |view| query::list_buckets(view, "", &from, PAGE_SIZE)).await?;
+            let page = self
+                .store
+                .metadata()
+                .query(move |view| query::list_buckets_and_deleted(view, &from, PAGE_SIZE))
+                .await?;
             for bucket in &page.buckets {
-                self.report.buckets += 1;
+                self.report.buckets += u64::from(!bucket.record.is_deleted());
                 self.check_bucket(bucket.id).await?;
                 let id = bucket.id;
                 for snapshot in self.store.metadata().query(move |view| query::snapshots(view, id, "")).await? {

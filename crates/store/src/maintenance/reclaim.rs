@@ -10,6 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use cluster::Capacity;
+use env::Bug;
 use meta::command::{EndWalk, GatherManifests, RetireUnnamed};
 use meta::query::{self, NameWalk};
 use meta::record::{Hlc, WriteId};
@@ -20,8 +22,7 @@ use tokio::sync::watch;
 use crate::error::{Error, ProposeError, Result};
 use crate::store::Store;
 
-/// Records that are read, or entries of the index that are completed, before requests have the machine to themselves.
-const STEP_SIZE: usize = 4096;
+/// Entries of the index that are completed before requests have the machine to themselves.
 const GATHER_SIZE: u32 = 64;
 
 /// How much longer than it works this work rests.
@@ -31,6 +32,11 @@ const REST_FACTOR: u32 = 3;
 /// metadata are.
 const PAUSE_FACTOR: u32 = 100;
 const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// How often the leader looks whether a walk is due, at least.
+const LOOK_PERIOD_MAX: Duration = Duration::from_secs(5);
+/// Space is short when less than one part in this many is free: then walks neither wait nor rest.
+const SHORT_SHARE: u64 = 10;
 
 /// How long whoever ordered a walk waits for its end.
 const ORDER_PATIENCE: Duration = Duration::from_secs(20);
@@ -50,18 +56,18 @@ pub struct Reclaimer {
     pub(crate) orders: Arc<watch::Sender<u64>>,
     /// The newest order that was carried out, and how many writes that retired.
     finished: Arc<watch::Sender<(u64, u64)>>,
-    /// When the last walk of this process ended, and how long it took.
-    last: Arc<Mutex<Option<(Duration, Duration)>>>,
+    /// When the next walk is due while there is space, on the monotonic clock.
+    due: Arc<Mutex<Duration>>,
     is_faulty: Arc<AtomicBool>,
 }
 
 impl Reclaimer {
     pub(crate) fn new(store: Store) -> Self {
         Self {
+            due: Arc::new(Mutex::new(store.env().clock.monotonic() + pause_min(&store))),
             store,
             orders: Arc::default(),
             finished: Arc::default(),
-            last: Arc::default(),
             is_faulty: Arc::default(),
         }
     }
@@ -92,12 +98,30 @@ impl Reclaimer {
         Ok(())
     }
 
-    /// How long to wait before there is anything to do, unless it is ordered.
-    pub(crate) fn pause(&self) -> Duration {
-        let least = self.store.config().epoch_period / 10;
-        let Some((ended, took)) = *self.last.lock() else { return least };
-        let since = self.store.env().clock.monotonic().saturating_sub(ended);
-        (took * PAUSE_FACTOR).min(PAUSE_MAX).saturating_sub(since).max(least)
+    /// How long to wait between two calls of [`Reclaimer::run_if_due`].
+    pub(crate) fn period(&self) -> Duration {
+        pause_min(&self.store).min(LOOK_PERIOD_MAX)
+    }
+
+    /// Whether a walk of this node has called something unnamed that has a name, so that it walks no more.
+    pub fn is_faulty(&self) -> bool {
+        self.is_faulty.load(Ordering::Relaxed)
+    }
+
+    /// As [`Reclaimer::run`], once the pause behind the last walk is over or space is short.
+    pub(crate) async fn run_if_due(&self) -> Result<u64> {
+        self.gather_manifests().await?;
+        let has_paused = *self.due.lock() <= self.store.env().clock.monotonic();
+        if self.may_find().await? && (has_paused || self.is_short_of_space().await) { self.run().await } else { Ok(0) }
+    }
+
+    async fn may_find(&self) -> Result<bool> {
+        Ok(!self.is_faulty() && self.store.metadata().query(|view| query::unnamed_since(view)).await?.is_some())
+    }
+
+    async fn is_short_of_space(&self) -> bool {
+        let Capacity { used, available } = self.store.cluster().capacity().await;
+        available <= used.saturating_add(available) / SHORT_SHARE
     }
 
     /// Retires all writes without a name, if there may be any; returns how many there were.
@@ -107,8 +131,7 @@ impl Reclaimer {
     /// `Unavailable` when the metadata cannot be read or changed.
     pub async fn run(&self) -> Result<u64> {
         self.gather_manifests().await?;
-        let may_be = self.store.metadata().query(|view| query::unnamed_since(view)).await?.is_some();
-        if !may_be || self.is_faulty.load(Ordering::Relaxed) {
+        if !self.may_find().await? {
             return Ok(0);
         }
         let begun = self.store.env().clock.monotonic();
@@ -117,7 +140,7 @@ impl Reclaimer {
             let walk = self.walk(after).await?;
             seen.get_or_insert(walk.seen());
             after = walk.last();
-            let unnamed: Vec<WriteId> = walk.unnamed().collect();
+            let unnamed: Vec<WriteId> = walk.unnamed().filter(|_| !Bug::NeverWalked.is_planted()).collect();
             retired += unnamed.len() as u64;
             for writes in unnamed.chunks(RETIRED_MAX) {
                 self.retire(walk.seen(), writes).await?;
@@ -130,7 +153,8 @@ impl Reclaimer {
             self.store.metadata().propose(Command::EndWalk(EndWalk { seen })).await?;
         }
         let ended = self.store.env().clock.monotonic();
-        *self.last.lock() = Some((ended, ended.saturating_sub(begun)));
+        let pause = (ended.saturating_sub(begun) * PAUSE_FACTOR).min(PAUSE_MAX).max(pause_min(&self.store));
+        *self.due.lock() = ended + pause;
         metrics::counter!("stonecrop_unnamed_writes_retired_total").increment(retired);
         tracing::info!(retired, "looked for what nothing names any more");
         Ok(retired)
@@ -144,28 +168,31 @@ impl Reclaimer {
             if self.store.metadata().propose(step).await? == (Reply::Drained { finished: true }) {
                 tracing::info!("all manifests are in the index by write: buckets can have snapshots");
             }
-            self.rest_after(begun).await;
+            self.rest_after(begun, REST_FACTOR).await;
         }
         Ok(())
     }
 
     /// Walks over all names for the writes above `after`, as many as fit into memory.
     async fn walk(&self, after: Option<WriteId>) -> Result<NameWalk> {
-        let limit = (self.store.config().memory_size_max / MEMORY_SHARE / WRITE_SIZE).max(STEP_SIZE);
+        let step_size = self.store.config().walk_step_size;
+        let limit = (self.store.config().memory_size_max / MEMORY_SHARE / WRITE_SIZE).max(step_size);
         let view = self.store.metadata().read().await?.view;
-        let of_begin = view.clone();
+        let rest_factor = if self.is_short_of_space().await { 0 } else { REST_FACTOR };
+        let of_begin =
+            if Bug::WalkOfTwoMoments.is_planted() { self.store.metadata().read().await?.view } else { view.clone() };
         let begin = move || NameWalk::begin(of_begin.as_ref(), after, limit);
         let mut walk = self.store.env().blocking(begin).await?;
         loop {
             let begun = self.store.env().clock.monotonic();
             let view = view.clone();
-            let step = move || walk.step(view.as_ref(), STEP_SIZE).map(|goes_on| (walk, goes_on));
+            let step = move || walk.step(view.as_ref(), step_size).map(|goes_on| (walk, goes_on));
             let goes_on;
             (walk, goes_on) = self.store.env().blocking(step).await?;
             if !goes_on {
                 return Ok(walk);
             }
-            self.rest_after(begun).await;
+            self.rest_after(begun, rest_factor).await;
         }
     }
 
@@ -182,8 +209,13 @@ impl Reclaimer {
     }
 
     /// Leaves the metadata to the requests for a while.
-    async fn rest_after(&self, begun: Duration) {
+    async fn rest_after(&self, begun: Duration, factor: u32) {
         let worked = self.store.env().clock.monotonic().saturating_sub(begun);
-        self.store.env().clock.sleep(worked * REST_FACTOR).await;
+        self.store.env().clock.sleep((worked * factor).max(self.store.config().walk_rest_min)).await;
     }
+}
+
+/// The shortest pause between two walks while there is space.
+fn pause_min(store: &Store) -> Duration {
+    store.config().epoch_period / 10
 }

@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use env::UnixMillis;
-use meta::command::{DropReason, DropSnapshot, TakeSnapshot};
+use meta::command::{DropReason, DropSnapshot, SNAPSHOT_TOTAL_MAX, TakeSnapshot};
 use meta::record::{SnapshotKind, SnapshotRecord};
-use meta::{Command, Refusal, View, query};
+use meta::{Command, Refusal, TreeId, View, query};
 
 use crate::error::{Error, ProposeError, Result};
 use crate::past::{Schedule, time_name};
@@ -19,6 +19,8 @@ const PERIOD_MAX: Duration = Duration::from_secs(10);
 const REST_FACTOR: u32 = 20;
 /// Buckets looked at in one step.
 const PAGE_SIZE: usize = 256;
+/// With so many snapshots the default schedule takes on no further bucket: short-lived ones must not use up all.
+const DEFAULT_TOTAL_MAX: u64 = SNAPSHOT_TOTAL_MAX / 5 * 4;
 
 /// Follows the schedules and expiry times of snapshots.
 pub(crate) struct SnapshotScheduler {
@@ -29,6 +31,9 @@ pub(crate) struct SnapshotScheduler {
 struct Round {
     now: UnixMillis,
     proven: UnixMillis,
+    default: Option<Schedule>,
+    /// Buckets for which the default has no room.
+    left_out: usize,
     /// Each with the name of its bucket.
     commands: Vec<(String, Command)>,
     /// From `now` until a period begins.
@@ -54,11 +59,16 @@ impl SnapshotScheduler {
         let mut next = Some(String::new());
         while let Some(after) = next {
             let (begun, now, proven) = (clock.monotonic(), cluster.clock().now(), cluster.proven_time());
-            let round = Round { now, proven, commands: Vec::new(), pause: PERIOD_MAX, next: None };
+            let default = self.store.config().snapshots.clone();
+            let round =
+                Round { now, proven, default, left_out: 0, commands: Vec::new(), pause: PERIOD_MAX, next: None };
             let round =
                 self.store.metadata().ask(cluster.consensus().newest(), move |view| round.plan(view, &after)).await?;
             rest += clock.monotonic().saturating_sub(begun) * REST_FACTOR;
             (wake, next) = (wake.min(begun + round.pause), round.next);
+            if 0 < round.left_out {
+                tracing::warn!(buckets = round.left_out, "too many snapshots: the default schedule leaves buckets out");
+            }
             for (bucket, command) in round.commands {
                 self.propose(&bucket, command).await?;
             }
@@ -81,7 +91,7 @@ impl SnapshotScheduler {
 
 impl Round {
     fn plan(mut self, view: &dyn View, after: &str) -> meta::Result<Self> {
-        let page = query::list_buckets(view, "", after, PAGE_SIZE)?;
+        let page = query::list_buckets_and_deleted(view, after, PAGE_SIZE)?;
         page.buckets.iter().try_for_each(|bucket| self.plan_bucket(view, bucket))?;
         self.next = page.buckets.last().filter(|_| page.truncated).map(|last| last.record.name.clone());
         Ok(self)
@@ -94,7 +104,7 @@ impl Round {
                 self.delete(bucket, &snapshot.record, DropReason::Expired);
             }
         }
-        let Some(schedule) = Schedule::of(view, bucket.id)? else { return Ok(()) };
+        let Some(schedule) = Schedule::of(view, bucket.id, self.default.as_ref())? else { return Ok(()) };
         self.pause = self.pause.min(schedule.pause(self.now));
         snapshots.retain(|snapshot| snapshot.record.kind == SnapshotKind::Scheduled);
         let taken: Vec<UnixMillis> = snapshots.iter().map(|snapshot| snapshot.bucket.record.created.millis()).collect();
@@ -107,7 +117,7 @@ impl Round {
                 schedule.is_due(*taken, self.now)
                     && (schedule.locks() || query::differ(view, last.bucket.id, bucket.id)?)
             }
-            None => true,
+            None => Schedule::of(view, bucket.id, None)?.is_some() || self.begins_by_default(view, bucket)?,
         };
         if is_due {
             let plain = TakeSnapshot::manual(bucket.id, time_name(self.now));
@@ -115,6 +125,14 @@ impl Round {
             self.commands.push((bucket.record.name.clone(), Command::TakeSnapshot(command)));
         }
         Ok(())
+    }
+
+    /// Whether the default schedule takes the first snapshot of a bucket.
+    fn begins_by_default(&mut self, view: &dyn View, bucket: &query::Bucket) -> meta::Result<bool> {
+        let has_objects = view.cursor(TreeId::Objects(bucket.id))?.next()?.is_some();
+        let has_room = query::snapshot_count(view)? < DEFAULT_TOTAL_MAX;
+        self.left_out += usize::from(has_objects && !has_room);
+        Ok(has_objects && has_room)
     }
 
     fn delete(&mut self, bucket: &query::Bucket, snapshot: &SnapshotRecord, reason: DropReason) {

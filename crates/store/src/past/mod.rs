@@ -1,6 +1,8 @@
 //! [`Past`]: snapshots of buckets, and the restores and forks that are made of them. Each is one command, whatever the
-//! bucket holds. `keys` compares, restores and merges key by key; `schedule` says which snapshots to take and to keep.
+//! bucket holds. `keys` compares, restores and merges key by key; `schedule` says which snapshots to take and to keep,
+//! and `held` how much space they take.
 
+mod held;
 mod keys;
 mod schedule;
 
@@ -11,6 +13,8 @@ pub use meta::query::{ChangePage, ChangedKey, KeySelection};
 pub use meta::record::SnapshotKind;
 use meta::{Command, View, level, query};
 
+pub use self::held::Held;
+pub(crate) use self::held::HeldCache;
 pub use self::keys::{Conflicts, Fate, Plan};
 pub use self::schedule::{Schedule, is_time_name, time_name};
 use crate::bucket::{Bucket, BucketId, NewBucket, SNAPSHOT_SEPARATOR, Usage};
@@ -43,6 +47,8 @@ pub struct SnapshotSize {
     pub usage: Usage,
     /// Bytes that deleting it alone frees at most; `None` where too much has changed to count them.
     pub frees: Option<u64>,
+    /// As [`Held::bytes`].
+    pub holds: u64,
 }
 
 impl Snapshot {
@@ -66,6 +72,8 @@ impl Snapshot {
 #[derive(Clone, Copy)]
 pub struct Past<'a> {
     pub(crate) metadata: &'a Metadata,
+    pub(crate) default_schedule: Option<&'a Schedule>,
+    pub(crate) held: &'a HeldCache,
 }
 
 impl Past<'_> {
@@ -134,7 +142,8 @@ impl Past<'_> {
     /// Only ours.
     pub async fn schedule(self, bucket: &Bucket) -> Result<Option<Schedule>> {
         let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
-        self.metadata.ask_little(reading, move |view| Schedule::of(view, id)).await
+        let default = self.default_schedule.cloned();
+        self.metadata.ask_little(reading, move |view| Schedule::of(view, id, default.as_ref())).await
     }
 
     /// Sets the schedule of a bucket, or removes it: the snapshots that it took stay then.
@@ -143,8 +152,10 @@ impl Past<'_> {
     ///
     /// `NoSuchBucket`.
     pub async fn set_schedule(self, bucket: &Bucket, schedule: Option<&Schedule>) -> Result<()> {
-        level::require(self.metadata.read_since(bucket.found_at).await?.view.as_ref(), level::OWN_MANIFESTS)?;
-        let value = schedule.map(|schedule| schedule.text().as_bytes().to_vec());
+        let view = self.metadata.read_since(bucket.found_at).await?.view;
+        level::require(view.as_ref(), level::OWN_MANIFESTS)?;
+        let off = (level::LASTING_SNAPSHOTS <= view.level()).then_some(Schedule::OFF);
+        let value = schedule.map(Schedule::text).or(off).map(|text| text.as_bytes().to_vec());
         let command = SetBucketConfiguration { bucket: bucket.id, kind: Schedule::KIND, value };
         self.propose(Command::SetBucketConfiguration(command)).await
     }
@@ -180,15 +191,27 @@ impl Past<'_> {
 
 /// What each state of a bucket holds but the last, which is the present.
 fn sizes(view: &dyn View, states: &[BucketId]) -> meta::Result<Vec<SnapshotSize>> {
-    let (mut sizes, mut left) = (Vec::new(), COMPARED_TOTAL_MAX);
+    let (mut sizes, mut left, mut left_for_held) = (Vec::new(), COMPARED_TOTAL_MAX, COMPARED_TOTAL_MAX);
     for (position, pair) in states.windows(2).enumerate() {
         let neighbours: Vec<BucketId> = states[..position].last().copied().into_iter().chain([pair[1]]).collect();
-        let mut budget = left.min(COMPARED_MAX);
-        left -= budget;
-        let frees = query::exclusive_bytes(view, pair[0], &neighbours, &mut budget)?;
-        left += budget;
+        let frees = exclusive_bytes(view, pair[0], &neighbours, &mut left)?;
+        let holds = held::bytes(view, pair[0], pair[1], &mut left_for_held)?;
         let summary = query::bucket_usage(view, pair[0])?;
-        sizes.push(SnapshotSize { usage: Usage { objects: summary.objects, bytes: summary.bytes }, frees });
+        sizes.push(SnapshotSize { usage: Usage { objects: summary.objects, bytes: summary.bytes }, frees, holds });
     }
     Ok(sizes)
+}
+
+/// As [`query::exclusive_bytes`], with no more of what is `left` than one snapshot may take.
+fn exclusive_bytes(
+    view: &dyn View,
+    snapshot: BucketId,
+    neighbours: &[BucketId],
+    left: &mut usize,
+) -> meta::Result<Option<u64>> {
+    let mut budget = COMPARED_MAX.min(*left);
+    *left -= budget;
+    let bytes = query::exclusive_bytes(view, snapshot, neighbours, &mut budget);
+    *left += budget;
+    bytes
 }

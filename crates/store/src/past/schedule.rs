@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use env::UnixMillis;
-use meta::{View, query};
+use meta::{View, level, query};
 use time::OffsetDateTime;
 
 use crate::bucket::{BucketId, ConfigurationKind};
@@ -63,6 +63,9 @@ impl Schedule {
     /// Which configuration of a bucket it is.
     pub(crate) const KIND: ConfigurationKind = ConfigurationKind::new(29).expect("not zero");
 
+    /// What a bucket has in its place that wants none, whatever the default.
+    pub(crate) const OFF: &str = "off";
+
     /// Reads rules between spaces.
     ///
     /// # Errors
@@ -98,9 +101,17 @@ impl Schedule {
         (!rules.is_empty() && words.len() <= WORD_COUNT_MAX).then(|| Self { text: words.join(" "), rules, lock_millis })
     }
 
-    /// The schedule of a bucket.
-    pub(crate) fn of(view: &dyn View, bucket: BucketId) -> meta::Result<Option<Self>> {
-        let Some(stored) = query::bucket_configuration(view, bucket, Self::KIND)? else { return Ok(None) };
+    /// The schedule of a bucket: its own, or else the `default`. That is not for forks, which are to leave nothing behind.
+    pub(crate) fn of(view: &dyn View, bucket: BucketId, default: Option<&Self>) -> meta::Result<Option<Self>> {
+        let Some(record) = query::bucket_by_id(view, bucket)? else { return Ok(None) };
+        let Some(stored) = query::bucket_configuration(view, bucket, Self::KIND)? else {
+            return Ok(default
+                .filter(|_| level::LASTING_SNAPSHOTS <= view.level() && record.origin.is_none())
+                .cloned());
+        };
+        if stored == Self::OFF {
+            return Ok(None);
+        }
         let schedule = std::str::from_utf8(&stored).ok().and_then(Self::read);
         schedule.map(Some).ok_or(meta::Error::Inconsistent("the schedule of a bucket cannot be read"))
     }
