@@ -34,6 +34,8 @@ pub struct Snapshot {
     pub bytes: Option<u64>,
     /// The bytes that deleting it frees at most, likewise, if they could be counted.
     pub frees: Option<u64>,
+    /// The bytes that it has and the next state of its bucket has not, at most; likewise.
+    pub holds: Option<u64>,
 }
 
 /// The kind of a snapshot that was taken before a restore or a merge.

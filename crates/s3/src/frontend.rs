@@ -38,6 +38,7 @@ use crate::request::{Origin, Request};
 use crate::response::{self, ErrorContext, Response};
 use crate::settings::{Settings, SettingsCache};
 use crate::signed::Signer;
+use crate::storage_full::Insight;
 use crate::target::{Target, is_accelerated, name_of_host};
 use crate::trace::RequestTrace;
 
@@ -238,7 +239,11 @@ impl Frontend {
         request.context.operation(operation);
         let Authorization { may_list, charged } = self.authorize(&mut request).await?;
         request.may_list = may_list;
-        let mut answer = operation.run(self, request).await.map_err(|error| hide_missing(error, may_list))?;
+        let insight = Insight::of(&request);
+        let mut answer = match operation.run(self, request).await {
+            Err(error) if error.code() == ErrorCode::StorageFull => return Err(insight.storage_full(self).await),
+            answer => answer.map_err(|error| hide_missing(error, may_list))?,
+        };
         if charged {
             response::set(answer.headers_mut(), HeaderName::from_static("x-amz-request-charged"), "requester");
         }

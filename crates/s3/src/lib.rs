@@ -38,6 +38,7 @@ mod response;
 mod serve;
 mod settings;
 mod signed;
+mod storage_full;
 mod target;
 mod tls;
 mod trace;

@@ -3,7 +3,7 @@
 use http::header::HOST;
 use http::request::Parts;
 use s3_wire::{is_valid_bucket_name, uri};
-use store::bucket::SNAPSHOT_SEPARATOR;
+use store::bucket::{SNAPSHOT_SEPARATOR, deleted};
 
 use crate::error::{Error, ErrorCode, Result};
 
@@ -61,7 +61,7 @@ impl Target {
         if bucket.is_empty() {
             return if key.is_empty() { Ok(Self::Service) } else { Err(invalid_name(&bucket)) };
         }
-        if !is_valid_bucket_name(&bucket) && snapshot_name(&bucket).is_none() {
+        if !names_bucket(&bucket) && snapshot_name(&bucket).is_none() {
             return Err(invalid_name(&bucket));
         }
         if key.is_empty() {
@@ -88,6 +88,11 @@ impl Target {
     }
 }
 
+/// Whether a bucket can have this name, or one that is deleted.
+fn names_bucket(name: &str) -> bool {
+    is_valid_bucket_name(deleted::former_name(name).unwrap_or(name))
+}
+
 /// Most letters of the name that a snapshot has among those of its bucket.
 const SNAPSHOT_NAME_SIZE_MAX: usize = 40;
 
@@ -99,7 +104,7 @@ pub(crate) fn snapshot_name(name: &str) -> Option<(&str, &str)> {
     let has_letters = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     // SDKs take some names with two dashes in a row for those of other kinds of buckets.
     let has_dashes_within = !name.starts_with('-') && !name.ends_with('-') && !name.contains("--");
-    (is_valid_bucket_name(bucket) && has_length && has_letters && has_dashes_within).then_some((bucket, name))
+    (names_bucket(bucket) && has_length && has_letters && has_dashes_within).then_some((bucket, name))
 }
 
 /// Refuses a key that is too long.

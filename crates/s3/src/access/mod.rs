@@ -126,6 +126,7 @@ impl Frontend {
 
     async fn with_settings(&self, bucket: Bucket) -> Result<BucketAccess> {
         let settings = match bucket.snapshot_of {
+            _ if bucket.is_deleted() => Arc::new(Settings::of_deleted(&self.store, &bucket).await?),
             Some(_) => self.settings.settings(&self.store, &self.store.buckets().source_of(&bucket).await?).await?,
             None => self.settings.settings(&self.store, &bucket).await?,
         };
@@ -426,7 +427,12 @@ impl Frontend {
             bucket_tags: access.and_then(|access| access.settings.deciding_tags()),
         };
         let principal = &request.caller.principal;
-        let in_snapshot = access.map(|access| &access.bucket).filter(|bucket| bucket.snapshot_of.is_some());
+        let in_snapshot =
+            access.map(|access| &access.bucket).filter(|bucket| bucket.snapshot_of.is_some() || bucket.is_deleted());
+        if let Some(deleted) = in_snapshot.filter(|bucket| bucket.is_deleted() && action != Action::ForkBucket) {
+            // Its policy is gone, and with it what that denied.
+            self.decide(request, resource_context, Action::ForkBucket, &deleted.name)?;
+        }
         let in_bucket = in_snapshot.map(|bucket| (snapshot::action(action), snapshot::resource(bucket, resource)));
         let (action, resource) =
             in_bucket.as_ref().map_or((action, resource), |(action, resource)| (*action, resource.as_str()));

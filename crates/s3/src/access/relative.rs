@@ -2,7 +2,7 @@
 
 use iam::{AccessRequest, Action, Resource, may_exclude_objects};
 
-use super::{BucketAccess, ConditionContext, ResourceContext, check_payer, resource_name, snapshot};
+use super::{BucketAccess, ConditionContext, ResourceContext, check_payer, resource_name};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
@@ -58,7 +58,7 @@ impl Frontend {
             let resource_context = ResourceContext { access: Some(access), object: None };
             self.check(request, resource_context, Action::GetObjectVersion, &resource_name(&bucket.name, Some(key)))?;
         }
-        let name = bucket.snapshot_of.map_or_else(|| bucket.name.clone(), |_| snapshot::resource(bucket, &bucket.name));
+        let name = bucket.plain_name();
         let context = ConditionContext {
             request,
             region: &self.config.region,
@@ -70,8 +70,8 @@ impl Frontend {
         };
         let principal = &request.caller.principal;
         let is_partial = [Action::GetObject, Action::GetObjectVersion].into_iter().any(|action| {
-            let asked = AccessRequest { principal, action, resource: Resource::S3(&name), context: &context };
-            may_exclude_objects(&asked, &name, &request.caller.policies(), &access.policies())
+            let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
+            may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
         });
         if is_partial {
             let message = format!("This takes all objects of {name}, and a policy may keep you from reading some.");

@@ -1,7 +1,7 @@
 //! Who may look into a snapshot: who may read the versions of its bucket, by what is configured there today.
 
 use iam::Action;
-use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
+use store::bucket::Bucket;
 
 use crate::error::{Error, ErrorCode, Result};
 
@@ -23,9 +23,8 @@ pub(super) fn action(action: Action) -> Action {
 
 /// What policies call something in `snapshot`: as they call it in its bucket.
 pub(super) fn resource(snapshot: &Bucket, resource: &str) -> String {
-    let (bucket, _) = snapshot.name.rsplit_once(SNAPSHOT_SEPARATOR).unwrap_or((&snapshot.name, ""));
     let inside = resource.strip_prefix(&snapshot.name).unwrap_or_default();
-    format!("{bucket}{inside}")
+    format!("{}{inside}", snapshot.plain_name())
 }
 
 /// Refuses what would change a snapshot, before its body is read.

@@ -8,7 +8,7 @@ use http::{HeaderName, StatusCode};
 use iam::acl::Acl;
 use iam::{Action, ObjectOwnership};
 use s3_wire::xml::{Element, Writer};
-use store::bucket::{Bucket, ConfigurationKind, NewBucket, SNAPSHOT_SEPARATOR};
+use store::bucket::{Bucket, ConfigurationKind, NewBucket, SNAPSHOT_SEPARATOR, deleted};
 
 use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
@@ -28,6 +28,9 @@ const REGION_CLASSIC: &str = "us-east-1";
 
 /// CreateBucket.
 pub(super) async fn create_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    if request.bucket().starts_with(deleted::PREFIX) {
+        return Err(Error::new(ErrorCode::InvalidBucketName).detail("BucketName", request.bucket()));
+    }
     let body = request.body.read_whole(&frontend.buffered_bodies, CONFIGURATION_SIZE_MAX).await?;
     digest::check_declared(&request.headers, &mut request.body, &body)?;
     let configuration = read_configuration(&body, frontend.config.own_region());

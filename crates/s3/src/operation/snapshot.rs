@@ -157,5 +157,6 @@ fn encode(frontend: &Frontend, snapshot: &Snapshot, size: Option<SnapshotSize>) 
         objects: size.map(|size| size.usage.objects),
         bytes: size.map(|size| size.usage.bytes),
         frees: size.and_then(|size| size.frees),
+        holds: size.map(|size| size.holds),
     }
 }

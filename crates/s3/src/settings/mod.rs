@@ -72,6 +72,18 @@ impl Settings {
         self.acl.clone().unwrap_or_else(|| Acl::private(&bucket.owner))
     }
 
+    /// What still counts for a deleted bucket and its snapshots: the tags by which policies of users decide, and what a
+    /// fork inherits.
+    pub(crate) async fn of_deleted(store: &Store, bucket: &Bucket) -> Result<Self> {
+        let bucket = &Bucket { id: bucket.snapshot_of.unwrap_or(bucket.id), ..bucket.clone() };
+        Ok(Self {
+            tags: read(store, bucket).await?,
+            abac: read(store, bucket).await?,
+            encryption: read(store, bucket).await?,
+            ..Self::default()
+        })
+    }
+
     async fn load(store: &Store, bucket: &Bucket) -> Result<Self> {
         Ok(Self {
             policy: read(store, bucket).await?,

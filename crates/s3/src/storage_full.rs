@@ -1,0 +1,59 @@
+//! Telling a client whose write finds no space which snapshots hold some.
+
+use store::past::Held;
+
+use crate::error::{Error, ErrorCode};
+use crate::frontend::Frontend;
+use crate::request::Request;
+
+/// Snapshots that the message names.
+const NAMED_MAX: usize = 5;
+
+/// Whose snapshots the sender of a request may be told of.
+pub(crate) enum Insight {
+    /// Those of the account with this canonical id.
+    Account(String),
+    /// Those of one bucket.
+    Bucket(store::bucket::BucketId),
+    Nothing,
+}
+
+impl Insight {
+    /// Of a request that has been let in.
+    pub(crate) fn of(request: &Request) -> Self {
+        let account = request.caller.account.canonical_id();
+        match &request.access {
+            _ if request.caller.principal.is_root() => Self::Account(account.to_owned()),
+            Some(access)
+                if request.may_list && request.caller.principal.canonical_id() == Some(&access.bucket.owner) =>
+            {
+                Self::Bucket(access.bucket.id)
+            }
+            _ => Self::Nothing,
+        }
+    }
+
+    fn covers(&self, Held { snapshot, .. }: &Held) -> bool {
+        match self {
+            Self::Account(owner) => snapshot.bucket.owner == *owner,
+            Self::Bucket(bucket) => snapshot.bucket.snapshot_of == Some(*bucket),
+            Self::Nothing => false,
+        }
+    }
+
+    /// The error of a write for which there is no space.
+    pub(crate) async fn storage_full(self, frontend: &Frontend) -> Error {
+        let (plain, held) = (Error::new(ErrorCode::StorageFull), frontend.store.past().held_lately().await);
+        let name = |held: &Held| format!("{} (up to {} MiB)", held.snapshot.bucket.name, held.bytes.div_ceil(1 << 20));
+        let named: Vec<String> = held.iter().filter(|held| self.covers(held)).take(NAMED_MAX).map(name).collect();
+        if named.is_empty() {
+            return plain;
+        }
+        let message = format!(
+            "{} Snapshots hold deleted and overwritten data: {}. `stonecrop admin held` lists all.",
+            plain.message(),
+            named.join(", ")
+        );
+        Error::with_message(ErrorCode::StorageFull, message)
+    }
+}
