@@ -1,13 +1,14 @@
 """A full disk refuses what it cannot keep, goes on with all else, and recovers by itself when space returns."""
 
 import os
+import shutil
 import subprocess
 import time
 
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import Server, body, wait_until
+from stonecrop import Server, admin, body, wait_until
 
 MIB = 1 << 20
 NAMESPACE = ["unshare", "--mount", "--propagation", "private", *([] if os.geteuid() == 0 else ["--user", "--map-root-user"])]
@@ -79,6 +80,27 @@ def test_a_disk_filled_with_objects_goes_on_with_all_but_new_ones(small, size):
 
     wait_until(lambda: not refused_as_full(s3, body(3_000_000)), what="room for new objects after the deletes")
     assert s3.get_object(Bucket="full", Key="probe")["Body"].read() == body(3_000_000)
+    small.stop()
+
+
+def test_a_disk_that_a_snapshot_fills_says_so_and_has_space_when_it_is_deleted(small):
+    s3, old = small.client(), [f"old-{number}" for number in range(12)]
+    for key in old:
+        s3.put_object(Bucket="full", Key=key, Body=body(3 * MIB))
+    s3.create_bucket(Bucket="full--at-old")
+    s3.delete_objects(Bucket="full", Delete={"Objects": [{"Key": key} for key in old]})
+    fill(s3, 3 * MIB)
+    with pytest.raises(ClientError, match=r"full--at-old \(up to 36 MiB\)"):
+        s3.put_object(Bucket="full", Key="more", Body=body(6 * MIB))
+    assert admin(small.admin_port, "held").stdout.splitlines()[1].split()[::3] == [b"36.0", b"full--at-old"]
+
+    def free():
+        return shutil.disk_usage(os.path.dirname(small.ballast)).free
+
+    before = free()
+    s3.delete_bucket(Bucket="full--at-old")
+    wait_until(lambda: before + 24 * MIB < free(), what="the space of the snapshot, without being asked for it")
+    wait_until(lambda: not refused_as_full(s3, body(3 * MIB)), what="room for new objects")
     small.stop()
 
 

@@ -111,7 +111,7 @@ def test_names_that_no_snapshot_can_have_are_refused(client, bucket):
     assert refused(client.create_bucket, Bucket="no-such-bucket--at-x") == (404, "NoSuchBucket")
     assert refused(client.create_bucket, Bucket=f"{bucket}--at-x.y") == (400, "InvalidBucketName")
     assert refused(client.create_bucket, Bucket=f"{taken}--at-y") == (405, "MethodNotAllowed")
-    assert refused(client.delete_bucket, Bucket=bucket) == (409, "BucketNotEmpty")
+    assert refused(client.create_bucket, Bucket=f"deleted_{bucket}_1") == (400, "InvalidBucketName")
     client.delete_bucket(Bucket=taken)
     client.delete_bucket(Bucket=bucket)
 

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import urllib.error
 import urllib.request
+from datetime import datetime
 
 import pytest
 from botocore.auth import S3SigV4Auth
@@ -165,10 +166,71 @@ def test_nobody_deletes_a_locked_snapshot(run, s3, bucket):
     run("snapshot", "delete", bucket, "safe", "--yes", code=1, said="locked")
     run("snapshot", "lock", bucket, "safe", "1h", "--yes", code=1, said="nobody can shorten")
     assert "locked until" in run("snapshot", "lock", bucket, "safe", "2d", "--yes")
-    run("rb", f"s3://{bucket}", "--with-objects", "--yes", code=1, said="has snapshots")
     assert run.json("snapshot", "delete", bucket, "--older-than", "1d", "--yes") == []
     assert len(run.json("snapshot", "delete", bucket, "--older-than", "0s", "--yes")) == 2
     assert [found["name"] for found in run.json("snapshot", "list", bucket)] == ["safe"]
+    run("rb", f"s3://{bucket}", "--with-objects", "--yes")
+    [left] = run.json("snapshot", "list", bucket, "--deleted")
+    assert code(s3.delete_bucket, Bucket=left["bucket"]) == "AccessDenied"
+
+
+def test_a_thief_who_deletes_a_bucket_leaves_its_snapshots(server, run, s3, bucket):
+    spoiled, arn = spoil(s3, bucket), f"arn:aws:s3:::{bucket}"
+    run("snapshot", "create", bucket, "--name", "brief", "--expire", "1h")
+    root = Identity(server, ACCESS_KEY, SECRET_KEY)
+    thief = root.user(f"{bucket}-thief", allow("s3:*")).s3
+    s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "class", "Value": "secret"}]})
+    s3.put_bucket_abac(Bucket=bucket, AbacStatus={"Status": "Enabled"})
+    thief.put_bucket_policy(Bucket=bucket, Policy=policy(deny("s3:GetObjectVersion", f"{arn}/*", Principal="*")))
+    write(thief, bucket, dict.fromkeys(spoiled))
+    thief.delete_bucket(Bucket=bucket)
+    assert not [found for found in s3.list_buckets()["Buckets"] if f"{bucket}_" in f"{found['Name']}_"]
+    thief.create_bucket(Bucket=bucket)
+    assert run.json("snapshot", "list", bucket) == []
+
+    good, brief = run.json("snapshot", "list", bucket, "--deleted")
+    deleted = good["bucket"].removesuffix("--at-good")
+    assert f"s3://{deleted}:" in run("snapshot", "list", "--deleted")
+    assert good["expires"] is None
+    assert (datetime.fromisoformat(brief["expires"][:19]) - datetime.fromisoformat(brief["taken"][:19])).days == 7
+    assert code(thief.delete_bucket, Bucket=good["bucket"]) == code(read, thief, good["bucket"], "a/small") == "AccessDenied"
+    helper = root.user(f"{bucket}-helper", allow("*", [arn, f"{arn}/*"]), deny("s3:*", f"{arn}/b/*")).s3
+    assert [code(read, helper, good["bucket"], key) for key in ("a/small", "b/same")] == [None, "AccessDenied"]
+    other = root.user(f"{bucket}-other", allow("*"), deny("*", Condition={"StringEquals": {"aws:ResourceTag/class": "secret"}})).s3
+    assert code(read, other, good["bucket"], "a/small") == "AccessDenied"
+    assert code(s3.put_object, Bucket=deleted, Key="key") == "NoSuchBucket"
+
+    assert admin(server.admin_port, "reclaim").returncode == 0
+    run("fork", bucket, f"{bucket}-last", "--deleted")
+    run("fork", bucket, f"{bucket}-good", "--deleted", "--at", "good")
+    run("fork", bucket, f"{bucket}-none", "--deleted", "--at", "bad", code=1, said="has no snapshot bad")
+    assert "will be free" in run("snapshot", "delete", deleted, "good", "brief", "--yes")
+    assert s3.list_buckets(Prefix=deleted)["Buckets"] == []
+    assert (contents(s3, f"{bucket}-last"), contents(s3, f"{bucket}-good")) == (spoiled, FIRST)
+
+
+def test_the_default_schedule_is_for_buckets_that_say_nothing(make_server, tmp_path):
+    own = make_server(flags=["--snapshots", "every:1s:1m", "--lifecycle-day", "2"]).start()
+    s3, run = own.client(), Commands(tmp_path, own.endpoint)
+    run("mb", "s3://empty", "s3://off", "s3://plain")
+    run("snapshot", "schedule", "off", "off")
+    run("fork", "plain", "fork")
+    assert "every:1s:1m" in run("snapshot", "schedule", "plain")
+
+    def is_kept(bucket):
+        return any(found["objects"] for found in run.json("snapshot", "list", bucket))
+
+    for bucket in ("fork", "off", "plain"):
+        write(s3, bucket, {"key": b"new"})
+    wait_until(lambda: is_kept("plain"), what="a snapshot by the default schedule")
+    assert not is_kept("off") and not is_kept("fork")
+    assert run.json("snapshot", "list", "empty") == []
+
+
+def test_a_diff_shows_renames(run, s3, bucket):
+    spoil(s3, bucket)
+    assert run("diff", f"{bucket}--at-good/a/", f"{bucket}/a/", code=1) == "deleted   a/large\nadded     a/new\nreplaced  a/small\n"
+    assert run("diff", "--renames", f"{bucket}--at-good/a/", f"{bucket}/a/", code=1) == "renamed   a/large -> a/new\nreplaced  a/small\n"
 
 
 def test_a_schedule_takes_and_deletes_snapshots_and_others_expire(run, s3, bucket):
@@ -234,7 +296,7 @@ def test_a_merge_stops_at_conflicts_until_a_side_wins(run, s3, bucket):
     before = contents(s3, bucket)
     assert "1 added, 0 replaced, 1 deleted, 2 conflicts" in run("merge", fork, bucket, "--dry-run")
     assert run("merge", fork, bucket, code=1, said="nothing was merged") == "conflict  early\nconflict  late\n"
-    for side, early, late in [("source", b"fork", b"fork"), ("target", b"own", b"own"), ("newest", b"own", b"fork")]:
+    for side, early, late in [(fork, b"fork", b"fork"), ("target", b"own", b"own"), ("newest", b"own", b"fork")]:
         assert contents(s3, bucket) == before
         run("merge", fork, bucket, "--conflicts", side)
         assert contents(s3, bucket) == {"early": early, "late": late, "alike": b"both", "theirs": b"own", "new": LARGE}
@@ -306,6 +368,27 @@ def test_a_copy_shares_the_shards_of_its_source_until_both_are_gone(make_server)
         assert read(s3, name, "key") == LARGE
         s3.delete_object(Bucket=name, Key="key")
         assert json.loads(admin(own.admin_port, "reclaim", "--json").stdout) == {"writes": freed}
+
+
+def test_copied_parts_and_copies_of_multipart_objects_share_shards_too(make_server):
+    own = make_server().start()
+    s3, piece = own.client(), body(5 << 20)
+    s3.create_bucket(Bucket="one")
+    s3.put_object(Bucket="one", Key="piece", Body=piece, ChecksumAlgorithm="CRC32")
+    upload = {"Bucket": "one", "Key": "twice"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload, ChecksumAlgorithm="CRC32")["UploadId"]
+    parts = []
+    for number, more in [(1, {}), (2, {"CopySourceRange": f"bytes=0-{len(piece) - 1}"})]:
+        part = s3.upload_part_copy(**upload, PartNumber=number, CopySource="one/piece", **more)["CopyPartResult"]
+        parts.append({"PartNumber": number, "ETag": part["ETag"], "ChecksumCRC32": part["ChecksumCRC32"]})
+    tag = s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})["ETag"]
+    assert s3.copy_object(Bucket="one", Key="copy", CopySource="one/twice")["CopyObjectResult"]["ETag"] == tag
+    write(s3, "one", {"piece": None, "twice": None})
+    assert json.loads(admin(own.admin_port, "reclaim", "--json").stdout) == {"writes": 0}
+    assert contents(s3, "one") == {"copy": piece * 2}
+    own.stop()
+    checked = own.fsck("--json")
+    assert (checked.returncode, json.loads(checked.stdout)["segments"]) == (0, 1)
 
 
 def test_the_demo_ends_with_empty_disks():

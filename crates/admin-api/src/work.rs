@@ -196,6 +196,28 @@ pub struct Reclaimed {
     pub writes: Option<u64>,
 }
 
+/// What snapshots keep on the disks that their buckets no longer have.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Held {
+    /// Bytes that deleting all snapshots frees at most, without parity.
+    pub bytes: u64,
+    /// Those that keep anything, the largest first.
+    pub snapshots: Vec<HeldSnapshot>,
+}
+
+/// What one snapshot keeps.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HeldSnapshot {
+    /// Bytes that it has and the next state of its bucket has not, at most. Older snapshots may have them, too.
+    pub bytes: u64,
+    /// Until when nobody can delete it.
+    pub locked_until: Option<u64>,
+    /// Its name as a bucket.
+    pub snapshot: String,
+    /// When it was taken.
+    pub taken: u64,
+}
+
 /// Which nodes did not take an order that is for all of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Ordered {

@@ -54,7 +54,23 @@ impl Service {
     ///
     /// [`Error::Refused`] when the status is not a success; otherwise as the connection fails.
     pub async fn buckets(&self) -> Result<Vec<BucketEntry>> {
-        let answer = self.pool.ask(&Call::new(Method::GET, "/")).await?;
+        self.list_buckets("/".to_owned()).await
+    }
+
+    /// The buckets of the caller whose names start with `prefix`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn buckets_starting(&self, prefix: &str) -> Result<Vec<BucketEntry>> {
+        let mut buckets = self.list_buckets(format!("/?prefix={}", encode(prefix))).await?;
+        // Not every service knows the parameter.
+        buckets.retain(|bucket| bucket.name.starts_with(prefix));
+        Ok(buckets)
+    }
+
+    async fn list_buckets(&self, path: String) -> Result<Vec<BucketEntry>> {
+        let answer = self.pool.ask(&Call::new(Method::GET, path)).await?;
         let document = document(answer.body(), "ListAllMyBucketsResult", "ListBuckets")?;
         let lists = document.children("Buckets").flat_map(|list| list.children("Bucket"));
         Ok(lists

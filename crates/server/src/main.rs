@@ -62,6 +62,7 @@ fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Fsck(arguments) => fsck::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::Admin(arguments) => admin::run(&arguments),
+        Command::Reclaim(arguments) => admin::run(&arguments.into()),
         Command::Key(arguments) => keys::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
         Command::Shell(command) => shell::run(*command),

@@ -115,7 +115,9 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Re
         }
         ShellCommand::Diff(With { own, .. }) => {
             let compared = if own.checksum { Compared::Content } else { Compared::Size };
-            let count = if own.changes {
+            let count = if own.renames {
+                shell.past().diff_with_renames(&own.first, &own.second).await?
+            } else if own.changes || [&own.first, &own.second].iter().any(|name| shell.past().names_snapshot(name)) {
                 shell.past().diff_changes(&own.first, &own.second).await?
             } else {
                 shell.diff(&own.first, &own.second, compared).await?
@@ -174,6 +176,9 @@ async fn travel(past: &Past, command: PastCommand) -> shell::Result<()> {
             let (to, mode, consent) = (own.to.filter(|_| !own.undo), mode(own.dry_run), consent(own.yes));
             past.restore(&own.place, &RestoreOptions { to, keeps_lifecycle: own.keep_lifecycle, mode, consent }).await
         }
+        PastCommand::Fork(With { own, .. }) if own.deleted => {
+            past.fork_deleted(&own.bucket, &own.fork, own.at.as_deref()).await
+        }
         PastCommand::Fork(With { own, .. }) => past.fork(&own.bucket, &own.fork, own.at.as_deref()).await,
         PastCommand::Merge(With { own, .. }) => {
             past.merge(&own.source, &own.target, own.conflicts, mode(own.dry_run)).await
@@ -186,7 +191,10 @@ async fn snapshot(past: &Past, command: SnapshotCommand) -> shell::Result<()> {
         SnapshotCommand::Create(With { own, .. }) => {
             past.take_snapshot(&own.bucket, own.name, (own.lock, own.expire), consent(own.yes)).await
         }
-        SnapshotCommand::List(With { own, .. }) => past.list_snapshots(&own.bucket).await,
+        SnapshotCommand::List(With { own, .. }) => match own.bucket {
+            Some(bucket) if !own.deleted => past.list_snapshots(&bucket).await,
+            bucket => past.list_deleted(bucket.as_deref()).await,
+        },
         SnapshotCommand::Delete(With { own, .. }) => {
             past.delete_snapshots(&own.bucket, (&own.names, own.older_than), mode(own.dry_run), consent(own.yes)).await
         }

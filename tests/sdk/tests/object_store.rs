@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test's helpers fail as its tests do")]
 
+use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
@@ -23,32 +24,39 @@ async fn connect() -> (Server, AmazonS3) {
     // The client refuses to be made without a provider, for plain HTTP too. All but the first call find one installed.
     drop(rustls::crypto::ring::default_provider().install_default());
     let server = Server::start().await.unwrap();
-    let store = AmazonS3Builder::new()
+    let store = open(&server, server.bucket());
+    ask_of_bucket(&store, http::Method::PUT).await;
+    (server, store)
+}
+
+fn open(server: &Server, bucket: &str) -> AmazonS3 {
+    AmazonS3Builder::new()
         .with_endpoint(server.endpoint())
         .with_allow_http(true)
         .with_region("us-east-1")
-        .with_bucket_name(server.bucket())
+        .with_bucket_name(bucket)
         .with_access_key_id(ACCESS_KEY)
         .with_secret_access_key(SECRET_KEY)
         .with_conditional_put(S3ConditionalPut::ETagMatch)
         .with_copy_if_not_exists(S3CopyIfNotExists::Multipart)
         .build()
-        .unwrap();
-    create_bucket(&store).await;
-    (server, store)
+        .unwrap()
 }
 
-/// `object_store` has no call that creates buckets, but it signs the URL that does.
-async fn create_bucket(store: &AmazonS3) {
-    let url = store.signed_url(http::Method::PUT, &Path::from(""), Duration::from_secs(60)).await.unwrap();
+/// `object_store` has no call that creates or deletes buckets, but it signs the URL that does.
+async fn ask_of_bucket(store: &AmazonS3, method: http::Method) {
+    let url = store.signed_url(method.clone(), &Path::from(""), Duration::from_secs(60)).await.unwrap();
     let host = format!("{}:{}", url.host_str().unwrap(), url.port().unwrap());
     let mut connection = TcpStream::connect(&host).unwrap();
     let (path, query) = (url.path(), url.query().unwrap());
-    write!(connection, "PUT {path}?{query} HTTP/1.1\r\nHost: {host}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
-        .unwrap();
+    write!(
+        connection,
+        "{method} {path}?{query} HTTP/1.1\r\nHost: {host}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+    )
+    .unwrap();
     let mut answer = String::new();
     connection.read_to_string(&mut answer).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    assert!(answer.starts_with("HTTP/1.1 20"), "{answer}");
 }
 
 fn content(size: usize) -> Bytes {
@@ -194,4 +202,39 @@ async fn copies_that_must_not_overwrite_and_uploads_that_are_given_up() {
     store.delete(&source).await.unwrap();
     let left: Vec<_> = store.list(None).map_ok(|meta| meta.location.to_string()).try_collect().await.unwrap();
     assert_eq!(left, ["free", "taken"]);
+}
+
+async fn contents(store: &AmazonS3) -> BTreeMap<Path, Bytes> {
+    let read = |path: Path| async move { Ok((path.clone(), store.get(&path).await?.bytes().await?)) };
+    store.list(None).and_then(|object| read(object.location)).try_collect().await.unwrap()
+}
+
+async fn replace_contents(store: &AmazonS3, wanted: &BTreeMap<Path, Bytes>) {
+    for path in contents(store).await.keys().filter(|path| !wanted.contains_key(path)) {
+        store.delete(path).await.unwrap();
+    }
+    for (path, body) in wanted {
+        store.put(path, body.clone().into()).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_bucket_is_recovered_from_ransomware_through_the_names_of_snapshots() {
+    let (server, store) = connect().await;
+    let [good, bad] = ["good", "bad"].map(|name| open(&server, &format!("{}--at-{name}", server.bucket())));
+    let photos = BTreeMap::from([("large".into(), content(300_000)), ("folder/small".into(), content(9))]);
+    let ruins = BTreeMap::from([("large".into(), content(200_000)), ("PAY".into(), content(7))]);
+    for (snapshot, state) in [(&good, &photos), (&bad, &ruins)] {
+        replace_contents(&store, state).await;
+        ask_of_bucket(snapshot, http::Method::PUT).await;
+    }
+    for (snapshot, expected) in [(&good, &photos), (&bad, &ruins), (&good, &photos)] {
+        replace_contents(&store, &contents(snapshot).await).await;
+        assert!(contents(&store).await == *expected);
+    }
+    for snapshot in [&good, &bad] {
+        ask_of_bucket(snapshot, http::Method::DELETE).await;
+        assert!(matches!(snapshot.get(&"large".into()).await, Err(Error::NotFound { .. })));
+    }
+    assert!(contents(&store).await == photos);
 }

@@ -10,9 +10,6 @@ use identity::AccountEntry;
 use super::{AdminState, Answer, Sent};
 use crate::refused::Refused;
 
-/// Buckets that are looked at at once.
-const PAGE: usize = 1000;
-
 /// All accounts with their ids.
 #[utoipa::path(get, path = "/admin/v2/accounts", tag = "accounts", responses((status = 200, body = Accounts)))]
 pub(crate) async fn list_accounts(State(state): State<AdminState>) -> Answer<Accounts> {
@@ -65,19 +62,17 @@ pub(crate) async fn remove_account(
     Ok(Json(ChangedAccount { account: name }))
 }
 
-/// The name of some bucket that the account with this canonical id owns.
+/// The name of some bucket that the account with this canonical id owns, or of a deleted one that has left snapshots.
 async fn owned_bucket(state: &AdminState, owner: &str) -> store::Result<Option<String>> {
-    let mut after: Option<String> = None;
-    loop {
-        let page = state.store.buckets().list("", after.as_deref(), PAGE).await?;
-        if let Some(own) = page.iter().find(|bucket| bucket.owner == owner) {
-            return Ok(Some(own.name.clone()));
+    for prefix in ["", store::bucket::deleted::PREFIX] {
+        let owner = owner.to_owned();
+        if let Some(own) =
+            state.store.buckets().list_where(move |bucket| bucket.owner == owner, prefix, None, 1).await?.pop()
+        {
+            return Ok(Some(own.name));
         }
-        if page.len() < PAGE {
-            return Ok(None);
-        }
-        after = page.last().map(|bucket| bucket.name.clone());
     }
+    Ok(None)
 }
 
 fn describe(entry: &AccountEntry) -> Account {

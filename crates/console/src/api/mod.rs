@@ -98,6 +98,7 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(work::start_heal))
         .routes(routes!(work::stop_heal))
         .routes(routes!(work::reclaim))
+        .routes(routes!(work::held))
         .routes(routes!(work::rebalance_status))
         .routes(routes!(work::pause_rebalance))
         .routes(routes!(work::resume_rebalance))

@@ -1,6 +1,6 @@
 //! Background work as operators see and order it: repair, moves and scrubs.
 
-use admin_api::work::{Done, HealStatus, Ordered, RebalanceStatus, Reclaimed, ScrubStatus};
+use admin_api::work::{Done, HealStatus, Held, HeldSnapshot, Ordered, RebalanceStatus, Reclaimed, ScrubStatus};
 use axum::Json;
 use axum::extract::State;
 use cluster::Work;
@@ -33,6 +33,20 @@ pub(crate) async fn stop_heal(State(state): State<AdminState>) -> Answer<Done> {
 #[utoipa::path(post, path = "/admin/v2/reclaim", tag = "work", responses((status = 200, body = Reclaimed)))]
 pub(crate) async fn reclaim(State(state): State<AdminState>) -> Answer<Reclaimed> {
     Ok(Json(Reclaimed { writes: state.maintenance.reclaimer().order().await }))
+}
+
+/// Which snapshots keep how much on the disks that their buckets no longer have.
+#[utoipa::path(get, path = "/admin/v2/held", tag = "work", responses((status = 200, body = Held)))]
+pub(crate) async fn held(State(state): State<AdminState>) -> Answer<Held> {
+    let now = state.cluster.proven_time();
+    let told = |store::past::Held { snapshot, bytes }| HeldSnapshot {
+        bytes,
+        locked_until: snapshot.locked_until.filter(|until| now < *until).map(|until| until.0),
+        snapshot: snapshot.bucket.name,
+        taken: snapshot.bucket.created.0,
+    };
+    let snapshots: Vec<_> = state.store.past().held().await?.into_iter().map(told).collect();
+    Ok(Json(Held { bytes: snapshots.iter().map(|held| held.bytes).fold(0, u64::saturating_add), snapshots }))
 }
 
 /// What is moved to where it belongs.

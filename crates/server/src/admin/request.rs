@@ -71,6 +71,7 @@ impl Request {
             AdminCommand::Rebalance(RebalanceAction::Resume(_)) => Self::post("rebalance/resume"),
             AdminCommand::Scrub(ScrubAction::Status(_)) => Self::get("scrub"),
             AdminCommand::Scrub(ScrubAction::Start) => Self::post("scrub/start"),
+            AdminCommand::Held => Self::get("held"),
             AdminCommand::Reclaim => Self::post("reclaim"),
             AdminCommand::Upgrade(UpgradeAction::Status) => Self::get("upgrade"),
             AdminCommand::Upgrade(UpgradeAction::Finish) => Self::post("upgrade/finish"),

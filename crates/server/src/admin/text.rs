@@ -30,6 +30,7 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         AdminCommand::Heal(action) => work::heal(action, answer)?,
         AdminCommand::Rebalance(action) => work::rebalance(action, answer)?,
         AdminCommand::Scrub(action) => work::scrub(action, answer)?,
+        AdminCommand::Held => work::held(&read(answer)?),
         AdminCommand::Reclaim => work::reclaimed(&read(answer)?),
         AdminCommand::Table(TableAction::Show) => table::of(&read(answer)?)?,
         AdminCommand::Upgrade(_) => upgrade::of(&read(answer)?)?,

@@ -31,6 +31,7 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::Rebalance(action) => rebalance(action),
         AdminCommand::Scrub(ScrubAction::Status(_)) => (Method::GET, "scrub".to_owned()),
         AdminCommand::Scrub(ScrubAction::Start) => (Method::POST, "scrub/start".to_owned()),
+        AdminCommand::Held => (Method::GET, "held".to_owned()),
         AdminCommand::Reclaim => (Method::POST, "reclaim".to_owned()),
         AdminCommand::Upgrade(UpgradeAction::Status) => (Method::GET, "upgrade".to_owned()),
         AdminCommand::Upgrade(UpgradeAction::Finish) => (Method::POST, "upgrade/finish".to_owned()),

@@ -3,13 +3,13 @@
 use std::fmt::{Error, Write};
 
 use admin_api::work::{
-    Census, DiskScrub, HealStatus, NodeWork, Ordered, RebalanceStatus, Reclaimed, Scrub, ScrubStatus, ShardWork,
+    Census, DiskScrub, HealStatus, Held, NodeWork, Ordered, RebalanceStatus, Reclaimed, Scrub, ScrubStatus, ShardWork,
     SilentNode, WorkReport,
 };
 use env::Env;
 use serde_json::Value;
 
-use super::quantity::{bytes, pace, span, tally, time_left};
+use super::quantity::{bytes, day, pace, span, tally, time_left};
 use super::text::read;
 use crate::cli::{HealAction, RebalanceAction, ScrubAction};
 use crate::terminal::{Column, Table, Tone};
@@ -37,6 +37,30 @@ pub(super) fn scrub(action: &ScrubAction, answer: &Value) -> anyhow::Result<Stri
         ScrubAction::Start => ordered("rereads its disks: see `stonecrop admin scrub status`", &read(answer)?)?,
         ScrubAction::Status(_) => scrub_status(&read(answer)?, Env::real().clock.now().0)?,
     })
+}
+
+pub(super) fn held(held: &Held) -> String {
+    if held.snapshots.is_empty() {
+        return "no snapshot holds anything that its bucket does not\n".to_owned();
+    }
+    let mut table = Table::new([
+        Column::Right("HOLDS UP TO"),
+        Column::Left("TAKEN"),
+        Column::Left("LOCKED UNTIL"),
+        Column::Left("SNAPSHOT"),
+    ]);
+    for snapshot in &held.snapshots {
+        let lock = snapshot.locked_until.map(day).unwrap_or_default();
+        table.row(
+            [bytes(snapshot.bytes), day(snapshot.taken), lock, snapshot.snapshot.clone()]
+                .map(|text| (text, Tone::Plain)),
+        );
+    }
+    format!(
+        "{}up to {} in all; older snapshots of the same bucket may hold the same data\n",
+        table.text(),
+        bytes(held.bytes)
+    )
 }
 
 pub(super) fn reclaimed(Reclaimed { writes }: &Reclaimed) -> String {

@@ -7,10 +7,12 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::{CONNECTION, IdentityCommand, Signing};
 
+const ADMIN_URL: &str = "http://127.0.0.1:9001";
+
 #[derive(Debug, Args)]
 pub(crate) struct AdminArguments {
     /// The admin address of any node.
-    #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = "http://127.0.0.1:9001")]
+    #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = ADMIN_URL)]
     #[arg(global = true, help_heading = CONNECTION)]
     pub(crate) endpoint: String,
 
@@ -23,6 +25,27 @@ pub(crate) struct AdminArguments {
 
     #[command(subcommand)]
     pub(crate) command: AdminCommand,
+}
+
+/// Flags of `stonecrop reclaim`, which is short for `stonecrop admin reclaim`.
+#[derive(Debug, Args)]
+pub(crate) struct ReclaimArguments {
+    /// The admin address of any node.
+    #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = ADMIN_URL, help_heading = CONNECTION)]
+    endpoint: String,
+
+    #[command(flatten)]
+    signing: Signing,
+
+    /// Print the answer as one JSON object.
+    #[arg(long)]
+    json: bool,
+}
+
+impl From<ReclaimArguments> for AdminArguments {
+    fn from(ReclaimArguments { endpoint, signing, json }: ReclaimArguments) -> Self {
+        Self { endpoint, signing, json, command: AdminCommand::Reclaim }
+    }
 }
 
 /// Whether a question is asked again and again.
@@ -125,6 +148,8 @@ pub(crate) enum AdminCommand {
     Scrub(ScrubAction),
     /// Free the space that only deleted snapshots took, now and not within minutes.
     Reclaim,
+    /// Which snapshots keep how much on the disks that their buckets no longer have.
+    Held,
     /// Which release each node runs as far as the data goes, and when the older one cannot be put back any more.
     #[command(subcommand)]
     Upgrade(UpgradeAction),

@@ -75,6 +75,8 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin scrub status", &["admin scrub status --watch"]),
     ("admin scrub start", &["admin scrub start"]),
     ("admin reclaim", &["admin reclaim"]),
+    ("admin held", &["admin held"]),
+    ("reclaim", &["reclaim"]),
     ("admin upgrade", &["admin upgrade status"]),
     ("admin upgrade status", &["admin upgrade status"]),
     ("admin upgrade finish", &["admin upgrade finish"]),

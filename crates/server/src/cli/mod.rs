@@ -75,6 +75,8 @@ pub(crate) enum Command {
     Bench(Box<BenchArguments>),
     #[command(flatten)]
     Shell(Box<ShellCommand>),
+    /// Free the space that only deleted snapshots took, now and not within minutes.
+    Reclaim(admin::ReclaimArguments),
     /// Print what a shell needs to complete commands and flags.
     Completions {
         /// The shell.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Deserialize;
 use store::StoreConfig;
+use store::past::Schedule;
 
 use super::{Error, whole_number};
 
@@ -18,6 +19,10 @@ pub(super) struct BackgroundSettings {
     #[arg(long, value_name = "DAYS", env = "STONECROP_SCRUB_DAYS", value_parser = whole_number)]
     scrub_days: Option<u32>,
 
+    /// Schedule of snapshots for all buckets without one of their own, such as "hourly:24 daily:30" [default: off].
+    #[arg(long, value_name = "RULES", env = "STONECROP_SNAPSHOTS")]
+    snapshots: Option<String>,
+
     /// Seconds that rules of lifecycles take for a day, to try them out [default: 86400].
     #[arg(long, value_name = "SECONDS", env = "STONECROP_LIFECYCLE_DAY", value_parser = whole_number)]
     lifecycle_day: Option<u32>,
@@ -30,12 +35,21 @@ pub(super) struct BackgroundSettings {
 impl BackgroundSettings {
     pub(super) fn check(self, store: &mut StoreConfig, s3: &mut s3::Config) -> Result<(), Error> {
         store.scrub_period = check_scrub_days(self.scrub_days.unwrap_or(14))?;
+        store.snapshots = check_schedule(self.snapshots.as_deref().unwrap_or_default())?;
         let takes = "--lifecycle-day takes 1 to 86400 seconds";
         store.lifecycle_day = check_part_of_day(takes, self.lifecycle_day.unwrap_or(DAY_SECONDS))?;
         s3.lifecycle_day = store.lifecycle_day;
         let takes = "--access-log-delivery takes 1 to 86400 seconds";
         s3.bucket_log_delivery = check_part_of_day(takes, self.access_log_delivery.unwrap_or(300))?;
         Ok(())
+    }
+}
+
+fn check_schedule(rules: &str) -> Result<Option<Schedule>, Error> {
+    const TAKES: &str = "--snapshots takes off, or rules such as \"hourly:24 daily:30\" that keep at most 1800";
+    match rules.trim() {
+        "" | "off" => Ok(None),
+        _ => Schedule::parse(&rules.replace(',', " ")).map(Some).map_err(|_| Error::value(TAKES, rules)),
     }
 }
 

@@ -1,11 +1,14 @@
 //! Changes page by page, as diffs, restores and merges answer them; and `diff --changes`.
 
+use std::path::Path;
+
+use env::UserFiles;
 use http::Method;
 use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome};
 use serde::Serialize;
 
 use super::{Parameters, Past, ask};
-use crate::place::Remote;
+use crate::place::{Place, Remote};
 use crate::text::{number, printable};
 use crate::{Error, Result};
 
@@ -105,11 +108,23 @@ impl Past {
     ///
     /// What is wrong with a name, and what the service says.
     pub async fn diff_changes(&self, first: &str, second: &str) -> Result<u64> {
+        let (first, second) = self.folders_named(first, second)?;
+        Ok(self.tell_changes(Pages::diff(&first.bucket, &second), |_| true).await?.changed())
+    }
+
+    /// Whether `text` is the bare name of a snapshot, and no path that exists.
+    pub fn names_snapshot(&self, text: &str) -> bool {
+        let first = text.split('/').next().unwrap_or_default();
+        let is_path = matches!(Place::parse(&self.services, text), Ok(Place::Local(_)));
+        first.contains("--at-") && is_path && UserFiles.stat(Path::new(first)).is_err()
+    }
+
+    pub(super) fn folders_named(&self, first: &str, second: &str) -> Result<(Remote, Remote)> {
         let (first, second) = (self.keys_named(first)?.as_folder(), self.keys_named(second)?.as_folder());
         if !first.service.is_same(&second.service) || first.key != second.key {
             return Err(Error::Usage("--changes compares the same folder of two buckets in one service"));
         }
-        Ok(self.tell_changes(Pages::diff(&first.bucket, &second), |_| true).await?.changed())
+        Ok((first, second))
     }
 
     /// Goes through all pages, and tells the changes that are `wanted`.

@@ -24,13 +24,19 @@ impl Past {
         self.output.tell(&event, || format!("made {} as a fork of {}", fork.shown(), source.shown()))
     }
 
-    /// Gives `target` what has changed in a fork. `conflicts` is `source`, `target` or `newest`.
+    /// Gives `target` what has changed in a fork. `conflicts` is `source`, `target`, `newest`, or one of the two buckets.
     ///
     /// # Errors
     ///
     /// [`Error::Conflicts`] if there are any and no side wins; what is wrong with a name, and what the service says.
     pub async fn merge(&self, fork: &str, target: &str, conflicts: Option<String>, mode: Mode) -> Result<()> {
         let (fork, target) = self.buckets_named(fork, target)?;
+        let conflicts = match conflicts.as_deref() {
+            None | Some("source" | "target" | "newest") => conflicts,
+            Some(name) if name == fork.bucket => Some("source".to_owned()),
+            Some(name) if name == target.bucket => Some("target".to_owned()),
+            Some(_) => return Err(Error::Usage("--conflicts takes source, target, newest, or one of the two buckets")),
+        };
         let pages = |last| {
             let rule = conflicts.clone().map(|rule| ("conflicts", rule));
             Pages::new(

@@ -1,7 +1,9 @@
 //! [`Past`]: `snapshot`, `restore`, `fork`, `merge` and `diff --changes`, which only Stonecrop answers.
 
 mod changes;
+mod deleted;
 mod fork;
+mod renames;
 mod restore;
 mod snapshot;
 

@@ -8,6 +8,7 @@ use s3_wire::timestamp;
 use serde_json::json;
 
 use super::{Consent, Parameters, Past, ask, refused, shown_time, snapshots_of};
+use crate::place::Remote;
 use crate::text::{count, number, printable, size};
 use crate::{Error, Mode, Result};
 
@@ -121,7 +122,8 @@ impl Past {
         consent: Consent,
     ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
-        let mut snapshots = snapshots_of(&bucket).await?.snapshots;
+        let SnapshotList { mut snapshots, .. } =
+            ask(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
         if let Some(name) = names.iter().find(|name| !snapshots.iter().any(|snapshot| snapshot.name == **name)) {
             return Err(Error::NoSnapshot { bucket: bucket.shown(), wanted: name.clone() });
         }
@@ -141,8 +143,14 @@ impl Past {
                 bucket.shown()
             ))?;
         }
+        self.delete_each(&bucket, &snapshots, mode).await
+    }
+
+    async fn delete_each(&self, bucket: &Remote, snapshots: &[Snapshot], mode: Mode) -> Result<()> {
+        let mut gone = Vec::new();
         let (status, verb) = if mode == Mode::Act { ("success", "deleted") } else { ("would", "would delete") };
-        for snapshot in snapshots.iter().map(|snapshot| bucket.with_bucket(&snapshot.bucket)) {
+        for listed in snapshots {
+            let snapshot = bucket.with_bucket(&listed.bucket);
             if mode == Mode::Act
                 && let Err(error) = snapshot.service.delete_bucket(&snapshot.bucket).await
             {
@@ -151,6 +159,16 @@ impl Past {
             }
             let event = json!({ "status": status, "action": "delete", "bucket": snapshot.bucket });
             self.output.tell(&event, || format!("{verb} {}", printable(&snapshot.shown())))?;
+            gone.push(listed);
+        }
+        let frees = match gone[..] {
+            [one] => one.frees.or(one.holds),
+            _ => gone.iter().map(|snapshot| snapshot.holds).sum(),
+        };
+        if let Some(bytes @ 1..) = frees.filter(|_| !self.output.is_json()) {
+            let will = if mode == Mode::Act { "will" } else { "would" };
+            let when = "within minutes, on a large cluster within a day; `stonecrop reclaim` begins at once";
+            self.output.write(format!("up to {} {will} be free {when}\n", size(bytes)).as_bytes())?;
         }
         Ok(())
     }

@@ -156,6 +156,10 @@ pub(crate) struct DiffArguments {
     /// and takes time only for what has changed.
     #[arg(long, conflicts_with = "checksum")]
     pub(crate) changes: bool,
+
+    /// As --changes, and show a deleted and an added key with the same content as a rename.
+    #[arg(long, conflicts_with = "checksum")]
+    pub(crate) renames: bool,
 }
 
 #[derive(Debug, Args)]

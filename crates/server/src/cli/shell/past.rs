@@ -25,7 +25,7 @@ pub(crate) enum SnapshotCommand {
     /// Take a snapshot. Every S3 client can read it as the bucket BUCKET--at-NAME.
     Create(With<CreateArguments>),
     /// List the snapshots of a bucket, and what deleting each would free.
-    List(With<BucketArguments>),
+    List(With<ListArguments>),
     /// Delete snapshots.
     Delete(With<DeleteArguments>),
     /// Keep everybody from deleting a snapshot for a time, the root user too.
@@ -55,9 +55,14 @@ impl PastCommand {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct BucketArguments {
+pub(crate) struct ListArguments {
     /// The bucket.
-    pub(crate) bucket: String,
+    #[arg(required_unless_present = "deleted")]
+    pub(crate) bucket: Option<String>,
+
+    /// List what deleted buckets of this name, or of any, have left.
+    #[arg(long)]
+    pub(crate) deleted: bool,
 }
 
 #[derive(Debug, Args)]
@@ -188,6 +193,10 @@ pub(crate) struct ForkArguments {
     /// Begin with this snapshot of the bucket, not with the present.
     #[arg(long, value_name = "SNAPSHOT")]
     pub(crate) at: Option<String>,
+
+    /// The bucket is deleted: begin with the last snapshot that it has left, unless --at names another.
+    #[arg(long)]
+    pub(crate) deleted: bool,
 }
 
 #[derive(Debug, Args)]
@@ -198,8 +207,9 @@ pub(crate) struct MergeArguments {
     /// The bucket that gets its changes.
     pub(crate) target: String,
 
-    /// Which side wins where both have changed a key. Without it nothing is merged then.
-    #[arg(long, value_name = "SIDE", value_parser = ["source", "target", "newest"])]
+    /// Which side wins where both have changed a key: source, target, newest, or one of the two buckets. Without it
+    /// nothing is merged then.
+    #[arg(long, value_name = "SIDE")]
     pub(crate) conflicts: Option<String>,
 
     /// Only tell what would change.

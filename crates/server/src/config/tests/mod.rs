@@ -37,7 +37,7 @@ fn flags_override_the_file_and_the_file_the_defaults() {
 
 #[test]
 fn wrong_settings_are_refused_by_name() {
-    let cases: [(&[&str], &str, &str); 28] = [
+    let cases: [(&[&str], &str, &str); 29] = [
         (&[], "", "no storage directory"),
         (&["a", "./a"], "", "given twice"),
         (&["a", "--erasure", "4"], "", "--erasure"),
@@ -51,6 +51,7 @@ fn wrong_settings_are_refused_by_name() {
         (&["a"], "public_url = 'https://example.com/s3'", "--public-url"),
         (&["a"], "public_url = 'https://$(id)'", "--public-url"),
         (&["a", "--scrub-days", "0"], "", "--scrub-days"),
+        (&["a", "--snapshots", "often"], "", "--snapshots"),
         (&["a", "--lifecycle-day", "86401"], "", "--lifecycle-day"),
         (&["a", "--access-log-delivery", "86401"], "", "--access-log-delivery"),
         (&["a"], "regoin = 'x'", "unknown field"),

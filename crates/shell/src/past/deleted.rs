@@ -1,0 +1,56 @@
+//! `snapshot list --deleted` and `fork --deleted`: the snapshots that deleted buckets have left.
+
+use super::{Past, snapshots_of};
+use crate::place::Remote;
+use crate::text::printable;
+use crate::{Error, Result};
+
+impl Past {
+    /// Lists the snapshots of the deleted buckets that had this name, or of all.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with a name, and what the service says.
+    pub async fn list_deleted(&self, bucket: Option<&str>) -> Result<()> {
+        let former = match Remote::parse(&self.services, bucket.unwrap_or("s3://")) {
+            Ok(service) if service.bucket.is_empty() => service,
+            _ => self.bucket_named(bucket.unwrap_or_default())?,
+        };
+        let deleted = deleted_as(&former).await?;
+        if deleted.is_empty() {
+            self.output.notice("no such bucket has left snapshots");
+        }
+        for bucket in deleted {
+            if !self.output.is_json() {
+                self.output.write(format!("{}:\n", printable(&bucket.shown())).as_bytes())?;
+            }
+            self.list_snapshots(&bucket.shown()).await?;
+        }
+        Ok(())
+    }
+
+    /// Forks the newest snapshot that a deleted bucket of this name has left, or the newest one called `at`.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with a name, and what the service says.
+    pub async fn fork_deleted(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
+        let former = self.bucket_named(source)?;
+        for bucket in deleted_as(&former).await?.iter().rev() {
+            let snapshots = snapshots_of(bucket).await?.snapshots;
+            if let Some(newest) = snapshots.iter().rfind(|snapshot| at.is_none_or(|at| at == snapshot.name)) {
+                return self.fork(&bucket.shown(), fork, Some(&newest.name)).await;
+            }
+        }
+        let wanted = format!("{} from before a deletion", at.unwrap_or("left"));
+        Err(Error::NoSnapshot { bucket: former.shown(), wanted })
+    }
+}
+
+/// The deleted buckets that were called `former`, or all of a service; the oldest first.
+async fn deleted_as(former: &Remote) -> Result<Vec<Remote>> {
+    let prefix = if former.bucket.is_empty() { "deleted_".to_owned() } else { format!("deleted_{}_", former.bucket) };
+    let mut buckets = former.service.buckets_starting(&prefix).await.map_err(former.error())?;
+    buckets.sort_by_key(|bucket| bucket.created);
+    Ok(buckets.iter().map(|bucket| former.with_bucket(&bucket.name)).collect())
+}

@@ -1,0 +1,64 @@
+//! `diff --renames`: a key that was deleted and one that was added with the same content are one change.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use s3_wire::past::Change;
+use serde_json::json;
+
+use super::Past;
+use super::changes::Pages;
+use crate::Result;
+use crate::text::printable;
+
+/// Changes among which both keys of a rename must be.
+const WINDOW_SIZE: usize = 100_000;
+
+impl Past {
+    /// As [`Past::diff_changes`], with renames.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with a name, and what the service says.
+    pub async fn diff_with_renames(&self, first: &str, second: &str) -> Result<u64> {
+        let (first, second) = self.folders_named(first, second)?;
+        let (mut pages, mut window) = (Pages::diff(&first.bucket, &second), Vec::new());
+        while let Some(changes) = pages.next().await? {
+            window.extend(changes);
+            if pages.has_ended || WINDOW_SIZE <= window.len() {
+                self.tell_window(&std::mem::take(&mut window))?;
+            }
+        }
+        Ok(pages.tally.changed())
+    }
+
+    fn tell_window(&self, changes: &[Change]) -> Result<()> {
+        let renames = renames(changes);
+        let moved: BTreeSet<&String> = renames.values().map(|deleted| &deleted.key).collect();
+        for change in changes.iter().filter(|change| !moved.contains(&change.key)) {
+            let Some(Change { key: from, before, .. }) = renames.get(&change.key) else {
+                self.tell_change(change)?;
+                continue;
+            };
+            let Change { key, after, .. } = change;
+            let event = json!({ "change": "renamed", "key": key, "from": from, "before": before, "after": after });
+            self.output.tell(&event, || format!("renamed   {} -> {}", printable(from), printable(key)))?;
+        }
+        Ok(())
+    }
+}
+
+/// For added keys, the deletion of the same content. Empty objects have none.
+fn renames(changes: &[Change]) -> BTreeMap<&String, &Change> {
+    let mut deleted: BTreeMap<_, VecDeque<&Change>> = BTreeMap::new();
+    for change in changes.iter().filter(|change| change.after.is_none()) {
+        if let Some(before) = change.before.as_ref().filter(|before| 0 < before.size) {
+            deleted.entry((before.size, &before.etag)).or_default().push_back(change);
+        }
+    }
+    let added = changes.iter().filter(|change| change.before.is_none());
+    let pairs = added.filter_map(|change| {
+        let after = change.after.as_ref()?;
+        Some((&change.key, deleted.get_mut(&(after.size, &after.etag))?.pop_front()?))
+    });
+    pairs.collect()
+}
