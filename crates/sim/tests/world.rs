@@ -23,6 +23,13 @@ fn snapshots_stay_as_they_were_whatever_happens() {
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
 }
 
+/// Worlds of one machine are quick, and come to the most copies and walks.
+#[test]
+fn no_copy_loses_its_bytes_in_a_hundred_worlds() {
+    let (output, text) = simulate(&["--seed", "1", "--runs", "100", "--nodes", "1", "--seconds", "2", "--past"]);
+    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+}
+
 #[test]
 fn a_seed_gives_the_same_trace_in_two_processes() {
     for (seed, nodes) in [("1", "1"), ("2", "3"), ("3", "4")] {

@@ -294,6 +294,7 @@ fn meta_config() -> MetaConfig {
         overlay_bytes_min: 32 << 10,
         replay_commands_max: 50,
         collect_bytes_min: 256 << 10,
+        collect_step_pages: 2,
         log_segment_bytes: 256 << 10,
         log_cache_bytes: 64 << 10,
         ..MetaConfig::default()
@@ -310,6 +311,9 @@ fn store_config() -> StoreConfig {
         shard_unit: 64 << 10,
         // A few shards, so that reads come from memory and from disks.
         cache_size_max: 512 << 10,
+        // A seek of a hard disk for each page, so that much happens during a walk.
+        walk_step_size: 8,
+        walk_rest_min: Duration::from_millis(10),
         ..StoreConfig::default()
     }
 }

@@ -17,11 +17,13 @@
 mod client;
 mod clock;
 mod clocks;
+mod copyist;
 mod door;
 mod history;
 mod ledger;
 mod linear;
 mod machine;
+mod names;
 mod nemesis;
 mod net;
 mod network;

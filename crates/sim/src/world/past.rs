@@ -16,10 +16,12 @@ use store::list::ListRequest;
 use store::past::{KeySelection, TakeSnapshot};
 use store::{Deletion, Error, Store};
 
-use super::client::{BUCKET, read};
+use super::client::{BUCKET, read, sleep};
+use super::copyist::Copyist;
 use super::history::{Begun, History};
 use super::linear::{Effect, Version};
 use super::machine::Machine;
+use super::names;
 use crate::dice::Dice;
 use crate::oracle::Violation;
 
@@ -34,6 +36,7 @@ const PAUSE: Duration = Duration::from_millis(300);
 pub(super) struct Historian {
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
+    copyist: Copyist,
     dice: Dice,
     kept: Mutex<Vec<Kept>>,
 }
@@ -48,11 +51,16 @@ struct Kept {
 
 impl Historian {
     pub(super) fn new(machines: Arc<Vec<Arc<Machine>>>, history: Arc<Mutex<History>>, seed: u64) -> Self {
-        Self { machines, history, dice: Dice::new(seed), kept: Mutex::default() }
+        let copyist = Copyist { machines: machines.clone(), history: history.clone(), dice: Dice::new(!seed) };
+        Self { machines, history, copyist, dice: Dice::new(seed), kept: Mutex::default() }
     }
 
-    /// Takes, reads and deletes snapshots until virtual time `until`.
+    /// Takes, reads and deletes snapshots until virtual time `until`, beside its copyist.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
+        tokio::try_join!(self.keep_snapshots(until), self.copyist.work(until)).map(drop)
+    }
+
+    async fn keep_snapshots(&self, until: Duration) -> Result<(), Violation> {
         for number in 0.. {
             sleep(self.dice.millis(50, 900)).await;
             if until <= turmoil::elapsed() {
@@ -92,7 +100,8 @@ impl Historian {
                 return Err(late("a snapshot cannot be deleted"));
             }
         }
-        while !self.is_clean().await {
+        self.copyist.look(deadline).await?;
+        while !self.is_clean().await? {
             if deadline < turmoil::elapsed() {
                 return Err(late("what nothing names stays"));
             }
@@ -247,18 +256,14 @@ impl Historian {
     }
 
     /// Has some machine look for what nothing names; whether everything that is stored has a name then.
-    async fn is_clean(&self) -> bool {
+    async fn is_clean(&self) -> Result<bool, Violation> {
         let machine = &self.machines[self.any_of(self.machines.len())];
         let asked = machine.door.visit(|node| async move {
             node.maintenance.reclaimer().order().await;
-            let reading = node.cluster.consensus().read().await?;
-            query::unnamed_since(reading.view.as_ref())
+            let reading = node.cluster.consensus().read().await;
+            names::check(&node)?;
+            Ok(matches!(reading.and_then(|reading| query::unnamed_since(reading.view.as_ref())), Ok(None)))
         });
-        matches!(asked.await, Ok(Ok(None)))
+        asked.await.unwrap_or(Ok(false))
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
-async fn sleep(span: Duration) {
-    tokio::time::sleep(span).await;
 }

@@ -1,7 +1,7 @@
 //! Releases: a machine plays the one whose highest level it is given at its start.
 //!
-//! Half of the worlds begin with the release before this one. Machines get the newer one, and the older one again,
-//! whenever they are started, while an operator tries to finish the upgrade.
+//! Half of the worlds begin with the first release or the one before this. Machines get the newer one, and the older
+//! one again, whenever they are started, while an operator tries to finish the upgrade.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -27,7 +27,8 @@ impl Release {
 /// The upgrade of a world.
 pub(super) struct Upgrading {
     dice: Dice,
-    begins_older: bool,
+    /// The highest level of the release that the world begins with.
+    first: Level,
     /// Somebody has ordered to finish it.
     is_finishing: AtomicBool,
 }
@@ -35,23 +36,23 @@ pub(super) struct Upgrading {
 impl Upgrading {
     pub(super) fn new(seed: u64) -> Self {
         let dice = Dice::new(seed);
-        let begins_older = dice.below(2) == 0;
-        Self { dice, begins_older, is_finishing: AtomicBool::new(false) }
+        let first = dice.pick(&[FIRST, HIGHEST - 1, HIGHEST, HIGHEST]);
+        Self { dice, first, is_finishing: AtomicBool::new(false) }
     }
 
     /// Whether there is anything to upgrade.
     pub(super) fn is_under_way(&self) -> bool {
-        self.begins_older
+        self.first < HIGHEST
     }
 
     /// What the machine numbered `number` begins with. The bootstrap node decides at which level.
     pub(super) fn first_of(&self, number: usize) -> Release {
-        if number == 1 && self.begins_older { Release { highest: FIRST, is_late: false } } else { self.next() }
+        if number == 1 { Release { highest: self.first, is_late: false } } else { self.next() }
     }
 
     /// What a machine is started with.
     pub(super) fn next(&self) -> Release {
-        let highest = if self.begins_older { self.dice.pick(&[FIRST, HIGHEST, HIGHEST]) } else { HIGHEST };
+        let highest = self.dice.pick(&[self.first, HIGHEST, HIGHEST]);
         Release { highest, is_late: highest < HIGHEST && self.is_finishing.load(Ordering::Relaxed) }
     }
 

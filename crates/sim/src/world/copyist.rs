@@ -1,0 +1,200 @@
+//! [`Copyist`]: gives writes further names and takes them away again, in every way that there is.
+//!
+//! It has two buckets with two keys, so that its steps meet. Any step may fail: what counts is the rule in
+//! [`names`], after each of them, and that in the end all objects have their bytes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use md5::{Digest, Md5};
+use parking_lot::Mutex;
+use store::annotation::{AnnotationRequest, AnnotationTarget};
+use store::bucket::{Bucket, NewBucket, deleted};
+use store::copy::{CopyRequest, CopySource};
+use store::past::{KeySelection, TakeSnapshot};
+use store::put::{ExpectedBody, PutRequest};
+use store::upload::{CreateUploadRequest, ListUploadsRequest, UploadId};
+use store::{Deletion, Error, Etag, ReadConditions, Store};
+
+use super::client::{read, sleep};
+use super::history::History;
+use super::machine::Machine;
+use super::{LOOK_PERIOD, names};
+use crate::dice::Dice;
+use crate::oracle::Violation;
+
+/// What the names of its buckets start with.
+const PREFIX: &str = "copies-";
+const KEYS: [&str; 2] = ["a", "b"];
+/// Just too large for the metadata.
+const BODY_SIZE: usize = 17_000;
+/// How long it waits for a step, which may go on then.
+const PATIENCE: Duration = Duration::from_millis(500);
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Put,
+    Delete,
+    Annotate,
+    Copy,
+    PutPart,
+    CopyPart,
+    Take,
+    Drop,
+    Restore,
+    RestoreKey,
+    Remove,
+}
+
+impl Step {
+    fn draw(dice: &Dice) -> Self {
+        use Step::*;
+        match dice.below(2) {
+            0 => dice.pick(&[Put, Put, Put, Delete, Drop, Restore]),
+            _ => dice
+                .pick(&[Annotate, Copy, Copy, PutPart, CopyPart, Take, Drop, Restore, RestoreKey, RestoreKey, Remove]),
+        }
+    }
+}
+
+/// Who copies.
+pub(super) struct Copyist {
+    pub(super) machines: Arc<Vec<Arc<Machine>>>,
+    pub(super) history: Arc<Mutex<History>>,
+    pub(super) dice: Dice,
+}
+
+impl Copyist {
+    /// Takes steps until virtual time `until`, and has machines walk meanwhile.
+    pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
+        while turmoil::elapsed() < until {
+            let (step, dice) = (Step::draw(&self.dice), Dice::new(self.dice.below(u64::MAX)));
+            let visit = self.any_machine().door.visit(move |node| async move {
+                let outcome = take(&node.store, step, &dice).await;
+                names::check(&node).map(|()| outcome)
+            });
+            if let Ok(Ok(outcome)) = tokio::time::timeout(PATIENCE, visit).await {
+                let now = turmoil::sim_elapsed().unwrap_or_default();
+                self.history.lock().note(now, &format!("copyist: {step:?} {outcome:?}"));
+                drop(outcome?);
+            }
+            let rest = self.dice.millis(1, 20);
+            if self.dice.below(8) == 0 {
+                let order =
+                    self.any_machine().door.visit(|node| async move { node.maintenance.reclaimer().order().await });
+                let _ = tokio::time::timeout(rest, order).await;
+            }
+            sleep(rest).await;
+        }
+        Ok(())
+    }
+
+    /// Reads all that it has left and deletes it, at a time when nothing fails any more.
+    pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
+        loop {
+            match self.any_machine().door.visit(|node| async move { read_and_remove(&node.store).await }).await {
+                Ok(Ok(found)) => return found,
+                failed if deadline < turmoil::elapsed() => return Err(Violation(format!("copies stay: {failed:?}"))),
+                _ => sleep(LOOK_PERIOD).await,
+            }
+        }
+    }
+
+    fn any_machine(&self) -> &Machine {
+        self.dice.pick(&self.machines.iter().map(Arc::as_ref).collect::<Vec<_>>())
+    }
+}
+
+/// Its buckets, those that are deleted too, each behind its snapshots.
+async fn states(store: &Store) -> Result<Vec<Bucket>, Error> {
+    let mut states = Vec::new();
+    for prefix in [format!("{}{PREFIX}", deleted::PREFIX), PREFIX.to_owned()] {
+        for bucket in store.buckets().list(&prefix, None, 1000).await? {
+            states.extend(store.past().list(&bucket).await?.into_iter().map(|snapshot| snapshot.bucket));
+            states.extend((!bucket.is_deleted()).then_some(bucket));
+        }
+    }
+    Ok(states)
+}
+
+/// Takes a step in one of the buckets, or makes that first.
+async fn take(store: &Store, step: Step, dice: &Dice) -> Result<(), Error> {
+    let states = states(store).await?;
+    let any = |is_wanted: &dyn Fn(&Bucket) -> bool| {
+        let wanted: Vec<&Bucket> = states.iter().filter(|state| is_wanted(state)).collect();
+        if wanted.is_empty() { Err(Error::NoSuchBucket) } else { Ok(dice.pick(&wanted)) }
+    };
+    // Mostly a bucket: what is in a snapshot is safe anyway.
+    let may_be_past = dice.below(4) == 0;
+    let from = any(&|state| may_be_past || state.snapshot_of.is_none());
+    let name = format!("{PREFIX}{}", dice.below(2));
+    let Ok(bucket) = any(&|state| state.name == name) else {
+        return match from {
+            Ok(from) if dice.below(4) != 0 => store.past().fork(from, NewBucket::new(&name, "owner")).await,
+            _ => store.buckets().create(NewBucket::new(&name, "owner")).await.map(drop),
+        };
+    };
+    let (key, unique) = (dice.pick(&KEYS), format!("{:08x}", dice.below(1 << 32)));
+    let body = Box::new(Bytes::from(unique.repeat(BODY_SIZE / unique.len())));
+    let (source_key, conditions) = (dice.pick(&KEYS).to_owned(), ReadConditions::default());
+    let source = CopySource { bucket: from?.clone(), key: source_key, version: None, conditions, customer_key: None };
+    let (snapshot, own) =
+        (any(&|state| state.snapshot_of.is_some()), any(&|state| state.snapshot_of == Some(bucket.id)));
+    match step {
+        Step::Put => store.put_object(bucket, key, PutRequest::default(), body).await.map(drop),
+        Step::Delete => store.delete_object(bucket, Deletion::of(key)).await.map(drop),
+        Step::Annotate => {
+            let target = AnnotationTarget { key: key.to_owned(), version: None, name: "note".to_owned() };
+            store.annotations().put(bucket, target, AnnotationRequest::default(), body).await.map(drop)
+        }
+        Step::Copy => store.copy_object(&source, bucket, key, CopyRequest::default()).await.map(drop),
+        Step::PutPart => store
+            .uploads()
+            .put_part(bucket, &upload(store, bucket).await?, 1, ExpectedBody::default(), body)
+            .await
+            .map(drop),
+        Step::CopyPart => {
+            store.uploads().copy_part(&source, None, bucket, &upload(store, bucket).await?, 1).await.map(drop)
+        }
+        Step::Take => store.past().take(TakeSnapshot::manual(bucket.id, unique)).await,
+        Step::Drop => store.buckets().delete(snapshot?).await,
+        Step::Restore => store.past().restore(bucket, own?, &unique, None).await,
+        Step::RestoreKey => {
+            let mut plan = store.past().plan_restore(bucket, &source.bucket, KeySelection::Key(source.key)).await?;
+            store.past().carry_out(&mut plan).await
+        }
+        Step::Remove => store.buckets().remove(bucket).await,
+    }
+}
+
+/// The one upload of a bucket, which is never completed.
+async fn upload(store: &Store, bucket: &Bucket) -> Result<UploadId, Error> {
+    let first = ListUploadsRequest { limit: 1, ..ListUploadsRequest::default() };
+    match store.uploads().list(bucket, &first).await?.uploads.pop() {
+        Some(upload) => Ok(upload.id),
+        None => Ok(store.uploads().create(bucket, KEYS[0], CreateUploadRequest::default()).await?.id),
+    }
+}
+
+async fn read_and_remove(store: &Store) -> Result<Result<(), Violation>, Error> {
+    for state in states(store).await? {
+        for key in KEYS {
+            match read(store, &state.name, key).await {
+                Ok((etag, body)) if etag != Etag::Md5(Md5::digest(&body).into()) => {
+                    return Ok(Err(Violation(format!("{key} in {} has other bytes than were written", state.name))));
+                }
+                Ok(_) | Err(Error::NoSuchKey) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let removed = match state.snapshot_of {
+            Some(_) => store.buckets().delete(&state).await,
+            None => store.buckets().remove(&state).await,
+        };
+        if !matches!(removed, Err(Error::UpgradeUnfinished)) {
+            removed?;
+        }
+    }
+    Ok(Ok(()))
+}

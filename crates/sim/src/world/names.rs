@@ -1,0 +1,64 @@
+//! The rule of when shards are deleted, as something to look at in any state of the metadata: no write that a record
+//! names is retired, and one without a name is known to wait for a walk.
+//!
+//! Names are found by the listings that clients have, not by the walk that is under test.
+
+use std::collections::BTreeMap;
+
+use meta::query::{self, Annotations, ListUploads, ListVersions, UploadEntry, VersionEntry};
+use meta::record::{Segment, VersionRecord, WriteId};
+use meta::{BucketId, View};
+
+use super::door::Node;
+use crate::oracle::Violation;
+
+/// More than any world has.
+const ALL: usize = 100_000;
+
+/// Looks at the newest state of a node, unless its disks fail just now.
+pub(super) fn check(node: &Node) -> Result<(), Violation> {
+    if node.maintenance.reclaimer().is_faulty() {
+        return Err(Violation("a walk has overlooked a name".to_owned()));
+    }
+    match find_fault(node.cluster.engine().view().as_ref()) {
+        Ok(Some(fault)) => Err(Violation(fault)),
+        Ok(None) | Err(_) => Ok(()),
+    }
+}
+
+fn find_fault(view: &dyn View) -> meta::Result<Option<String>> {
+    let mut named = BTreeMap::new();
+    for bucket in query::list_buckets_and_deleted(view, "", ALL)?.buckets {
+        for state in query::snapshots(view, bucket.id, "")?.into_iter().chain([bucket]) {
+            let writes = [of_objects(view, state.id)?, of_parts(view, state.id)?].concat();
+            named.extend(writes.into_iter().map(|write| (write, state.record.name.clone())));
+        }
+    }
+    let may_be_unnamed = query::unnamed_since(view)?.is_some() || !query::draining_buckets(view, 1)?.is_empty();
+    for Segment { write_id, .. } in query::segments(view, None, ALL)? {
+        if named.remove(&write_id).is_none() && !may_be_unnamed {
+            return Ok(Some("a write without a name stays for ever".to_owned()));
+        }
+    }
+    Ok(named.pop_first().map(|(_, bucket)| format!("a write is retired that {bucket} names")))
+}
+
+fn of_objects(view: &dyn View, bucket: BucketId) -> meta::Result<Vec<WriteId>> {
+    let mut records = Vec::new();
+    for entry in query::list_versions(view, bucket, &ListVersions { limit: ALL, ..ListVersions::default() })?.entries {
+        let VersionEntry::Version { key, name: version, .. } = entry else { continue };
+        records.extend(query::version_without_body(view, bucket, &key, version)?.and_then(VersionRecord::object));
+        let all = Annotations { key: &key, version, prefix: "", after: None, limit: ALL };
+        records.extend(query::list_annotations(view, bucket, &all)?.into_iter().map(|(_, record)| record));
+    }
+    Ok(records.iter().flat_map(|record| record.segments()).map(|segment| segment.write_id).collect())
+}
+
+fn of_parts(view: &dyn View, bucket: BucketId) -> meta::Result<Vec<WriteId>> {
+    let mut writes = Vec::new();
+    for entry in query::list_uploads(view, bucket, &ListUploads { limit: ALL, ..ListUploads::default() })?.entries {
+        let UploadEntry::Upload { id, .. } = entry else { continue };
+        writes.extend(query::parts(view, bucket, id)?.into_iter().map(|(_, part)| part.segment.write_id));
+    }
+    Ok(writes)
+}
