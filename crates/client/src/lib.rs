@@ -26,4 +26,5 @@ pub use listing::{Next, Object, Page, Scope, Version};
 pub use objects::{Description, ObjectName, Undeleted, hex_md5, is_md5};
 pub use pool::Download;
 pub use service::{BucketEntry, Service};
+pub use sign::Cover;
 pub use uploads::{Part, Upload};

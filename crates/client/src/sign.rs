@@ -16,7 +16,7 @@ use crate::{Endpoint, Error, Result};
 
 /// How much of a request its signature covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cover {
+pub enum Cover {
     /// The head: hashing large bodies costs more than sending them.
     Head,
     /// The head and the body.
@@ -61,6 +61,17 @@ impl Call {
 }
 
 impl Endpoint {
+    /// The head of `request` as it is sent at `now`, for callers that deliver it themselves.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Sign`] and [`Error::Request`] for what HTTP cannot carry.
+    pub fn sign(&self, request: Request<Bytes>, cover: Cover, now: UnixMillis) -> Result<Request<()>> {
+        let (head, body) = request.into_parts();
+        let call = Call { headers: head.headers, ..Call::new(head.method, head.uri.to_string()).with_body(body) };
+        Ok(self.signed(&call, cover, now)?.map(drop))
+    }
+
     /// `call` as it is sent at `now`.
     pub(crate) fn signed(&self, call: &Call, cover: Cover, now: UnixMillis) -> Result<Request<Full<Bytes>>> {
         let mut request = Request::builder().method(call.method.clone()).uri(&call.path);
@@ -122,7 +133,10 @@ impl Endpoint {
         let authority = self.authority();
         // Signed are path and host; the scheme only makes an address of them.
         let url = format!("http://{authority}{}", call.path);
-        let own = call.headers.iter().filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?)));
+        let own = call
+            .headers
+            .iter()
+            .filter_map(|(name, value)| Some((name.as_str(), str::from_utf8(value.as_bytes()).ok()?)));
         let headers = std::iter::once(("host", authority)).chain(own);
         let body = match cover {
             Cover::Head => SignableBody::UnsignedPayload,

@@ -69,6 +69,14 @@ impl Certificate {
         UnixMillis(self.expires.0 - self.expires.0.saturating_sub(self.begins.0) / 3)
     }
 
+    /// The DNS names that it is for, or else its common name.
+    pub fn subjects(&self) -> Vec<String> {
+        let Some(own) = self.key.cert.first() else { return Vec::new() };
+        let parsed = EndEntityCert::try_from(own);
+        let names: Vec<String> = parsed.iter().flat_map(|own| own.valid_dns_names()).map(str::to_owned).collect();
+        if names.is_empty() { x509::read(own).and_then(|own| own.common_name).into_iter().collect() } else { names }
+    }
+
     /// Whether it is for a server of this name.
     pub fn is_for(&self, server: &str) -> bool {
         ServerName::try_from(server).is_ok_and(|server| self.names(&server))
@@ -104,6 +112,11 @@ impl Certificates {
     /// A client that names no server, or one that no certificate is for, is shown the first.
     pub fn new(certificates: Vec<Certificate>) -> Self {
         Self { shown: RwLock::new(certificates), acme_answers: RwLock::default() }
+    }
+
+    /// Those that are shown now.
+    pub fn shown(&self) -> Vec<Certificate> {
+        self.shown.read().clone()
     }
 
     /// Shows others from the next handshake on.

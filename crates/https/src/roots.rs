@@ -52,7 +52,7 @@ impl Roots {
     }
 
     /// How a client greets servers with TLS 1.2 or 1.3 whose certificates are valid by `clock`.
-    pub(crate) fn config(&self, clock: Arc<dyn Clock>) -> ClientConfig {
+    pub fn config(&self, clock: Arc<dyn Clock>) -> ClientConfig {
         ClientConfig::builder_with_details(Arc::new(ring::default_provider()), Arc::new(Time(clock)))
             .with_safe_default_protocol_versions()
             .expect("ring has the suites of TLS 1.2 and 1.3")

@@ -55,15 +55,16 @@ impl TlsSession {
     }
 }
 
-/// Who asks, as policies and logs see it.
+/// Who asks, as policies and logs see it. A request that this process makes on behalf of a client carries that
+/// client as an extension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Remote {
+pub struct Remote {
     /// The client's address, if it is known.
     pub(crate) address: Option<IpAddr>,
     /// Its port, where no proxy is between.
     port: Option<u16>,
     /// Whether the client speaks TLS.
-    pub(crate) is_secure: bool,
+    pub is_secure: bool,
     /// How, where no proxy is between.
     pub(crate) tls: Option<TlsSession>,
 }
@@ -84,6 +85,9 @@ impl Remote {
     ///
     /// `InvalidRequest` when the headers contradict each other.
     pub(crate) fn find(peer: Option<Peer>, head: &mut Parts, proxies: &[Network]) -> Result<Self> {
+        if let Some(known) = head.extensions.get() {
+            return Ok(*known);
+        }
         let direct = Self::direct(peer);
         let is_proxy = |address| proxies.iter().any(|network| network.contains(address));
         if !direct.address.is_some_and(is_proxy) {

@@ -65,11 +65,42 @@ impl Shell {
                 return Err(Error::Service { place: alias.url, source: error });
             }
         }
+        self.keep_alias(&name, &alias)
+    }
+
+    /// Keeps the keys that a login has given as an alias. It replaces only what an earlier login has kept.
+    ///
+    /// # Errors
+    ///
+    /// As [`Shell::check_login_alias`], and what is wrong with the file.
+    pub fn keep_login(&self, name: &str, url: String, region: String, keys: Keys) -> Result<()> {
+        self.check_login_alias(name)?;
+        self.keep_alias(name, &Alias { url, keys: Some(keys), region: Some(region) })
+    }
+
+    /// Checks that a login can be kept under `name`.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the name; that it has lasting keys, which may be kept nowhere else.
+    pub fn check_login_alias(&self, name: &str) -> Result<()> {
+        if !is_alias(name) {
+            return Err(Error::AliasName { name: name.to_owned() });
+        }
+        match self.services.alias_file().read()?.remove(name).and_then(|alias| alias.keys) {
+            Some(Keys { session_token: None, .. }) => {
+                Err(Error::Usage("this alias has lasting keys: choose another with --alias"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn keep_alias(&self, name: &str, alias: &Alias) -> Result<()> {
         let file = self.services.alias_file();
         let mut aliases = file.read()?;
-        aliases.insert(name.clone(), alias.clone());
+        aliases.insert(name.to_owned(), alias.clone());
         file.write(&self.env, aliases)?;
-        self.tell_alias(&name, &alias, &file.path.to_string_lossy())
+        self.tell_alias(name, alias, &file.path.to_string_lossy())
     }
 
     /// Tells all aliases, and where each is kept.

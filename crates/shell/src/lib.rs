@@ -58,7 +58,7 @@ pub use remove::RemoveOptions;
 pub use run::{Afterwards, Mode};
 pub use services::{Keys, Surroundings};
 pub use sync::{Existing, SyncOptions};
-pub use text::{printable, printable_json};
+pub use text::{count, number, printable, printable_json, size};
 pub use undo::UndoOptions;
 
 use services::Services;

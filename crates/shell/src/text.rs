@@ -54,7 +54,7 @@ pub fn printable_json(document: &str) -> Cow<'_, str> {
 }
 
 /// A number of bytes in the largest unit that leaves something before the point.
-pub(crate) fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     let power = (bytes.max(1).ilog2() / 10) as usize;
     if power == 0 {
@@ -66,12 +66,12 @@ pub(crate) fn size(bytes: u64) -> String {
 }
 
 /// A count of things: `1 object`, `2,500 objects`.
-pub(crate) fn count(things: u64, thing: &str) -> String {
+pub fn count(things: u64, thing: &str) -> String {
     format!("{} {thing}{}", number(things), if things == 1 { "" } else { "s" })
 }
 
 /// A number whose thousands are told apart.
-pub(crate) fn number(number: u64) -> String {
+pub fn number(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (position, digit) in digits.chars().enumerate() {

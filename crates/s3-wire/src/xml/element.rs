@@ -33,6 +33,11 @@ impl Element {
         document.filter(|element| element.name == root).ok_or_else(|| ErrorCode::MalformedXml.into())
     }
 
+    /// All children with their names, in order.
+    pub fn entries(&self) -> impl Iterator<Item = (&str, &Element)> {
+        self.children.iter().map(|child| (child.name.as_str(), child))
+    }
+
     /// All children called `name`, in order.
     pub fn children<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Element> {
         self.children.iter().filter(move |child| child.name == name)
