@@ -1,5 +1,6 @@
 //! [`Directory`]: identities of the whole cluster, as this node sees them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use env::{Env, UnixMillis};
@@ -10,6 +11,7 @@ use crate::account::Accounts;
 use crate::cache::Cache;
 use crate::documents::Documents;
 use crate::error::{Error, LookUpError, Result};
+use crate::external;
 use crate::known::{EffectivePolicies, Known};
 use crate::last_use::Uses;
 use crate::policy::Policies;
@@ -203,6 +205,7 @@ fn load_session(
             let principal = Principal::federated_user(&named, &policy.name);
             (principal, EffectivePolicies { granted, ..EffectivePolicies::default() })
         }
+        Subject::External { name, policies } => external_of(transaction, &named, name, policies)?,
     };
     policies.session = session_policies(transaction, &record)?;
     let session = Session {
@@ -216,7 +219,23 @@ fn load_session(
     let credential = Credential { access_key: parsed, secret_key, account: named };
     let principal = principal.with_session(session);
     let expires = Some(UnixMillis(*expires));
-    Ok(Known { credential, principal, policies, expires, temporary: true, transitive_tags: record.transitive_tags() })
+    let (external, transitive_tags) = (matches!(record.subject, Subject::External { .. }), record.transitive_tags());
+    Ok(Known { credential, principal, policies, expires, temporary: true, external, transitive_tags })
+}
+
+/// A user of a provider or a directory. The session ends with any of its policies: that one might have denied.
+fn external_of(
+    transaction: &Transaction<'_>,
+    account: &Account,
+    name: &str,
+    policies: &BTreeMap<String, String>,
+) -> std::result::Result<(Principal, EffectivePolicies), LookUpError> {
+    let mut granted = Vec::new();
+    for (policy, id) in policies {
+        let found = external::find(transaction, account.account_id(), policy)?.filter(|found| found.id == *id);
+        granted.push(managed(transaction, account, &found.ok_or(LookUpError::BadToken)?.arn)?);
+    }
+    Ok((Principal::federated_user(account, name), EffectivePolicies { granted, ..EffectivePolicies::default() }))
 }
 
 /// A user as policies see it, and what its account says about it.

@@ -139,7 +139,8 @@ fn golden_sessions() {
         Root: [Subject::Root],
         User: [Subject::User { name: name.clone(), id: id.clone() }],
         Role: [Subject::Role { name: name.clone(), id: id.clone(), session_name: text("session") }],
-        Policy: [Subject::Policy { name, id }],
+        Policy: [Subject::Policy { name: name.clone(), id: id.clone() }],
+        External: [Subject::External { name: text("oidc:ann"), policies: [(name, id)].into() }],
     });
     let mut add = |level, name: &str, record: SessionRecord| {
         let json = serde_json::to_vec(&record).unwrap();
@@ -148,7 +149,11 @@ fn golden_sessions() {
         samples.add(level, name, json);
     };
     for (name, subject) in subjects {
-        let level = if matches!(subject, Subject::Policy { .. }) { 3 } else { 1 };
+        let level = match subject {
+            Subject::External { .. } => 4,
+            Subject::Policy { .. } => 3,
+            _ => 1,
+        };
         add(level, &format!("{name}-limited"), record(&subject, Some("limit")));
         add(level, &name, record(&subject, None));
     }

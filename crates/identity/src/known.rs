@@ -19,6 +19,8 @@ pub struct Known {
     pub(crate) expires: Option<UnixMillis>,
     /// Whose session it is, when it is a temporary one.
     pub(crate) temporary: bool,
+    /// Whether a provider or a directory has named its policies.
+    pub(crate) external: bool,
     /// Tags that sessions begun by this one inherit.
     pub(crate) transitive_tags: BTreeMap<String, String>,
 }
@@ -36,12 +38,25 @@ impl Known {
         policies: EffectivePolicies,
         expires: Option<UnixMillis>,
     ) -> Self {
-        Self { credential, principal, policies, expires, temporary: false, transitive_tags: BTreeMap::new() }
+        Self {
+            credential,
+            principal,
+            policies,
+            expires,
+            temporary: false,
+            external: false,
+            transitive_tags: BTreeMap::new(),
+        }
     }
 
     /// The tags that sessions begun by this one inherit.
     pub fn transitive_tags(&self) -> &BTreeMap<String, String> {
         &self.transitive_tags
+    }
+
+    /// Whether a provider or a directory has named its policies.
+    pub fn is_external(&self) -> bool {
+        self.external
     }
 
     /// Whether it has signed in for a while only.

@@ -20,6 +20,7 @@ mod cache;
 mod directory;
 mod documents;
 mod error;
+mod external;
 mod given;
 #[cfg(test)]
 mod golden_tests;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::access_key;
 use crate::directory::Directory;
 use crate::error::{Error, Result};
+use crate::external;
 use crate::known::Known;
 use crate::name::fold;
 use crate::policy;
@@ -76,6 +77,11 @@ pub(crate) enum Subject {
         name: String,
         id: String,
     },
+    /// A user of a provider or a directory, with the ids of their policies by name.
+    External {
+        name: String,
+        policies: BTreeMap<String, String>,
+    },
 }
 
 /// Who is to have a session.
@@ -103,6 +109,15 @@ pub enum SessionSubject {
         account: String,
         /// The policy's name.
         name: String,
+    },
+    /// A user of an identity provider or a directory, who may do what some managed policies permit.
+    External {
+        /// Twelve digits of the account.
+        account: String,
+        /// What policies and logs call the user.
+        name: String,
+        /// Names of policies. Those that do not exist are passed over, but one must.
+        policies: Vec<String>,
     },
 }
 
@@ -136,8 +151,13 @@ impl SessionOrder {
     pub fn own(known: &Known, duration: Duration) -> Self {
         let account = known.credential.account.account_id().to_owned();
         let user = known.principal.user_name().map(str::to_owned);
+        Self::new(SessionSubject::Own { account, user }, duration)
+    }
+
+    /// A session without tags and limits.
+    pub fn new(subject: SessionSubject, duration: Duration) -> Self {
         Self {
-            subject: SessionSubject::Own { account, user },
+            subject,
             duration,
             ends_by: None,
             policy: None,
@@ -200,6 +220,10 @@ impl Directory {
                         let found: Option<PolicyRecord> = transaction.find(&account, &fold(&name))?;
                         let policy = found.ok_or_else(|| Error::no_such("policy", &name))?;
                         (account, Subject::Policy { name: fold(&name), id: policy.id })
+                    }
+                    SessionSubject::External { account, name, policies } => {
+                        let subject = external::subject(transaction, &account, name, &policies)?;
+                        (account, subject)
                     }
                 };
                 for arn in &arns {

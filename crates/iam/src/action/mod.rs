@@ -319,6 +319,7 @@ actions! {
         UpdateUser "iam:UpdateUser",
         AssumeRole "sts:AssumeRole",
         AssumeRoleWithCertificate "sts:AssumeRoleWithCertificate",
+        AssumeRoleWithLdapIdentity "sts:AssumeRoleWithLDAPIdentity",
         AssumeRoleWithSaml "sts:AssumeRoleWithSAML",
         AssumeRoleWithWebIdentity "sts:AssumeRoleWithWebIdentity",
         GetCallerIdentity "sts:GetCallerIdentity",
