@@ -42,6 +42,9 @@ pub struct ListedBucket {
     pub created: u64,
     /// The canonical id of the account that owns it.
     pub owner: String,
+    /// Whether its policy or ACL lets the public in. Told only where a `limit` was asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public: Option<bool>,
     /// How much it may hold.
     pub quota: Quota,
     /// How much it holds.

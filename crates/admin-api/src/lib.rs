@@ -10,6 +10,7 @@
 mod words;
 
 pub mod accounts;
+pub mod activity;
 pub mod buckets;
 pub mod cluster;
 pub mod disks;

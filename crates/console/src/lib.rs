@@ -22,6 +22,6 @@ pub use api::trace::{TraceQuestion, TraceReader};
 pub use api::{AdminState, api_routes};
 pub use health::{health_routes, starting_routes};
 pub use local::{Local, PeerAddress};
-pub use metrics::{Metrics, admin_routes, minio_routes};
+pub use metrics::{History, Metrics, admin_routes, minio_routes};
 pub use refused::refuse;
 pub use v1::command_routes;

@@ -7,8 +7,8 @@ use crate::answer::{self, IAM_NAMESPACE, STS_NAMESPACE};
 use crate::call::{Call, Subject};
 use crate::error::{CallError, Result};
 use crate::{
-    absent, access_key, account, attachment, certificate, group, inline_policy, policy, provider, role, session, user,
-    web_identity,
+    absent, access_key, account, attachment, certificate, external, group, inline_policy, policy, provider, role,
+    session, user, web_identity,
 };
 
 /// Declares what each action is called, what it needs, on what, and which function answers it.
@@ -133,6 +133,7 @@ calls! {
         "GetSessionToken" => session::get_session_token, GetSessionToken on Oneself;
         "AssumeRole" => session::assume_role, AssumeRole on RoleToTake;
         "AssumeRoleWithCertificate" => certificate::assume_role, AssumeRoleWithCertificate on Oneself;
+        "AssumeRoleWithLDAPIdentity" => external::by_password, AssumeRoleWithLdapIdentity on Oneself;
         "AssumeRoleWithWebIdentity" => web_identity::assume_role, AssumeRoleWithWebIdentity on RoleToTake;
     }
 }

@@ -13,15 +13,17 @@ use crate::Parameters;
 use crate::actions;
 use crate::call::{Call, Caller};
 use crate::error::{CallError, Result};
+use crate::external::Logins;
 
 /// Actions whose proof is no signature.
-const UNSIGNED: [&str; 2] = ["AssumeRoleWithWebIdentity", "AssumeRoleWithCertificate"];
+const UNSIGNED: [&str; 3] = ["AssumeRoleWithLDAPIdentity", "AssumeRoleWithWebIdentity", "AssumeRoleWithCertificate"];
 
 /// IAM and STS over the identities of one directory.
 pub struct IamApi {
     pub(crate) env: Env,
     pub(crate) directory: Arc<Directory>,
     pub(crate) issuers: Issuers,
+    pub(crate) logins: Logins,
     /// The region that conditions are told.
     pub(crate) region: String,
 }
@@ -47,7 +49,13 @@ pub struct Request {
 impl IamApi {
     /// Serves the identities of `directory`, and asks `issuers` about tokens of others.
     pub fn new(env: Env, directory: Arc<Directory>, issuers: Issuers, region: String) -> Self {
-        Self { env, directory, issuers, region }
+        Self { env, directory, issuers, logins: Logins::default(), region }
+    }
+
+    /// The same, which gives sessions to the users of `logins`, too.
+    #[must_use]
+    pub fn with_logins(self, logins: Logins) -> Self {
+        Self { logins, ..self }
     }
 
     /// Does what `request` asks for. Returns the document that answers it.

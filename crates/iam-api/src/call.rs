@@ -124,7 +124,7 @@ impl Call<'_> {
         if matches!(subject, Subject::Oneself | Subject::RoleToTake) {
             return Ok(());
         }
-        let temporary = self.known.as_ref().is_some_and(|known| known.is_temporary());
+        let temporary = self.known.as_ref().is_some_and(|known| known.is_temporary() && !known.is_external());
         if temporary && !self.caller.principal.is_assumed_role() {
             // As on AWS, where it takes a second factor.
             return Err(CallError::denied("Sessions of users cannot change or read identities."));

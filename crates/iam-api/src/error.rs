@@ -126,6 +126,16 @@ impl From<oidc::Error> for CallError {
     }
 }
 
+impl From<ldap::Error> for CallError {
+    fn from(error: ldap::Error) -> Self {
+        if matches!(error, ldap::Error::Refused) {
+            return Self::denied("The user name or the password is wrong.");
+        }
+        tracing::warn!(%error, "a login by LDAP failed");
+        Self::new("IDPCommunicationError", StatusCode::BAD_REQUEST, "The LDAP server cannot be used: the log says why.")
+    }
+}
+
 impl From<LookUpError> for CallError {
     fn from(error: LookUpError) -> Self {
         match error {

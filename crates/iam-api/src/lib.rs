@@ -5,8 +5,8 @@
 //! parameters, ask the [`identity::Directory`] once, and encode the answer, one family a file.
 //!
 //! Invariants: nothing happens before its action is permitted; who has not signed can only bring the token of another
-//! identity provider or a certificate. This crate knows neither how calls arrive nor how they are signed, and nothing
-//! of S3's buckets.
+//! identity provider, a certificate or an LDAP password. This crate knows neither how calls arrive nor how they are
+//! signed, and nothing of S3's buckets.
 
 mod absent;
 mod access_key;
@@ -19,6 +19,7 @@ mod attributes;
 mod call;
 mod certificate;
 mod error;
+mod external;
 mod group;
 mod inline_policy;
 mod parameters;
@@ -32,4 +33,5 @@ mod web_identity;
 pub use actions::known_name;
 pub use api::{IamApi, Request};
 pub use error::{CallError, Result};
+pub use external::Logins;
 pub use parameters::Parameters;

@@ -69,7 +69,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     }
     // The session of the role would outlive what has proved who asks.
     if call.caller.principal.is_federated_user() {
-        return Err(CallError::denied("Roles may not be assumed by sessions of certificates."));
+        return Err(CallError::denied("Roles may not be assumed by sessions of certificates, claims or LDAP."));
     }
     let user_session = known.is_temporary() && !call.caller.principal.is_assumed_role();
     let (account, role) = find_role(call, Action::AssumeRole, arn).await?;

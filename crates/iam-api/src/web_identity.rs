@@ -12,6 +12,7 @@ use s3_wire::xml::Writer;
 use crate::attributes::{Attributes, SessionContext};
 use crate::call::{Call, CallContext};
 use crate::error::{CallError, Result};
+use crate::external;
 use crate::session::{check_duration, find_role, session_name, token_size_min, write_credential, write_role_user};
 
 /// How long a session lasts if nothing is said.
@@ -26,13 +27,16 @@ const SOURCE_IDENTITY: &str = "https://aws.amazon.com/source_identity";
 /// AssumeRoleWithWebIdentity. Nobody has signed the call: the token is the proof.
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
+    if let Some(provider) = call.api.logins.oidc.as_ref().filter(|_| parameters.optional("RoleArn").is_none()) {
+        return external::by_claim(call, provider, document).await;
+    }
     let arn = parameters.required("RoleArn")?;
     let session_name = session_name(call)?;
     let token = Token::parse(parameters.required("WebIdentityToken")?)?;
     let (account, role) = find_role(call, Action::AssumeRoleWithWebIdentity, arn).await?;
     let provider = trusted_provider(call, &account, &token.claims).await?;
     call.api.issuers.verify(&provider.url, &token).await?;
-    let audience = check_claims(call, &provider, &token.claims)?;
+    let audience = check_claims(call, &provider.client_ids, &token.claims)?;
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
     let attributes = vouched(&token.claims)?;
     attributes.check()?;
@@ -76,7 +80,7 @@ async fn trusted_provider(call: &Call<'_>, account: &str, claims: &Claims) -> Re
 }
 
 /// Checks that the token is for one of the provider's clients, and of now. Returns the client.
-fn check_claims(call: &Call<'_>, provider: &Provider, claims: &Claims) -> Result<String> {
+pub(crate) fn check_claims(call: &Call<'_>, client_ids: &[String], claims: &Claims) -> Result<String> {
     let now = call.api.env.clock.now().0 / 1000;
     let expires =
         claims.seconds("exp").ok_or_else(|| CallError::bad_web_token("The token does not say when it ends."))?;
@@ -86,7 +90,7 @@ fn check_claims(call: &Call<'_>, provider: &Provider, claims: &Claims) -> Result
     if claims.seconds("nbf").is_some_and(|begins| now < begins) {
         return Err(CallError::bad_web_token("The token is not valid yet."));
     }
-    let own = |client: &&str| provider.client_ids.iter().any(|own| own == client);
+    let own = |client: &&str| client_ids.iter().any(|own| own == client);
     let audience = claims.texts("aud").into_iter().find(own).map(str::to_owned);
     audience.ok_or_else(|| CallError::bad_web_token("Incorrect token audience"))
 }

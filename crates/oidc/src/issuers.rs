@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::Env;
 use http::header::ACCEPT;
-use http::{Request, StatusCode};
+use http::{Request, Response, StatusCode};
 use https::{Client, Limits, Reach, Roots};
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -46,9 +46,11 @@ pub struct Issuers {
 
 /// What an issuer says about itself (OpenID Connect Discovery 1.0 §3).
 #[derive(Deserialize)]
-struct Discovery {
+pub(crate) struct Discovery {
     issuer: String,
     jwks_uri: String,
+    pub(crate) authorization_endpoint: Option<String>,
+    pub(crate) token_endpoint: Option<String>,
 }
 
 impl Issuers {
@@ -102,21 +104,38 @@ impl Issuers {
     }
 
     async fn ask(&self, issuer: &str) -> Result<KeySet, Error> {
-        let broken = |what: &str| Error::Unreachable(format!("{what} of {issuer} cannot be understood"));
+        let keys = self.document(&self.discover(issuer).await?.jwks_uri).await?;
+        KeySet::parse(&keys).ok_or_else(|| Error::Unreachable(format!("the key set of {issuer} cannot be understood")))
+    }
+
+    pub(crate) async fn discover(&self, issuer: &str) -> Result<Discovery, Error> {
+        let broken = |_| Error::Unreachable(format!("the configuration of {issuer} cannot be understood"));
         let address = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
         let document = self.document(&address).await?;
-        let discovery: Discovery = serde_json::from_slice(&document).map_err(|_| broken("the configuration"))?;
+        let discovery: Discovery = serde_json::from_slice(&document).map_err(broken)?;
         if discovery.issuer.trim_end_matches('/') != issuer.trim_end_matches('/') {
             return Err(Error::Unreachable(format!("{issuer} says that it is {}", discovery.issuer)));
         }
-        let keys = self.document(&discovery.jwks_uri).await?;
-        KeySet::parse(&keys).ok_or_else(|| broken("the key set"))
+        Ok(discovery)
     }
 
     /// The document at `address`. A redirection is none.
     async fn document(&self, address: &str) -> Result<Bytes, Error> {
-        let unreachable = |reason: &dyn Display| Error::Unreachable(format!("{address} cannot be read: {reason}"));
         let request = Request::get(address).header(ACCEPT, "application/json").body(Bytes::new());
+        let answer = self.send(address, request).await?;
+        match answer.status() {
+            StatusCode::OK => Ok(answer.into_body()),
+            status => Err(Error::Unreachable(format!("{address} cannot be read: the server answers {status}"))),
+        }
+    }
+
+    /// The answer to a request for `address`, whatever its status.
+    pub(crate) async fn send(
+        &self,
+        address: &str,
+        request: http::Result<Request<Bytes>>,
+    ) -> Result<Response<Bytes>, Error> {
+        let unreachable = |reason: &dyn Display| Error::Unreachable(format!("{address} cannot be read: {reason}"));
         let request = request.map_err(|_| unreachable(&"it is no address"))?;
         let client = self.client.get_or_try_init(async || {
             let roots = self.env.blocking(Roots::of_system).await;
@@ -124,10 +143,6 @@ impl Issuers {
             std::io::Result::Ok(Client::new(&self.env, self.reach, &roots))
         });
         let client = client.await.map_err(|error| unreachable(&error))?;
-        let answer = client.ask(request, LIMITS).await.map_err(|error| unreachable(&error))?;
-        match answer.status() {
-            StatusCode::OK => Ok(answer.into_body()),
-            status => Err(unreachable(&format_args!("the server answers {status}"))),
-        }
+        client.ask(request, LIMITS).await.map_err(|error| unreachable(&error))
     }
 }

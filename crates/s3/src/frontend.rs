@@ -103,6 +103,26 @@ impl Frontend {
         Self { observers, ..self }
     }
 
+    /// The same, which gives sessions to the users of `logins`, too.
+    #[must_use]
+    pub fn with_logins(self, logins: iam_api::Logins) -> Self {
+        Self { iam_api: self.iam_api.with_logins(logins), ..self }
+    }
+
+    /// Who has sent the request with this head, which gets back the `Host` that a trusted proxy was asked for.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidRequest` when the headers of proxies contradict each other.
+    pub fn remote(&self, head: &mut Parts) -> Result<Remote> {
+        Remote::find(head.extensions.get().copied(), head, &self.config.trusted_proxies)
+    }
+
+    /// What GetBucketPolicyStatus says of a bucket, if that can be read.
+    pub async fn is_public(&self, bucket: &str) -> Option<bool> {
+        Some(self.bucket_access(bucket).await.ok()?.settings.is_public())
+    }
+
     /// The last requests, for operators who watch them.
     pub fn trace(&self) -> Arc<RequestTrace> {
         self.trace.clone()

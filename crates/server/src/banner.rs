@@ -11,6 +11,8 @@ use crate::kept_secret::Origin;
 pub(crate) struct Banner<'a> {
     pub(crate) address: SocketAddr,
     pub(crate) public_url: Option<&'a str>,
+    /// The URL of the console, if it is served.
+    pub(crate) console: Option<String>,
     pub(crate) has_tls: bool,
     pub(crate) region: &'a str,
     /// Disks and redundancy, as one sentence.
@@ -26,7 +28,8 @@ pub(crate) struct Banner<'a> {
 impl Banner<'_> {
     /// The text for standard output. The secret is in it only when it was generated just now.
     pub(crate) fn text(&self) -> String {
-        let Self { address, public_url, has_tls, region, redundancy, credentials, origin, kept_in, join } = self;
+        let Self { address, public_url, console, has_tls, region, redundancy, credentials, origin, kept_in, join } =
+            self;
         // A client on this machine cannot connect to "any address".
         let host = if address.ip().is_unspecified() { "127.0.0.1".to_owned() } else { host_of(*address) };
         let scheme = if *has_tls { "https" } else { "http" };
@@ -34,6 +37,11 @@ impl Banner<'_> {
         let endpoint = public_url.unwrap_or(&own);
         let public = public_url.map(|url| format!(", for clients at {url}")).unwrap_or_default();
         let head = format!("Stonecrop {} serves S3 on {own}{public}\n{redundancy}\n", env!("CARGO_PKG_VERSION"));
+        let head = head
+            + &console
+                .as_ref()
+                .map(|url| format!("Console: {url} (log in with an access key and its secret)\n"))
+                .unwrap_or_default();
         let invitation = join.map_or(String::new(), |(address, token)| {
             format!(
                 "\nTo add a node within a day (more tokens: stonecrop admin token):\n\n  \
@@ -86,6 +94,7 @@ mod tests {
         let banner = Banner {
             address: SocketAddr::from(([0, 0, 0, 0], 9000)),
             public_url: None,
+            console: None,
             has_tls: false,
             region: "us-east-1",
             redundancy: "1 disk".to_owned(),

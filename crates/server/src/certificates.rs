@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin_api::activity;
 use anyhow::{Context, bail};
 use env::{Env, Files};
 use https::{Certificate, Certificates, Roots};
@@ -97,6 +98,19 @@ impl KeptCertificates {
             () = shutdown.cancelled() => {}
         }
     }
+}
+
+/// Tells the admin API which certificates are shown at the moment.
+pub(crate) fn reader(kept: Option<&KeptCertificates>) -> Arc<dyn Fn() -> Vec<activity::Certificate> + Send + Sync> {
+    let Some(kept) = kept else { return Arc::new(Vec::new) };
+    let (certificates, acme) = (kept.shown.clone(), matches!(kept.source, Source::Acme(_)));
+    let describe = move |one: &Certificate| activity::Certificate {
+        names: one.subjects(),
+        renewal_due: one.renewal_due().0,
+        expires: one.expires().0,
+        acme,
+    };
+    Arc::new(move || certificates.shown().iter().map(describe).collect())
 }
 
 /// Files with certificates, and what is known of them.

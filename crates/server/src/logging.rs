@@ -9,8 +9,11 @@ use crate::config::LogFormat;
 
 /// Installs the process-wide subscriber.
 pub(crate) fn start(format: Option<LogFormat>, filter: &str) -> anyhow::Result<()> {
+    // `ldap3` turns on the log of `rustls`, in which any client could have warnings written.
+    let is_tls_wanted = filter.contains("rustls");
     let filter = EnvFilter::try_new(filter)
         .map_err(|error| anyhow!("--log takes a filter such as `info` or `warn,s3=debug`; got {filter:?}: {error}"))?;
+    let filter = if is_tls_wanted { filter } else { filter.add_directive("rustls=off".parse()?) };
     let is_terminal = std::io::stderr().is_terminal();
     let format = format.unwrap_or(if is_terminal { LogFormat::Text } else { LogFormat::Json });
     let has_colours = anstream::AutoStream::choice(&std::io::stderr()) != anstream::ColorChoice::Never;

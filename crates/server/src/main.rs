@@ -11,6 +11,7 @@ mod admin;
 mod authorities;
 mod banner;
 mod bench;
+mod browser;
 mod certificates;
 mod cli;
 mod config;
@@ -21,6 +22,7 @@ mod fsck;
 mod kept_secret;
 mod keys;
 mod logging;
+mod login;
 mod manual;
 mod mc;
 mod memory;
@@ -63,6 +65,7 @@ fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Recover(arguments) => recover::run(&arguments),
         Command::Admin(arguments) => admin::run(&arguments),
         Command::Reclaim(arguments) => admin::run(&arguments.into()),
+        Command::Login(arguments) => login::run(&arguments),
         Command::Key(arguments) => keys::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
         Command::Shell(command) => shell::run(*command),

@@ -11,6 +11,7 @@ use axum::Router;
 use cluster::{Cluster, Entry, Grade, Health};
 use console::{AdminState, Local, Metrics};
 use env::{Clock, CountedFiles, Env};
+use futures_util::FutureExt;
 use http::Extensions;
 use iam::{Account, Credential};
 use identity::Directory;
@@ -24,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::authorities;
 use crate::banner::{Banner, redundancy};
+use crate::browser;
 use crate::certificates::KeptCertificates;
 use crate::cli::ServerArguments;
 use crate::config::{Config, KeyPair, MinioVariables};
@@ -111,7 +113,9 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         None => None,
     };
     let address = listener.local_addr()?;
-    let url = supervisor::local_url(if acceptor.is_some() { "https" } else { "http" }, address);
+    let local_url = |address| supervisor::local_url(if acceptor.is_some() { "https" } else { "http" }, address);
+    let (url, console) =
+        (local_url(address), admin_listener.as_ref().map(TcpListener::local_addr).transpose()?.map(local_url));
     if let Some(path) = &config.url_file {
         supervisor::write_url(path, &url);
     }
@@ -128,15 +132,18 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     };
     let Opened { env, stack, directories, pair, origin, token, directory } = opened;
     let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
+    let logins = browser::logins(&env, &config.login, &authorities)?;
     let frontend = Frontend::new(
         env.clone(),
         stack.store.clone(),
         directory.clone(),
         s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
     );
-    let frontend = Arc::new(frontend.observed_by(observers.all.clone()));
-    let state = admin_state(&stack, directory.clone(), &frontend, address);
+    let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
+    let state = admin_state(&stack, directory.clone(), &frontend, address, &metrics, certificates.as_ref());
     let commands = operator_routes(&frontend, state.clone());
+    let commands = browser::with_console(&env, &config, frontend.clone(), logins, commands, address);
+    let history = keep_history(&env, &state);
     let local = Local {
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
         credentials: credentials::file_of(&env, &directories, &pair),
@@ -149,6 +156,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     announce(&Banner {
         address,
         public_url: config.addresses.public_url.as_deref(),
+        console,
         has_tls: acceptor.is_some(),
         region: &config.s3.region,
         redundancy: redundancy(&stack.cluster.health(), &stack.cluster.verdict()),
@@ -184,6 +192,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         stack.cluster.announce_stop();
     }
     shutdown.cancel();
+    history.abort();
     for server in servers {
         server.join().await?;
     }
@@ -204,10 +213,39 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     Ok(end)
 }
 
-fn admin_state(stack: &Stack, directory: Arc<Directory>, frontend: &Frontend, s3_address: SocketAddr) -> AdminState {
+fn admin_state(
+    stack: &Stack,
+    directory: Arc<Directory>,
+    frontend: &Arc<Frontend>,
+    s3_address: SocketAddr,
+    metrics: &Metrics,
+    certificates: Option<&KeptCertificates>,
+) -> AdminState {
     let (cluster, store) = (stack.cluster.clone(), stack.store.clone());
     let trace = trace::reader(cluster.node().0, frontend.trace());
-    AdminState { cluster, store, maintenance: stack.maintenance.clone(), directory, trace, s3_address }
+    let frontend = frontend.clone();
+    let is_public = Arc::new(move |bucket: String| {
+        let frontend = frontend.clone();
+        async move { frontend.is_public(&bucket).await }.boxed()
+    });
+    let (history, certificates) =
+        (Arc::new(console::History::new(metrics.clone())), crate::certificates::reader(certificates));
+    AdminState {
+        cluster,
+        store,
+        maintenance: stack.maintenance.clone(),
+        directory,
+        trace,
+        history,
+        certificates,
+        is_public,
+        s3_address,
+    }
+}
+
+fn keep_history(env: &Env, state: &AdminState) -> env::Task {
+    let (clock, AdminState { history, cluster, .. }) = (env.clock.clone(), state.clone());
+    env.spawn.task("history", Box::pin(async move { history.record(clock.as_ref(), &cluster).await }))
 }
 
 /// The admin API, what earlier releases ask instead of it, and IAM for `stonecrop admin user` and its like.

@@ -56,7 +56,7 @@ pub(crate) fn with_shell(
 }
 
 /// A shell with what the arguments of a command and the environment say.
-fn open(service: &ServiceArguments) -> Shell {
+pub(crate) fn open(service: &ServiceArguments) -> Shell {
     let env = Env::real();
     let variables: BTreeMap<String, String> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))

@@ -50,7 +50,7 @@ service:
   port: 9000
   nodePort: 32000
   annotations: {}
-# Metrics and the admin API.
+# The console, metrics and the admin API.
 consoleService:
   type: ClusterIP
   port: 9001

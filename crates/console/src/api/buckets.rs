@@ -1,12 +1,18 @@
 //! What operators ask and say about buckets.
 
+use std::sync::Arc;
+
 use admin_api::buckets::{BucketQuota, Buckets, ListedBucket, NewQuota, Quota, Usage};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
+use futures_util::future::BoxFuture;
+use serde::Deserialize;
 use store::bucket::{self, Bucket};
 use store::{Error, Store};
+use utoipa::IntoParams;
 
 use super::{AdminState, Answer, Sent};
+use crate::refused::Refused;
 
 /// Buckets read at a time.
 const PAGE_SIZE: usize = 1000;
@@ -21,34 +27,75 @@ pub(crate) async fn with_usage(store: &Store) -> store::Result<Vec<(Bucket, buck
     loop {
         let page = store.buckets().list("", after.as_deref(), PAGE_SIZE).await?;
         after = page.last().filter(|_| page.len() == PAGE_SIZE).map(|last| last.name.clone());
-        for bucket in page {
-            match store.buckets().usage(&bucket).await {
-                Ok(usage) => found.push((bucket, usage)),
-                // It was deleted meanwhile.
-                Err(Error::NoSuchBucket) => {}
-                Err(error) => return Err(error),
-            }
-        }
+        found.extend(add_usage(store, page).await?);
         if after.is_none() {
             return Ok(found);
         }
     }
 }
 
-/// All buckets, with what each may hold and holds.
-#[utoipa::path(get, path = "/admin/v2/buckets", tag = "buckets", responses((status = 200, body = Buckets)))]
-pub(crate) async fn list_buckets(State(state): State<AdminState>) -> Answer<Buckets> {
-    let buckets = with_usage(&state.store).await?.into_iter().map(|(bucket, usage)| {
+async fn add_usage(store: &Store, page: Vec<Bucket>) -> store::Result<Vec<(Bucket, bucket::Usage)>> {
+    let mut found = Vec::new();
+    for bucket in page {
+        match store.buckets().usage(&bucket).await {
+            Ok(usage) => found.push((bucket, usage)),
+            // It was deleted meanwhile.
+            Err(Error::NoSuchBucket) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(found)
+}
+
+/// Tells whether the bucket of a name is public, if that can be read.
+pub(crate) type PublicReader = Arc<dyn Fn(String) -> BoxFuture<'static, Option<bool>> + Send + Sync>;
+
+/// Which buckets are wanted.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Selection {
+    /// Only those whose names begin so.
+    #[serde(default)]
+    prefix: String,
+    /// Only those whose names come after this one.
+    after: Option<String>,
+    /// At most so many, 1 to 1000.
+    limit: Option<usize>,
+}
+
+/// All buckets, or a page of them, with what each may hold and holds.
+#[utoipa::path(
+    get,
+    path = "/admin/v2/buckets",
+    tag = "buckets",
+    params(Selection),
+    responses((status = 200, body = Buckets))
+)]
+pub(crate) async fn list_buckets(
+    State(state): State<AdminState>,
+    Query(Selection { prefix, after, limit }): Query<Selection>,
+) -> Answer<Buckets> {
+    let store = &state.store;
+    let found = match limit {
+        None if prefix.is_empty() && after.is_none() => with_usage(store).await?,
+        Some(limit @ 1..=PAGE_SIZE) => {
+            add_usage(store, store.buckets().list(&prefix, after.as_deref(), limit).await?).await?
+        }
+        _ => return Err(Refused::invalid("a page of buckets needs a limit of 1 to 1000")),
+    };
+    let mut buckets = Vec::new();
+    for (bucket, usage) in found {
         let quota = bucket.quota.unwrap_or_default();
-        ListedBucket {
+        buckets.push(ListedBucket {
+            public: if limit.is_some() { (state.is_public)(bucket.name.clone()).await } else { None },
             bucket: bucket.name,
             created: bucket.created.0,
             owner: bucket.owner,
             quota: Quota { bytes: quota.bytes, objects: quota.objects },
             usage: Usage { bytes: usage.bytes, objects: usage.objects },
-        }
-    });
-    Ok(Json(Buckets { buckets: buckets.collect() }))
+        });
+    }
+    Ok(Json(Buckets { buckets }))
 }
 
 /// How much a bucket may hold, and how much it holds.

@@ -4,6 +4,7 @@
 //! a code that was released stays.
 
 pub(crate) mod accounts;
+mod activity;
 pub(crate) mod buckets;
 pub(crate) mod cluster;
 pub(crate) mod disks;
@@ -46,6 +47,12 @@ pub struct AdminState {
     pub directory: Arc<Directory>,
     /// Requests of clients.
     pub trace: trace::TraceReader,
+    /// The last hour of them, and the growth of what is stored.
+    pub history: Arc<crate::History>,
+    /// Tells which certificates clients are shown.
+    pub certificates: Arc<dyn Fn() -> Vec<admin_api::activity::Certificate> + Send + Sync>,
+    /// Tells whether a bucket is public.
+    pub is_public: buckets::PublicReader,
     /// Where this node serves S3.
     pub s3_address: SocketAddr,
 }
@@ -75,6 +82,8 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(cluster::create_join_token))
         .routes(routes!(cluster::create_metrics_token))
         .routes(routes!(cluster::table))
+        .routes(routes!(activity::activity))
+        .routes(routes!(activity::certificates))
         .routes(routes!(cluster::upgrade))
         .routes(routes!(cluster::finish_upgrade))
         .routes(routes!(nodes::remove_node))

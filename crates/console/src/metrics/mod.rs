@@ -8,6 +8,7 @@
 mod catalogue;
 mod exposition;
 mod gauges;
+mod history;
 mod minio;
 mod observation;
 mod reader;
@@ -20,6 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use env::FileCounts;
 use metrics_exporter_prometheus::PrometheusHandle;
 
+pub use history::History;
 pub(crate) use reader::metrics_token;
 use recorder::Recorders;
 pub use routes::{admin_routes, minio_routes};

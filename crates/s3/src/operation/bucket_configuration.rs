@@ -73,13 +73,8 @@ pub(super) async fn delete_bucket_policy(frontend: &Frontend, request: Request) 
 
 /// GetBucketPolicyStatus: whether the policy, or the list, lets the public in.
 pub(super) async fn get_bucket_policy_status(_: &Frontend, request: Request) -> Result<Response> {
-    let settings = request.settings();
-    let block = settings.public_access.unwrap_or_default();
-    let by_policy = settings.policy.as_ref().is_some_and(|document| document.policy().is_public());
-    let by_acl = settings.ownership().has_acls() && settings.acl.as_ref().is_some_and(|acl| acl.is_public());
-    let is_public = by_policy && !block.restrict_public_buckets || by_acl && !block.ignore_public_acls;
     let mut document = Writer::new("PolicyStatus");
-    document.value("IsPublic", is_public);
+    document.value("IsPublic", request.settings().is_public());
     Ok(response::xml(document))
 }
 

@@ -56,6 +56,14 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Whether the policy or the ACL lets the public in.
+    pub(crate) fn is_public(&self) -> bool {
+        let block = self.public_access.unwrap_or_default();
+        let by_policy = self.policy.as_ref().is_some_and(|document| document.policy().is_public());
+        let by_acl = self.ownership().has_acls() && self.acl.as_ref().is_some_and(|acl| acl.is_public());
+        by_policy && !block.restrict_public_buckets || by_acl && !block.ignore_public_acls
+    }
+
     /// Whose its objects are. Buckets without the setting do as all buckets did before there was one.
     pub(crate) fn ownership(&self) -> ObjectOwnership {
         self.ownership.unwrap_or(ObjectOwnership::ObjectWriter)

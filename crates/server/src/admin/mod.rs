@@ -3,6 +3,7 @@
 //! [`session`] asks, in the words of [`request`] or, of a server of release 0.1, of [`v1`]; [`text`] has what people
 //! read. [`wait`] follows an order until it is done.
 
+mod activity;
 mod buckets;
 mod credentials;
 mod iam;

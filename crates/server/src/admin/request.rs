@@ -59,6 +59,8 @@ impl Request {
         match command {
             AdminCommand::Info(_) => Self::get("cluster"),
             AdminCommand::Token => Self::post("join-tokens"),
+            AdminCommand::Activity => Self::get("activity"),
+            AdminCommand::Certificates => Self::get("certificates"),
             AdminCommand::MetricsToken => Self::post("metrics-tokens"),
             AdminCommand::Account(action) => account(action),
             AdminCommand::Disk(action) => disk(action),

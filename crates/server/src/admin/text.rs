@@ -9,7 +9,7 @@ use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{buckets, overview, table, upgrade, work};
+use super::{activity, buckets, overview, table, upgrade, work};
 use crate::cli::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
 use crate::terminal::{Column, Table, Tone};
 
@@ -18,6 +18,8 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
     Ok(match command {
         AdminCommand::Info(_) => overview::of(&read(answer)?)?,
         AdminCommand::Token => format!("{}\n", read::<JoinToken>(answer)?.token),
+        AdminCommand::Activity => activity::of(&read(answer)?),
+        AdminCommand::Certificates => activity::certificates(&read(answer)?),
         AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(answer)?.token),
         AdminCommand::Trace(_) | AdminCommand::Speedtest(_) | AdminCommand::Identity(_) => {
             unreachable!("they print for themselves")

@@ -20,6 +20,8 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::Info(_) => (Method::GET, "info".to_owned()),
         AdminCommand::Token => (Method::POST, "token".to_owned()),
         // It has none of these, and says so.
+        AdminCommand::Activity => (Method::GET, "activity".to_owned()),
+        AdminCommand::Certificates => (Method::GET, "certificates".to_owned()),
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),
         AdminCommand::Trace(_) => (Method::GET, "trace".to_owned()),
         AdminCommand::SafeToStop { node: None } => (Method::GET, "node".to_owned()),

@@ -126,6 +126,10 @@ pub(crate) enum AdminCommand {
     Token,
     /// Print a token with which Prometheus may read metrics that name buckets, until the root secret is changed.
     MetricsToken,
+    /// Tell requests, errors and latency of this node in the last hour, and when the cluster will be full.
+    Activity,
+    /// List the certificates that this node shows its clients.
+    Certificates,
     /// Make and remove accounts: each owns buckets, and has a root user and users of its own.
     #[command(subcommand)]
     Account(AccountAction),

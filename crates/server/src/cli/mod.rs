@@ -6,6 +6,7 @@ mod container;
 mod examples;
 mod identities;
 mod key;
+mod login;
 mod server;
 mod shell;
 
@@ -25,6 +26,7 @@ pub(crate) use bench::{BenchArguments, BenchOperation};
 pub(crate) use container::without_image;
 pub(crate) use identities::{AccessKeyAction, GroupAction, Holder, IdentityCommand, PolicyAction, UserAction};
 pub(crate) use key::{KeyAction, KeyArguments};
+pub(crate) use login::LoginArguments;
 pub(crate) use server::ServerArguments;
 pub(crate) use shell::{
     AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
@@ -69,6 +71,8 @@ pub(crate) enum Command {
     Recover(RecoverArguments),
     /// Ask how the cluster is, and have it changed.
     Admin(AdminArguments),
+    /// Get temporary keys by logging in to the console: with OpenID Connect, LDAP or a key.
+    Login(LoginArguments),
     /// Make keys for encryption.
     Key(KeyArguments),
     /// Put a measured load on an S3 endpoint (this server or any other) and print how it answered.

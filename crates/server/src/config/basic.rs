@@ -27,7 +27,7 @@ pub(super) struct BasicSettings {
     #[arg(long, value_name = "IP:PORT", env = "STONECROP_ADDRESS")]
     address: Option<String>,
 
-    /// Address for metrics and `stonecrop admin`; `off` serves neither [default: 127.0.0.1:9001].
+    /// Address for the console, metrics and `stonecrop admin`; `off` serves none [default: 127.0.0.1:9001].
     #[arg(long, alias = "console-address", value_name = "IP:PORT|off", env = "STONECROP_ADMIN_ADDRESS")]
     admin_address: Option<String>,
 

@@ -12,6 +12,7 @@ mod error;
 mod file;
 mod first_start;
 mod log;
+mod login;
 mod machines;
 mod memory;
 mod minio;
@@ -50,6 +51,7 @@ pub(crate) use basic::Addresses;
 pub(crate) use encryption::{KeyServiceConfig, KeysConfig};
 pub(crate) use error::Error;
 pub(crate) use log::LogFormat;
+pub(crate) use login::{LoginConfig, is_confidential};
 pub(crate) use memory::MemoryBounds;
 pub(crate) use minio::MinioVariables;
 pub(crate) use observers::ObserversConfig;
@@ -78,6 +80,8 @@ pub(crate) struct Settings {
     #[command(flatten)]
     observers: ObserverSettings,
     #[command(flatten)]
+    login: login::LoginSettings,
+    #[command(flatten)]
     root: RootSettings,
     #[command(flatten)]
     first_start: FirstStartSettings,
@@ -99,6 +103,7 @@ pub(crate) struct Config {
     pub(crate) root: RootConfig,
     pub(crate) log: LogSettings,
     pub(crate) observers: ObserversConfig,
+    pub(crate) login: LoginConfig,
     /// What there should be from the first start on.
     pub(crate) plan: Plan,
     /// For the log, once there is one.
@@ -164,6 +169,7 @@ impl Settings {
             root,
             log: self.log,
             observers: self.observers.check(files)?,
+            login: self.login.check(files)?,
             plan,
             minio: MinioVariables::default(),
         })

@@ -21,6 +21,10 @@ metadata:
   annotations: {{ toJson $service.annotations }}
 spec:
   {{- pick $service "type" "clusterIP" "externalIPs" "loadBalancerIP" "loadBalancerSourceRanges" | toYaml | nindent 2 }}
+  {{- if eq $port "admin" }}
+  # A session of the console is known to one node.
+  sessionAffinity: ClientIP
+  {{- end }}
   selector: {{- include "stonecrop.labels" $ | nindent 4 }}
   ports:
     - name: {{ $port }}

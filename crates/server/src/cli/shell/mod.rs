@@ -104,7 +104,7 @@ pub(crate) struct With<T: Args> {
 }
 
 /// Which service `s3://` is, and as whom it is asked. What is not said comes from the variables of AWS and `~/.aws`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Service")]
 pub(crate) struct ServiceArguments {
     /// The service behind `s3://` [default: $AWS_ENDPOINT_URL, else the server on this machine].

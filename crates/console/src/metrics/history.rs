@@ -1,0 +1,147 @@
+//! [`History`]: an hour of requests and a week of used space, in memory, for those who have no Prometheus.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use admin_api::activity::{Activity, Growth, Requests};
+use admin_api::cluster::Capacity;
+use cluster::Cluster;
+use env::Clock;
+use parking_lot::Mutex;
+
+use super::Metrics;
+use super::exposition::samples;
+
+const MINUTES: usize = 60;
+/// Between two samples of the space, as that asks all nodes.
+const SPACE_PERIOD: Duration = Duration::from_secs(600);
+/// A week of them.
+const SPACE_SAMPLES: usize = 7 * 24 * 6 + 1;
+
+/// What the counters and the used space were earlier.
+pub struct History {
+    metrics: Metrics,
+    /// At the beginning of each minute.
+    counts: Mutex<VecDeque<Counts>>,
+    /// With the monotonic time.
+    space: Mutex<VecDeque<(Duration, Capacity)>>,
+}
+
+impl History {
+    /// One that begins now.
+    pub fn new(metrics: Metrics) -> Self {
+        let counts = Mutex::new([Counts::read(&metrics.render())].into());
+        Self { metrics, counts, space: Mutex::default() }
+    }
+
+    /// Takes samples. Never ends.
+    pub async fn record(&self, clock: &dyn Clock, cluster: &Cluster) {
+        loop {
+            let is_due = self.space.lock().back().is_none_or(|(at, _)| *at + SPACE_PERIOD <= clock.monotonic());
+            // What is on disks that do not answer would seem to have been deleted.
+            if is_due && cluster.verdict().missing.is_empty() {
+                let found = cluster.capacity().await;
+                let capacity = Capacity { used: found.used, available: found.available };
+                push(&self.space, (clock.monotonic(), capacity), SPACE_SAMPLES);
+            }
+            clock.sleep(Duration::from_secs(60)).await;
+            push(&self.counts, Counts::read(&self.metrics.render()), MINUTES);
+        }
+    }
+
+    pub(crate) fn activity(&self, node: u64) -> Activity {
+        let now = Counts::read(&self.metrics.render());
+        let counts = self.counts.lock();
+        let ends = counts.iter().skip(1).chain([&now]);
+        Activity {
+            node,
+            hour: now.since(counts.front().unwrap_or(&now)),
+            minutes: ends.zip(counts.iter()).map(|(end, start)| end.since(start)).collect(),
+            growth: growth(&self.space.lock()),
+        }
+    }
+}
+
+fn push<T>(samples: &Mutex<VecDeque<T>>, sample: T, count_max: usize) {
+    let mut samples = samples.lock();
+    if samples.len() == count_max {
+        samples.pop_front();
+    }
+    samples.push_back(sample);
+}
+
+fn growth(space: &VecDeque<(Duration, Capacity)>) -> Option<Growth> {
+    let ((start, first), (end, last)) = space.front().zip(space.back())?;
+    let measured_seconds = end.saturating_sub(*start).as_secs();
+    let grown = u128::from(last.used.saturating_sub(first.used));
+    let bytes_per_day = (grown * 86_400).checked_div(measured_seconds.into())?.try_into().ok()?;
+    Some(Growth { measured_seconds, bytes_per_day, days_until_full: last.available.checked_div(bytes_per_day) })
+}
+
+/// Requests of all operations since the process began.
+#[derive(Default)]
+struct Counts {
+    requests: Requests,
+    /// How many were answered within so many microseconds; `u64::MAX` is any time.
+    within: BTreeMap<u64, u64>,
+}
+
+impl Counts {
+    #[expect(clippy::cast_possible_truncation, reason = "counters are whole numbers, and infinity saturates")]
+    fn read(text: &str) -> Self {
+        let mut counts = Self::default();
+        for sample in samples(text) {
+            let value = sample.value as u64;
+            if sample.name == "stonecrop_s3_requests_total" {
+                let of_class = |digit| if sample.label("status").starts_with(digit) { value } else { 0 };
+                counts.requests.count += value;
+                counts.requests.refused += of_class('4');
+                counts.requests.failed += of_class('5');
+            } else if sample.name == "stonecrop_s3_first_byte_seconds_bucket" {
+                let bound = sample.label("le").parse().unwrap_or(f64::INFINITY);
+                *counts.within.entry((bound * 1e6) as u64).or_default() += value;
+            }
+        }
+        counts
+    }
+
+    fn since(&self, earlier: &Self) -> Requests {
+        let added =
+            |(bound, count): (&u64, &u64)| (*bound, count.saturating_sub(*earlier.within.get(bound).unwrap_or(&0)));
+        Requests {
+            count: self.requests.count.saturating_sub(earlier.requests.count),
+            refused: self.requests.refused.saturating_sub(earlier.requests.refused),
+            failed: self.requests.failed.saturating_sub(earlier.requests.failed),
+            p99_milliseconds: p99(&self.within.iter().map(added).collect::<Vec<_>>()),
+        }
+    }
+}
+
+/// Interpolates within the bucket, as `histogram_quantile` of Prometheus does.
+fn p99(within: &[(u64, u64)]) -> Option<f64> {
+    let rank = 0.99 * within.last().filter(|(_, all)| 0 < *all)?.1 as f64;
+    let index = within.iter().position(|(_, count)| rank <= *count as f64)?;
+    let ((low, below), (high, count)) = (index.checked_sub(1).map_or((0, 0), |before| within[before]), within[index]);
+    let width = if high == u64::MAX { 0 } else { high - low };
+    Some((low as f64 + width as f64 * (rank - below as f64) / (count - below) as f64) / 1e3)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_percentile_lies_within_its_bucket() {
+        assert_eq!(p99(&[(1000, 98), (5000, 100), (u64::MAX, 100)]), Some(3.0));
+        assert_eq!(p99(&[(1000, 0), (u64::MAX, 1)]), Some(1.0));
+        assert_eq!(p99(&[(1000, 0), (u64::MAX, 0)]), None);
+    }
+
+    #[test]
+    fn only_what_grows_becomes_full() {
+        let at = |hours: u64, used| (Duration::from_secs(hours * 3600), Capacity { used, available: 1000 - used });
+        assert_eq!(growth(&[at(1, 100)].into()), None);
+        assert_eq!(growth(&[at(1, 100), at(13, 200)].into()).unwrap().days_until_full, Some(4));
+        assert_eq!(growth(&[at(1, 200), at(13, 100)].into()).unwrap().days_until_full, None);
+    }
+}

@@ -1,0 +1,86 @@
+//! Sessions without a role, as MinIO has them: a claim of a token, or the groups in an LDAP directory, name managed
+//! policies of the cluster's own account.
+
+use std::slice;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::header::HOST;
+use identity::{SessionOrder, SessionSubject};
+use oidc::{Registration, RelyingParty, Token};
+use s3_wire::xml::Writer;
+
+use crate::call::Call;
+use crate::error::{CallError, Result};
+use crate::session::{check_duration, token_size_min, write_credential};
+use crate::web_identity::check_claims;
+
+/// How long a session lasts if nothing is said, and how long one may. The provider is not asked again meanwhile.
+const SECONDS: u32 = 3600;
+const SECONDS_MAX: u32 = 12 * 3600;
+
+/// Who vouches for users that have no identity here.
+#[derive(Clone, Default)]
+pub struct Logins {
+    /// An OpenID Connect provider.
+    pub oidc: Option<Arc<RelyingParty>>,
+    /// An LDAP directory.
+    pub ldap: Option<Arc<ldap::Directory>>,
+}
+
+/// AssumeRoleWithWebIdentity without a role.
+pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document: &mut Writer) -> Result<()> {
+    let Registration { issuer, client_id, policy_claim, .. } = provider.registration();
+    let token = Token::parse(call.parameters.required("WebIdentityToken")?)?;
+    provider.verify(&token).await?;
+    let audience = check_claims(call, slice::from_ref(client_id), &token.claims)?;
+    let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
+    // Commas separate names only in a single text: a group in a list may have one in its name.
+    let names = match token.claims.text(policy_claim) {
+        Some(text) => text.split(',').map(str::trim).collect(),
+        None => token.claims.texts(policy_claim),
+    };
+    let policies = names.into_iter().map(str::to_owned).collect();
+    let lacking = format!("The claim {policy_claim} of the token names no policy that exists.");
+    begin(call, format!("oidc:{subject}"), policies, lacking, document).await?;
+    document.text("SubjectFromWebIdentityToken", subject);
+    document.text("Provider", issuer);
+    document.text("Audience", &audience);
+    Ok(())
+}
+
+/// AssumeRoleWithLDAPIdentity. Nobody has signed the call: the password is the proof.
+pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Result<()> {
+    let directory = call.api.logins.ldap.as_ref().ok_or_else(|| CallError::bad_value("LDAP is not configured."))?;
+    let is_local = call.headers.get(HOST).and_then(|host| host.to_str().ok()).is_some_and(https::is_loopback);
+    if !call.is_secure && !is_local {
+        return Err(CallError::denied("Passwords are accepted over TLS or at a loopback address only."));
+    }
+    let password = call.parameters.text("LDAPPassword").unwrap_or_default();
+    let user = directory.authenticate(call.parameters.required("LDAPUsername")?, &password).await?;
+    let lacking = "None of the user's groups has the name of a policy.".to_owned();
+    begin(call, format!("ldap:{}", user.dn), user.groups, lacking, document).await
+}
+
+/// Writes the credentials of a new session, or refuses with `lacking` if none of the policies exists.
+async fn begin(
+    call: &Call<'_>,
+    name: String,
+    policies: Vec<String>,
+    lacking: String,
+    document: &mut Writer,
+) -> Result<()> {
+    call.parameters.refuse(&["PolicyArns"])?;
+    let seconds = check_duration(call.parameters.number("DurationSeconds")?.unwrap_or(SECONDS), SECONDS_MAX)?;
+    let account = call.directory().root().credential.account.account_id().to_owned();
+    let order = SessionOrder {
+        policy: call.parameters.owned("Policy"),
+        token_size_min: token_size_min(call)?,
+        ..SessionOrder::new(SessionSubject::External { account, name, policies }, Duration::from_secs(seconds.into()))
+    };
+    match call.directory().begin_session(order).await {
+        Err(identity::Error::NoSuchEntity { .. }) => return Err(CallError::denied(lacking)),
+        credential => write_credential(document, &credential?),
+    }
+    Ok(())
+}

@@ -1,0 +1,115 @@
+//! [`Directory`]: one connection a login.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::Env;
+use https::Roots;
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry};
+use tokio::sync::Semaphore;
+
+use crate::config::{Config, Lookup};
+use crate::error::Error;
+use crate::template;
+
+/// For a whole login, with the wait for its turn.
+const TIME_MAX: Duration = Duration::from_secs(10);
+const CONNECTIONS_MAX: usize = 16;
+/// Of a name, and of a password, in bytes.
+const TEXT_SIZE_MAX: usize = 1024;
+/// `noSuchObject`, `invalidDNSyntax`, `inappropriateAuthentication`, `invalidCredentials` (RFC 4511 appendix A).
+const REFUSALS: [u32; 4] = [32, 34, 48, 49];
+
+/// An LDAP server.
+pub struct Directory {
+    env: Env,
+    config: Config,
+    settings: LdapConnSettings,
+    connections: Semaphore,
+}
+
+/// Somebody whose password was right.
+#[derive(Clone, Debug)]
+pub struct User {
+    /// As the server spells it, however the name was typed.
+    pub dn: String,
+    /// The common names of their groups.
+    pub groups: Vec<String>,
+}
+
+impl Directory {
+    /// The server of `config`, whose certificate `roots` vouch for.
+    pub fn new(env: Env, config: Config, roots: &Roots) -> Self {
+        let starts_tls = config.url.strip_prefix("ldap://").is_some_and(|host| !https::is_loopback(host));
+        let tls = Arc::new(roots.config(env.clock.clone()));
+        let settings = LdapConnSettings::new().set_config(tls).set_starttls(starts_tls);
+        Self { env, config, settings, connections: Semaphore::new(CONNECTIONS_MAX) }
+    }
+
+    /// Checks a password.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if it is not that of exactly one user; the others when nobody can say.
+    pub async fn authenticate(&self, name: &str, password: &str) -> Result<User, Error> {
+        // Servers written in C may take a password that begins with NUL for an empty one.
+        if [name, password].iter().any(|text| text.is_empty() || TEXT_SIZE_MAX < text.len() || text.contains('\0')) {
+            return Err(Error::Refused);
+        }
+        tokio::select! {
+            user = self.connect_and_ask(name, password) => user,
+            () = self.env.clock.sleep(TIME_MAX) => Err(Error::Timeout),
+        }
+    }
+
+    async fn connect_and_ask(&self, name: &str, password: &str) -> Result<User, Error> {
+        let _permit = self.connections.acquire().await;
+        let (connection, ldap) = LdapConnAsync::with_settings(self.settings.clone(), &self.config.url).await?;
+        let mut asked = pin!(self.ask(ldap, name, password));
+        // Driven here and not by a task, the connection ends with the login.
+        tokio::select! {
+            user = &mut asked => user,
+            _ = connection.drive() => asked.await,
+        }
+    }
+
+    async fn ask(&self, mut ldap: Ldap, name: &str, password: &str) -> Result<User, Error> {
+        let dn = match &self.config.users {
+            Lookup::Dn(pattern) => template::dn(pattern, name),
+            Lookup::Search(users) => {
+                self.bind_service_account(&mut ldap).await?;
+                only_dn(
+                    search(&mut ldap, &users.base, Scope::Subtree, &template::filter(&users.filter, name, "")).await?,
+                )?
+            }
+        };
+        let bound = ldap.simple_bind(&dn, password).await?;
+        if REFUSALS.contains(&bound.rc) {
+            return Err(Error::Refused);
+        }
+        bound.success()?;
+        self.bind_service_account(&mut ldap).await?;
+        let dn = only_dn(search(&mut ldap, &dn, Scope::Base, "(objectClass=*)").await?)?;
+        let filter = template::filter(&self.config.groups.filter, name, &dn);
+        let groups = search(&mut ldap, &self.config.groups.base, Scope::Subtree, &filter).await?;
+        Ok(User { dn, groups: groups.into_iter().flat_map(|group| group.attrs.into_values().flatten()).collect() })
+    }
+
+    async fn bind_service_account(&self, ldap: &mut Ldap) -> Result<(), Error> {
+        if let Some(account) = &self.config.service_account {
+            ldap.simple_bind(&account.dn, &account.password).await?.success()?;
+        }
+        Ok(())
+    }
+}
+
+/// Entries with their common names. A result that the server has cut short is an error: a missing group might deny.
+async fn search(ldap: &mut Ldap, base: &str, scope: Scope, filter: &str) -> Result<Vec<SearchEntry>, Error> {
+    let (entries, _) = ldap.search(base, scope, filter, ["cn"]).await?.success()?;
+    Ok(entries.into_iter().map(SearchEntry::construct).collect())
+}
+
+fn only_dn(entries: Vec<SearchEntry>) -> Result<String, Error> {
+    <[SearchEntry; 1]>::try_from(entries).map(|[entry]| entry.dn).map_err(|_| Error::Refused)
+}

@@ -1,0 +1,73 @@
+//! The console on the admin address, and the logins that it shares with STS.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::any;
+use env::Env;
+use http::{Extensions, Method};
+use https::Roots;
+use oidc::RelyingParty;
+use s3::{Frontend, Logins};
+use web::{Browser, Console};
+
+use crate::config::{Config, LoginConfig};
+
+/// The provider and the directory of `config`. `authorities` (PEM) vouch for them besides those of the machine.
+pub(crate) fn logins(env: &Env, config: &LoginConfig, authorities: &[u8]) -> anyhow::Result<Logins> {
+    let provider = |registration| Arc::new(RelyingParty::new(env.clone(), registration, authorities.to_vec()));
+    let directory = |config| {
+        let roots = if authorities.is_empty() { Roots::of_system() } else { Roots::of_system().with(authorities)? };
+        anyhow::Ok(Arc::new(ldap::Directory::new(env.clone(), config, &roots)))
+    };
+    Ok(Logins { oidc: config.oidc.clone().map(provider), ldap: config.ldap.clone().map(directory).transpose()? })
+}
+
+/// The signed routes of `admin`, and the console as a client of them and of `frontend`.
+pub(crate) fn with_console(
+    env: &Env,
+    config: &Config,
+    frontend: Arc<Frontend>,
+    logins: Logins,
+    admin: Router,
+    s3_address: SocketAddr,
+) -> Router {
+    let apis = web::Config {
+        s3: s3::router(frontend.clone()),
+        admin: admin.clone(),
+        region: config.s3.region.clone(),
+        s3_address,
+        has_tls: config.tls.is_some(),
+        public_url: config.addresses.public_url.clone(),
+        oidc: logins.oidc,
+        has_ldap: logins.ldap.is_some(),
+    };
+    let console = Arc::new(Console::new(env.clone(), apis));
+    let pages = any(async move |request| answer(&frontend, console, request).await);
+    let paths = ["/console", "/console/", "/console/{*page}"];
+    paths
+        .into_iter()
+        .fold(admin.route_layer(from_fn(lead_to_console)), |routes, path| routes.route(path, pages.clone()))
+}
+
+async fn answer(frontend: &Frontend, console: Arc<Console>, request: Request) -> Response {
+    let (mut head, body) = request.into_parts();
+    let remote = match frontend.remote(&mut head) {
+        Ok(remote) => remote,
+        Err(error) => return (error.code().status(), error.message().to_owned()).into_response(),
+    };
+    let mut browser = Browser { is_secure: remote.is_secure, extensions: Extensions::new() };
+    browser.extensions.insert(remote);
+    console.answer(browser, Request::from_parts(head, body)).await
+}
+
+/// IAM has `/`, too, and an S3 client that is at the wrong port should not get a page.
+async fn lead_to_console(request: Request, next: Next) -> Response {
+    let is_visit =
+        request.method() == Method::GET && request.uri() == "/" && !request.headers().contains_key("authorization");
+    if is_visit { Redirect::to("/console/").into_response() } else { next.run(request).await }
+}

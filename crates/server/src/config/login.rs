@@ -1,0 +1,158 @@
+//! Settings of logins by OpenID Connect and LDAP.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use env::Files;
+use ldap::{Lookup, Search, ServiceAccount};
+use oidc::Registration;
+use serde::Deserialize;
+
+use super::{Error, secret};
+
+#[derive(Debug, Default, Args, Deserialize)]
+#[command(next_help_heading = "Single sign-on")]
+#[serde(default)]
+pub(super) struct LoginSettings {
+    /// OpenID Connect provider with which users log in.
+    #[arg(long, value_name = "URL", env = "STONECROP_OIDC_ISSUER")]
+    oidc_issuer: Option<String>,
+    /// The client that this server is there.
+    #[arg(long, value_name = "ID", env = "STONECROP_OIDC_CLIENT_ID")]
+    oidc_client_id: Option<String>,
+    /// Its secret, unless it is a public client. Prefer the environment variable: other users of a machine can read
+    /// flags.
+    #[arg(long, value_name = "SECRET", env = "STONECROP_OIDC_CLIENT_SECRET", hide_env_values = true)]
+    oidc_client_secret: Option<String>,
+    /// File with that secret.
+    #[arg(long, value_name = "FILE", env = "STONECROP_OIDC_CLIENT_SECRET_FILE")]
+    oidc_client_secret_file: Option<PathBuf>,
+    /// Scopes to ask for besides `openid` [default: profile email].
+    #[arg(long, value_name = "SCOPES", env = "STONECROP_OIDC_SCOPES")]
+    oidc_scopes: Option<String>,
+    /// Claim of the ID token that names the user's policies [default: policy].
+    #[arg(long, value_name = "NAME", env = "STONECROP_OIDC_POLICY_CLAIM")]
+    oidc_policy_claim: Option<String>,
+    /// LDAP server with which users log in: `ldaps://HOST`, or `ldap://HOST` for StartTLS.
+    #[arg(long, value_name = "URL", env = "STONECROP_LDAP_URL")]
+    ldap_url: Option<String>,
+    /// Service account that searches for users and groups.
+    #[arg(long, value_name = "DN", env = "STONECROP_LDAP_BIND_DN")]
+    ldap_bind_dn: Option<String>,
+    /// Its password. Prefer the environment variable: other users of a machine can read flags.
+    #[arg(long, value_name = "SECRET", env = "STONECROP_LDAP_BIND_PASSWORD", hide_env_values = true)]
+    ldap_bind_password: Option<String>,
+    /// File with that password.
+    #[arg(long, value_name = "FILE", env = "STONECROP_LDAP_BIND_PASSWORD_FILE")]
+    ldap_bind_password_file: Option<PathBuf>,
+    /// DN of a user, with `%s` for the name, in place of a search.
+    #[arg(long, value_name = "DN", env = "STONECROP_LDAP_USER_DN")]
+    ldap_user_dn: Option<String>,
+    /// Where to search for users.
+    #[arg(long, value_name = "DN", env = "STONECROP_LDAP_USER_BASE")]
+    ldap_user_base: Option<String>,
+    /// Finds the user with the name `%s` [default: (uid=%s)].
+    #[arg(long, value_name = "FILTER", env = "STONECROP_LDAP_USER_FILTER")]
+    ldap_user_filter: Option<String>,
+    /// Where to search for groups, whose common names name the user's policies.
+    #[arg(long, value_name = "DN", env = "STONECROP_LDAP_GROUP_BASE")]
+    ldap_group_base: Option<String>,
+    /// Finds the groups of the user with the DN `%d` and the name `%s` [default: (|(member=%d)(uniqueMember=%d))].
+    #[arg(long, value_name = "FILTER", env = "STONECROP_LDAP_GROUP_FILTER")]
+    ldap_group_filter: Option<String>,
+}
+
+/// Who vouches for users that have no identity here.
+#[derive(Clone, Debug)]
+pub(crate) struct LoginConfig {
+    pub(crate) oidc: Option<Registration>,
+    pub(crate) ldap: Option<ldap::Config>,
+}
+
+impl LoginSettings {
+    pub(super) fn check(self, files: &dyn Files) -> Result<LoginConfig, Error> {
+        Ok(LoginConfig { oidc: self.oidc(files)?, ldap: self.ldap(files)? })
+    }
+
+    fn oidc(&self, files: &dyn Files) -> Result<Option<Registration>, Error> {
+        let client_secret = secret(files, self.oidc_client_secret.clone(), self.oidc_client_secret_file.clone())?;
+        let all = [&self.oidc_issuer, &self.oidc_client_id, &client_secret, &self.oidc_scopes, &self.oidc_policy_claim];
+        if all.into_iter().all(Option::is_none) {
+            return Ok(None);
+        }
+        let needed = self.oidc_issuer.clone().zip(self.oidc_client_id.clone());
+        let (issuer, client_id) =
+            needed.ok_or(Error::Together("OpenID Connect needs --oidc-issuer and --oidc-client-id"))?;
+        if !is_confidential(&issuer) {
+            return Err(Error::value("--oidc-issuer takes an https:// URL, or an http:// one of this machine", issuer));
+        }
+        let given = self.oidc_scopes.as_deref().unwrap_or("profile email").split([' ', ',']);
+        let scopes: Vec<_> =
+            ["openid"].into_iter().chain(given.filter(|scope| !["", "openid"].contains(scope))).collect();
+        Ok(Some(Registration {
+            issuer: issuer.trim_end_matches("/.well-known/openid-configuration").to_owned(),
+            client_id,
+            client_secret,
+            scopes: scopes.join(" "),
+            policy_claim: self.oidc_policy_claim.clone().unwrap_or_else(|| "policy".to_owned()),
+        }))
+    }
+
+    fn ldap(&self, files: &dyn Files) -> Result<Option<ldap::Config>, Error> {
+        let password = secret(files, self.ldap_bind_password.clone(), self.ldap_bind_password_file.clone())?;
+        let service_account = match (self.ldap_bind_dn.clone(), password) {
+            (None, None) => None,
+            (Some(dn), Some(password)) if !password.is_empty() => {
+                Some(ServiceAccount { dn, password: password.into() })
+            }
+            _ => return Err(Error::Together("--ldap-bind-dn and --ldap-bind-password need each other")),
+        };
+        let all = [
+            &self.ldap_url,
+            &self.ldap_bind_dn,
+            &self.ldap_user_dn,
+            &self.ldap_user_base,
+            &self.ldap_user_filter,
+            &self.ldap_group_base,
+            &self.ldap_group_filter,
+        ];
+        if all.into_iter().all(Option::is_none) {
+            return Ok(None);
+        }
+        let needed = self.ldap_url.as_deref().zip(self.ldap_group_base.as_deref());
+        let (url, base) = needed.ok_or(Error::Together("LDAP needs --ldap-url and --ldap-group-base"))?;
+        let url = url.trim_end_matches('/').to_owned();
+        let host = url.strip_prefix("ldaps://").or_else(|| url.strip_prefix("ldap://"));
+        if host.is_none_or(|host| host.contains('@') || host.parse::<http::uri::Authority>().is_err()) {
+            return Err(Error::Together("--ldap-url takes ldaps://HOST[:PORT] or ldap://HOST[:PORT]"));
+        }
+        let filter = self.ldap_group_filter.as_deref().unwrap_or("(|(member=%d)(uniqueMember=%d))");
+        let groups = Search::new(base.to_owned(), filter)
+            .ok_or_else(|| Error::value("--ldap-group-filter takes a filter with %d or %s", filter))?;
+        Ok(Some(ldap::Config { url, service_account, users: self.users()?, groups }))
+    }
+
+    fn users(&self) -> Result<Lookup, Error> {
+        match (&self.ldap_user_dn, &self.ldap_user_base, self.ldap_user_filter.as_deref()) {
+            (Some(dn), None, None) if dn.contains("=%s") => Ok(Lookup::Dn(dn.clone())),
+            (Some(dn), None, None) => {
+                Err(Error::value("--ldap-user-dn takes a DN such as uid=%s,dc=example,dc=com", dn))
+            }
+            (None, Some(base), filter) => {
+                let filter = filter.unwrap_or("(uid=%s)");
+                let search = Search::new(base.clone(), filter).filter(|_| !filter.contains("%d"));
+                search
+                    .map(Lookup::Search)
+                    .ok_or_else(|| Error::value("--ldap-user-filter takes a filter with %s", filter))
+            }
+            _ => Err(Error::Together("LDAP needs either --ldap-user-dn, or --ldap-user-base and its filter")),
+        }
+    }
+}
+
+/// Whether secrets may be sent to `url`.
+pub(crate) fn is_confidential(url: &str) -> bool {
+    let Ok(url) = url.parse::<http::Uri>() else { return false };
+    let is_local = url.host().is_some_and(https::is_loopback);
+    url.scheme_str() == Some("https") || url.scheme_str() == Some("http") && is_local
+}

@@ -1,0 +1,139 @@
+// Comfort on top of pages that work without it: refusals beside their forms, and figures that stay fresh.
+
+const REFRESH_MILLISECONDS = 5000;
+const TRACE_ROWS_MAX = 200;
+
+export const headers = { "x-console-token": document.body.dataset.token };
+export const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+
+const times = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+
+/** Shows the times of a page in the browser's zone. */
+function localize(page) {
+  for (const time of page.querySelectorAll("time")) {
+    time.title = time.dateTime;
+    time.textContent = times.format(new Date(time.dateTime));
+  }
+  return page;
+}
+
+async function send(address, body) {
+  try {
+    return await fetch(address, { method: body ? "POST" : "GET", headers, body });
+  } catch {
+    throw new Error("The server does not answer.");
+  }
+}
+
+/** The page in an answer; throws what a refusal says. */
+async function read(answer) {
+  const text = await answer.text();
+  if (!answer.ok) throw new Error(text);
+  return localize(new DOMParser().parseFromString(text, "text/html"));
+}
+
+function complaint(id, text) {
+  return Object.assign(document.createElement("p"), { id, className: "notice bad", role: "alert", textContent: text });
+}
+
+/** Whether the user confirms `question`. */
+export function confirm(question) {
+  const dialog = document.getElementById("confirm");
+  dialog.querySelector("p").textContent = question;
+  dialog.returnValue = "";
+  dialog.showModal();
+  return new Promise((resolve) => (dialog.onclose = () => resolve(dialog.returnValue === "yes")));
+}
+
+async function submit(body) {
+  const answer = await send(location.href, body);
+  if (answer.status === 428) {
+    body.set("confirmed", "yes");
+    if (await confirm(await answer.text())) await submit(body);
+  } else if (answer.status === 204) {
+    location.assign(answer.headers.get("location"));
+  } else {
+    const page = await read(answer);
+    document.title = page.title;
+    document.querySelector("main").replaceWith(page.querySelector("main"));
+    document.querySelector("main").focus();
+  }
+}
+
+addEventListener("submit", async (event) => {
+  const form = event.target;
+  if (form.method !== "post") return;
+  event.preventDefault();
+  if (form.ariaBusy) return;
+  form.ariaBusy = "true";
+  document.getElementById("refusal")?.remove();
+  try {
+    await submit(new URLSearchParams(new FormData(form, event.submitter)));
+  } catch (error) {
+    const [refusal, dialog] = [complaint("refusal", error.message), form.closest("dialog")];
+    dialog?.showPopover();
+    const around = form.closest("[data-live]") ?? form.closest("table, .split, .heading");
+    (dialog || !around ? form : around).after(refusal);
+    refusal.scrollIntoView({ block: "nearest" });
+  }
+  form.ariaBusy = null;
+});
+
+addEventListener("click", async ({ target }) => {
+  if (target.matches("[data-all]")) {
+    for (const box of target.form.querySelectorAll("td [type=checkbox]")) box.checked = target.checked;
+  } else if (target.matches("[data-copy]")) {
+    await navigator.clipboard.writeText(target.closest("figure").querySelector("pre").textContent);
+    target.textContent = "Copied";
+    await sleep(2000);
+    target.textContent = "Copy";
+  }
+});
+
+/** Gives the elements that match `selector` the content that they have on the server now. */
+export async function refresh(selector, body) {
+  const page = await read(await send(location.href, body));
+  for (const old of document.querySelectorAll(selector)) {
+    const fresh = page.getElementById(old.id);
+    if (fresh && !fresh.isEqualNode(old)) old.replaceChildren(...fresh.childNodes);
+  }
+}
+
+/** Repeats `step` while the page is visible and has `selector`. Says so while it fails: old figures would mislead. */
+async function repeat(selector, pause, step) {
+  while (document.querySelector(selector)) {
+    await sleep(pause);
+    if (document.hidden) continue;
+    try {
+      await step();
+      document.getElementById("stale")?.remove();
+    } catch (error) {
+      const warning = complaint("stale", `This page is out of date. ${error.message}`);
+      if (!document.getElementById("stale")) document.querySelector(".heading").after(warning);
+      await sleep(REFRESH_MILLISECONDS);
+    }
+  }
+}
+
+// What the user is working in stays as it is, but never an old verdict.
+const IDLE = "#verdict, [data-live]:not(:has(:focus-visible, :popover-open, [aria-busy]))";
+repeat("[data-live]", REFRESH_MILLISECONDS, () => refresh(IDLE));
+
+repeat("#trace", 500, async () => {
+  const [rows, pause] = [document.getElementById("trace"), document.querySelector("[name=pause]")];
+  if (pause.checked) return;
+  const fresh = (await read(await send(rows.dataset.next))).getElementById("trace");
+  if (pause.checked) return;
+  rows.dataset.next = fresh.dataset.next;
+  rows.prepend(...fresh.children);
+  while (TRACE_ROWS_MAX < rows.children.length) rows.lastChild.remove();
+});
+
+let explained = document.getElementById("document")?.defaultValue;
+repeat("#meaning", 500, async () => {
+  const draft = document.getElementById("document").value;
+  if (draft !== explained) await refresh("#meaning", new URLSearchParams({ do: "explain", document: draft }));
+  explained = draft;
+});
+
+localize(document);

@@ -1,0 +1,80 @@
+//! Pages of keys and of versions.
+
+use http::Method;
+use s3_wire::uri::decode;
+
+use super::{Call, Parameters, Xml};
+use crate::failure::Result;
+use crate::visit::Visit;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Folder,
+    Object,
+    DeleteMarker,
+}
+
+/// A line of a listing.
+pub(crate) struct Entry {
+    pub(crate) kind: Kind,
+    pub(crate) key: String,
+    pub(crate) size: u64,
+    pub(crate) modified: String,
+    /// Empty in listings of keys.
+    pub(crate) version: String,
+    pub(crate) is_latest: bool,
+}
+
+/// A page of the bucket that a visit is about.
+#[derive(Default)]
+pub(crate) struct Listing {
+    /// By key, folders among them; versions from the newest on.
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) has_more: bool,
+}
+
+impl Listing {
+    /// ListObjects. Its `marker` may be any entry, so a page can end wherever it has become too large.
+    pub(crate) async fn keys(visit: &Visit, parameters: Parameters<'_>) -> Result<Self> {
+        Self::read(visit.api().bucket(Method::GET, visit.required("bucket")?).with(parameters), "ListBucketResult")
+            .await
+    }
+
+    /// ListObjectVersions.
+    pub(crate) async fn versions(visit: &Visit, parameters: Parameters<'_>) -> Result<Self> {
+        Self::read(visit.bucket(Method::GET, "versions")?.with(parameters), "ListVersionsResult").await
+    }
+
+    /// At most `count` versions of one key that are older than the version `after`, which may be empty.
+    pub(crate) async fn history(visit: &Visit, key: &str, after: &str, count: usize) -> Result<Self> {
+        let (marker, count) = (if after.is_empty() { "" } else { key }, count.to_string());
+        let parameters = [("prefix", key), ("key-marker", marker), ("version-id-marker", after), ("max-keys", &count)];
+        let mut page = Self::versions(visit, &parameters).await?;
+        page.has_more &= page.entries.iter().all(|entry| entry.key == key);
+        page.entries.retain(|entry| entry.key == key);
+        Ok(page)
+    }
+
+    async fn read(call: Call<'_>, root: &str) -> Result<Self> {
+        let page = call.with(&[("encoding-type", "url")]).xml(root).await?;
+        let mut entries = Vec::new();
+        for (name, entry) in page.entries() {
+            let (kind, key) = match name {
+                "CommonPrefixes" => (Kind::Folder, entry.at("Prefix")),
+                "Contents" | "Version" => (Kind::Object, entry.at("Key")),
+                "DeleteMarker" => (Kind::DeleteMarker, entry.at("Key")),
+                _ => continue,
+            };
+            entries.push(Entry {
+                kind,
+                key: decode(&key.replace('+', " "))?,
+                size: entry.at("Size").parse().unwrap_or_default(),
+                modified: entry.at("LastModified").to_owned(),
+                version: entry.at("VersionId").to_owned(),
+                is_latest: entry.at("IsLatest") != "false",
+            });
+        }
+        entries.sort_by(|one, other| one.key.cmp(&other.key));
+        Ok(Self { entries, has_more: page.at("IsTruncated") == "true" })
+    }
+}

@@ -1,0 +1,28 @@
+//! [`Xml`]: paths into the documents that the APIs answer with.
+
+use s3_wire::xml::Element;
+
+/// A path is names between slashes. `*` is any name, and the empty path the element itself.
+pub(crate) trait Xml {
+    /// All elements at `path`, in order.
+    fn all(&self, path: &str) -> Vec<&Element>;
+
+    /// Their texts.
+    fn texts(&self, path: &str) -> Vec<&str> {
+        self.all(path).into_iter().map(Element::text).collect()
+    }
+
+    /// The text of the first; empty if there is none.
+    fn at(&self, path: &str) -> &str {
+        self.all(path).first().map_or("", |element| element.text())
+    }
+}
+
+impl Xml for Element {
+    fn all(&self, path: &str) -> Vec<&Element> {
+        path.split_terminator('/').fold(vec![self], |parents, step| {
+            let children = parents.into_iter().flat_map(Element::entries);
+            children.filter(|(name, _)| step == "*" || step == *name).map(|(_, child)| child).collect()
+        })
+    }
+}

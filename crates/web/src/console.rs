@@ -1,0 +1,129 @@
+//! [`Console`]: one request from its head to its answer.
+
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::response::Response;
+use env::Env;
+use futures_util::future::{Either, select};
+use http::{Extensions, Method, Request, StatusCode};
+use oidc::RelyingParty;
+use s3_wire::uri::Query;
+
+use crate::failure::{Failure, Result};
+use crate::login::terminal::Grants;
+use crate::session::Sessions;
+use crate::visit::Visit;
+use crate::{assets, guard, login, pages};
+
+/// Most bytes in a form: of somebody who is logged in, it may list the 10,000 parts of an upload.
+const FORM_SIZE_MAX: usize = 2 << 20;
+const LOGIN_FORM_SIZE_MAX: usize = 16 << 10;
+const FORM_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// What the console is a client of.
+pub struct Config {
+    /// Answers S3, IAM and STS.
+    pub s3: Router,
+    /// Answers the admin API.
+    pub admin: Router,
+    /// The region to sign for.
+    pub region: String,
+    /// Where S3 listens.
+    pub s3_address: SocketAddr,
+    /// Whether it speaks TLS there.
+    pub has_tls: bool,
+    /// Where clients reach S3, if not where it listens.
+    pub public_url: Option<String>,
+    /// The OpenID Connect provider that users may log in with.
+    pub oidc: Option<Arc<RelyingParty>>,
+    /// Whether STS takes passwords of an LDAP directory.
+    pub has_ldap: bool,
+}
+
+/// What the server knows of the sender of a request.
+pub struct Browser {
+    /// Whether it speaks TLS, to the server or to a trusted proxy.
+    pub is_secure: bool,
+    /// Passed along with each call on its behalf, so that policies and logs see its address.
+    pub extensions: Extensions,
+}
+
+/// The console of one node.
+pub struct Console {
+    pub(crate) env: Env,
+    pub(crate) config: Config,
+    pub(crate) sessions: Sessions,
+    pub(crate) grants: Grants,
+}
+
+impl Console {
+    /// One to which nobody is logged in.
+    pub fn new(env: Env, config: Config) -> Self {
+        Self { env, config, sessions: Sessions::default(), grants: Grants::default() }
+    }
+
+    /// Answers a request for `/console` or a path below it. What goes wrong becomes a page.
+    pub async fn answer(self: Arc<Self>, browser: Browser, request: Request<Body>) -> Response {
+        let (head, body) = request.into_parts();
+        if let Some(asset) = assets::find(head.uri.path()) {
+            return guard::harden(asset);
+        }
+        let mut visit = Visit::new(self, browser, head);
+        let answer = route(&mut visit, body).await;
+        guard::harden(answer.unwrap_or_else(|failure| failure.answer(&visit)))
+    }
+
+    /// 256 random bits, in hexadecimal.
+    pub(crate) fn random_token(&self) -> String {
+        let mut bytes = [0; 32];
+        self.env.entropy.fill(&mut bytes);
+        hex::encode(bytes)
+    }
+}
+
+async fn route(visit: &mut Visit, body: Body) -> Result<Response> {
+    guard::check_transport(visit)?;
+    visit.query = Query::parse(visit.head.uri.query().unwrap_or_default())?;
+    visit.session = login::session(visit);
+    if visit.head.method == Method::POST {
+        let size_max = if visit.session.is_some() { FORM_SIZE_MAX } else { LOGIN_FORM_SIZE_MAX };
+        visit.form = read_form(&visit.console.env, body, size_max).await?;
+        return post(visit).await;
+    }
+    match (visit.head.method.as_str(), visit.page()) {
+        ("GET" | "HEAD", "login") => Ok(login::show(visit)),
+        ("GET", "oidc") => login::oidc::begin(visit).await,
+        ("GET", "oidc/callback") => login::oidc::finish(visit).await,
+        ("GET" | "HEAD", _) => pages::show(visit).await,
+        ("PUT", "upload") => {
+            guard::check_change(visit, &visit.session()?.token)?;
+            pages::upload::put(visit, body).await
+        }
+        _ => Err(Failure::new(StatusCode::METHOD_NOT_ALLOWED, "The console has no such method.")),
+    }
+}
+
+async fn post(visit: &Visit) -> Result<Response> {
+    match visit.page() {
+        "login" => login::submit(visit).await,
+        "terminal/grant" => login::terminal::collect(visit),
+        _ => {
+            guard::check_change(visit, &visit.session()?.token)?;
+            pages::act(visit).await
+        }
+    }
+}
+
+async fn read_form(env: &Env, body: Body, size_max: usize) -> Result<Query> {
+    match select(pin!(axum::body::to_bytes(body, size_max)), env.clock.sleep(FORM_TIME_MAX)).await {
+        Either::Left((Ok(bytes), _)) => {
+            Ok(Query::parse(str::from_utf8(&bytes).map_err(|_| Failure::invalid("The form is not UTF-8."))?)?)
+        }
+        _ => Err(Failure::invalid("The form is too large, or did not arrive in time.")),
+    }
+}

@@ -1,0 +1,112 @@
+//! `stonecrop login`: a terminal shows an address and a code, the user types the code there, and the terminal collects
+//! temporary keys. As in RFC 8628, the browser may be on another machine.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use axum::Json;
+use axum::response::{IntoResponse, Response};
+use http::StatusCode;
+use maud::html;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use crate::failure::{Failure, Result};
+use crate::view::{Page, form, url};
+use crate::visit::Visit;
+
+/// How long keys wait for their terminal, and how many do.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+const COUNT_MAX: usize = 256;
+
+/// One run of `stonecrop login`.
+pub struct TerminalLogin {
+    /// Random, and known to the terminal alone. It is posted to [`TerminalLogin::GRANT_PATH`] as the field `secret`.
+    pub secret: String,
+}
+
+impl TerminalLogin {
+    /// Answers 204 until the user has agreed, and then once with a [`Grant`].
+    pub const GRANT_PATH: &str = "/console/terminal/grant";
+
+    /// The path and query that the user opens.
+    pub fn path(&self) -> String {
+        url("terminal", &[("request", &self.request())])
+    }
+
+    /// What the user types there, so that a click on somebody else's link is not enough.
+    pub fn code(&self) -> String {
+        code(&self.request())
+    }
+
+    fn request(&self) -> String {
+        hex::encode(&Sha256::digest(&self.secret)[..16])
+    }
+}
+
+fn code(request: &str) -> String {
+    hex::encode_upper(&Sha256::digest(request)[..3])
+}
+
+/// What a terminal is given.
+#[derive(Serialize, Deserialize)]
+pub struct Grant {
+    /// Where S3 is.
+    pub endpoint: String,
+    /// The region to sign for.
+    pub region: String,
+    /// Names the temporary credentials.
+    pub access_key: String,
+    /// Proves the name.
+    pub secret_key: String,
+    /// Is sent with each request.
+    pub session_token: String,
+}
+
+/// Those that wait, each with its request and the monotonic time of its end.
+#[derive(Default)]
+pub(crate) struct Grants(Mutex<VecDeque<(String, Duration, Grant)>>);
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let fields = html! {
+        p {
+            "A terminal asks to act as you for up to an hour. Go on only if you have just run "
+            code { "stonecrop login" } " yourself. Never enter a code that somebody has sent you."
+        }
+        (form::required("Code from your terminal", "code", ""))
+        (form::primary("allow", "Allow"))
+    };
+    Ok(Page::new(visit, "Log in a terminal").render(html! { section.card.narrow { (form::post(visit, fields)) } }))
+}
+
+pub(crate) async fn allow(visit: &Visit) -> Result<Response> {
+    let request = visit.parameter("request");
+    if !visit.field("code").eq_ignore_ascii_case(&code(request)) {
+        return Err(Failure::invalid("That is not the code that the terminal shows."));
+    }
+    let keys = match visit.session()?.keys.clone() {
+        // Only to learn that they have not expired.
+        own if own.session_token.is_some() => visit.api().iam("GetCallerIdentity", &[]).await.map(|_| own)?,
+        _ => super::temporary(visit, "GetSessionToken", &[("DurationSeconds", "3600")]).await?,
+    };
+    let grant = Grant {
+        endpoint: visit.s3_url(),
+        region: visit.console.config.region.clone(),
+        access_key: keys.access_key,
+        secret_key: keys.secret_key,
+        session_token: keys.session_token.unwrap_or_default(),
+    };
+    let mut grants = visit.console.grants.0.lock();
+    grants.push_front((request.to_owned(), visit.console.env.clock.monotonic() + WAIT_MAX, grant));
+    grants.truncate(COUNT_MAX);
+    visit.done_at("/console/", "The terminal is logged in.")
+}
+
+pub(crate) fn collect(visit: &Visit) -> Result<Response> {
+    let request = TerminalLogin { secret: visit.required("secret")?.to_owned() }.request();
+    let (mut grants, now) = (visit.console.grants.0.lock(), visit.console.env.clock.monotonic());
+    grants.retain(|(_, end, _)| now < *end);
+    let found = grants.iter().position(|(own, ..)| *own == request).and_then(|index| grants.remove(index));
+    Ok(found.map_or(StatusCode::NO_CONTENT.into_response(), |(.., grant)| Json(grant).into_response()))
+}

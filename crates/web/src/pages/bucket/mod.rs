@@ -1,0 +1,85 @@
+//! Buckets: the list of them, and the tabs of one.
+
+pub(super) mod access;
+pub(super) mod browse;
+pub(super) mod changes;
+pub(super) mod document;
+pub(super) mod list;
+pub(super) mod selection;
+pub(super) mod settings;
+pub(super) mod time;
+
+use maud::{Markup, html};
+
+use crate::view::text::short;
+use crate::view::{Page, Tone, url};
+use crate::visit::Visit;
+
+/// Labels, each with the pages that belong to it.
+const TABS: [(&str, &[&str]); 4] = [
+    ("Objects", &["objects", "object"]),
+    ("Snapshots", &["time", "changes"]),
+    ("Access", &["access"]),
+    ("Settings", &["settings", "document"]),
+];
+/// Between the names of a bucket and its snapshot.
+const AT: &str = "--at-";
+/// Most folders that are linked above a listing, and most bytes in their prefixes together.
+const CRUMBS_MAX: usize = 5;
+const CRUMBS_SIZE_MAX: usize = 1024;
+
+/// The bucket and the snapshot, if the page is about a snapshot.
+pub(super) fn snapshot_of(visit: &Visit) -> Option<(&str, &str)> {
+    visit.parameter("bucket").rsplit_once(AT)
+}
+
+/// A page with the name and the tabs of its bucket.
+pub(super) fn page(visit: &Visit) -> Page<'_> {
+    let snapshot = snapshot_of(visit);
+    let bucket = snapshot.map_or(visit.parameter("bucket"), |(bucket, _)| bucket);
+    let current = if snapshot.is_some() { "time" } else { visit.page() };
+    Page::new(visit, bucket).tabs(html! {
+        nav.tabs aria-label="Bucket" {
+            @for (label, pages) in TABS {
+                @let current = pages.contains(&current).then_some("page");
+                a href=(url(pages[0], &[("bucket", bucket)])) aria-current=[current] { (label) }
+            }
+        }
+        @if let Some((_, name)) = snapshot {
+            @let scope = ["prefix", "key"].map(|name| (name, visit.parameter(name)));
+            p.notice.fair {
+                "You are looking at the snapshot " strong { (short(name, 64)) } ", which cannot be changed. "
+                a href=(url("changes", &[("bucket", bucket), ("snapshot", name), scope[0], scope[1]])) {
+                    "Compare and restore"
+                }
+            }
+        }
+    })
+}
+
+/// Links to the bucket and to the nearest folders that `path` lies in.
+pub(super) fn crumbs(bucket: &str, path: &str) -> Markup {
+    let ends: Vec<usize> = path.match_indices('/').map(|(at, _)| at).collect();
+    let shown = (CRUMBS_SIZE_MAX / path.len().max(1)).clamp(1, CRUMBS_MAX);
+    let skipped = ends.len().saturating_sub(shown);
+    html! {
+        nav.crumbs aria-label="Folders" {
+            a href=(url("objects", &[("bucket", bucket)])) { (short(bucket, 120)) }
+            @if 0 < skipped { span { "…" } }
+            @for &end in &ends[skipped..] {
+                @let name = path[..end].rsplit('/').next().filter(|name| !name.trim().is_empty());
+                a href=(url("objects", &[("bucket", bucket), ("prefix", &path[..=end])])) {
+                    (short(name.unwrap_or("(no name)"), 60))
+                }
+            }
+        }
+    }
+}
+
+fn openness(is_public: Option<bool>) -> Markup {
+    match is_public {
+        Some(true) => Tone::Fair.badge("Public"),
+        Some(false) => Tone::Plain.badge("Private"),
+        None => html! {},
+    }
+}

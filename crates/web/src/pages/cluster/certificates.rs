@@ -1,0 +1,44 @@
+//! The certificates that this node shows its clients.
+
+use admin_api::activity::{Certificate, Certificates};
+use axum::response::Response;
+use maud::{Markup, html};
+
+use crate::failure::Result;
+use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
+use crate::view::text::{moment, short, span};
+use crate::view::{Page, Tone, card, hint, snippet};
+use crate::visit::Visit;
+
+const COLUMNS: [Column; 4] =
+    [Column::Text("Names"), Column::Text("State"), Column::Extra("Expires"), Column::Extra("Renewal")];
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let Certificates { certificates } = visit.api().status("certificates").await?;
+    let now = visit.console.env.clock.now().0;
+    let (rows, pager) = paged(visit, &certificates, ROWS_SIZE_MAX, |certificate| row(certificate, now));
+    Ok(Page::new(visit, "Certificates").render(html! {
+        (card("For clients", html! {
+            (table(&COLUMNS, &rows, "This node speaks plain HTTP. For TLS, start it in one of these ways."))
+            (pager)
+            @if rows.is_empty() {
+                (snippet("From Let's Encrypt", "stonecrop server --address :443 --tls-acme s3.example.com DISK..."))
+                (snippet("From files", "stonecrop server --tls-cert public.crt --tls-key private.key DISK..."))
+            }
+        }))
+        (hint("Between nodes, the cluster issues and renews certificates by itself."))
+    }))
+}
+
+fn row(Certificate { names, renewal_due, expires, acme }: &Certificate, now: u64) -> Markup {
+    let tone = if now < *renewal_due { Tone::Good } else { Tone::Fair };
+    html! {
+        td { (short(&names.join(", "), 500)) }
+        td {
+            @if now < *expires { (tone.badge(&format!("{} left", span((expires - now) / 1000)))) }
+            @else { (Tone::Bad.badge("Expired")) }
+        }
+        td.extra { (moment(*expires)) }
+        td.extra { @if *acme { "By ACME, from " (moment(*renewal_due)) } @else { "Replace its files; no restart" } }
+    }
+}

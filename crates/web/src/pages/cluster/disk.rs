@@ -1,0 +1,132 @@
+//! One disk: add, drain, replace, remove.
+
+use admin_api::cluster::{Disk, DiskState, Overview};
+use admin_api::disks::{Directory, NewDisk};
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use serde_json::json;
+
+use super::{grid, nodes};
+use crate::failure::{Failure, Result};
+use crate::pages::missing;
+use crate::view::text::short;
+use crate::view::{Page, Tone, form, hint};
+use crate::visit::Visit;
+
+pub(super) fn link(id: &str) -> String {
+    format!("/console/disk?disk={id:.12}")
+}
+
+pub(super) fn state(disk: &Disk) -> (Tone, &str) {
+    match disk.state {
+        DiskState::In if disk.full => (Tone::Bad, "full"),
+        DiskState::In => (Tone::Good, "in service"),
+        DiskState::Absent | DiskState::Out => (Tone::Bad, disk.state.as_str()),
+        _ => (Tone::Fair, disk.state.as_str()),
+    }
+}
+
+pub(super) fn directory_field() -> Markup {
+    html! {
+        (form::required("Directory of the new disk", "directory", ""))
+        (hint("An empty directory on this node, such as /mnt/disk7."))
+    }
+}
+
+fn find<'a>(visit: &Visit, cluster: &'a Overview) -> Result<&'a Disk> {
+    let id = visit.required("disk")?;
+    cluster.disks.iter().find(|disk| disk.id.starts_with(id)).ok_or_else(|| missing("disk"))
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let cluster: Overview = visit.api().status("cluster").await?;
+    let disk = find(visit, &cluster)?;
+    let (tone, word) = state(disk);
+    Ok(Page::new(visit, &format!("Disk {:.8}", disk.id)).render(html! {
+        section.card id="disk" data-live {
+            dl {
+                dt { "State" } dd { (tone.badge(word)) }
+                dt { "Node" } dd { a href=(nodes::link(disk.node)) { "Node " (disk.node) } }
+                dt { "Directory" } dd { (short(&disk.path, 1000)) }
+                dt { "Identity" } dd { code { (disk.id) } }
+                dt { "Share" } dd { (disk.weight) " GiB, " (disk.slots) " slots" }
+            }
+            (grid::work(&cluster))
+        }
+        section.card id="steps" data-live { h2 { "What you can do" } (steps(visit, disk)) }
+    }))
+}
+
+fn steps(visit: &Visit, disk: &Disk) -> Markup {
+    let state = &disk.state;
+    let (drain, undrain, remove) = (("drain", "Drain"), ("undrain", "Undrain"), ("delete", "Remove"));
+    let (advice, actions): (_, &[_]) = match state {
+        DiskState::In => (
+            "Draining moves its data to the other disks. Replacing adds a new disk first.",
+            &[drain, ("offline", "Take offline")],
+        ),
+        DiskState::Draining => ("Its data is being moved. Remove it once it is empty.", &[undrain]),
+        DiskState::Empty => ("It holds nothing any more. Remove it, and then take it out.", &[undrain, remove]),
+        DiskState::Offline => ("Within 15 minutes its data is rebuilt on the others.", &[("online", "Bring online")]),
+        DiskState::Absent | DiskState::Out if disk.slots == 0 => {
+            ("No data is placed on it any more. Remove it.", &[remove])
+        }
+        DiskState::Absent | DiskState::Suspect | DiskState::Out => (
+            "Mount an empty file system at the same path, and it is filled by itself. Or replace it by one elsewhere.",
+            &[remove],
+        ),
+        DiskState::Removed | DiskState::Other(_) => ("It is not in use.", &[]),
+    };
+    let is_replaceable = matches!(state, DiskState::In | DiskState::Absent | DiskState::Suspect | DiskState::Out);
+    html! {
+        p { (advice) }
+        .tools {
+            @if is_replaceable { (form::dialog(visit, "replace", ["Replace", "Add and drain"], directory_field())) }
+            @for (action, label) in actions { (form::action(visit, action, label, &[])) }
+        }
+    }
+}
+
+async fn add_to(visit: &Visit, node: &str) -> Result<()> {
+    let new = NewDisk { directory: Directory::from_bytes(visit.required("directory")?.into()) };
+    visit.api().admin(Method::POST, &["nodes", node, "disks"]).body(json!(new).to_string()).run().await.map(drop)
+}
+
+pub(crate) async fn add(visit: &Visit) -> Result<Response> {
+    add_to(visit, visit.required("node")?).await?;
+    visit.done("The disk is added, and is being given its share.")
+}
+
+pub(crate) async fn replace(visit: &Visit) -> Result<Response> {
+    let cluster: Overview = visit.api().status("cluster").await?;
+    add_to(visit, &find(visit, &cluster)?.node.to_string()).await?;
+    let drained = visit.api().admin(Method::POST, &["disks", visit.required("disk")?, "drain"]).run().await;
+    let explain = |failure: Failure| Failure {
+        message: format!("The new disk is added, but this one is not drained: {}", failure.message),
+        ..failure
+    };
+    drained.map_err(explain)?;
+    visit.done("The new disk is added, and this one is being drained.")
+}
+
+pub(crate) async fn command(visit: &Visit) -> Result<Response> {
+    let command = visit.field("do");
+    let notice = match command {
+        "drain" => {
+            visit.confirm("Move everything on this disk to the others?").map(|()| "The disk is being drained.")?
+        }
+        "offline" => visit
+            .confirm("Take this disk offline? Objects then have one spare shard less.")
+            .map(|()| "The disk is offline.")?,
+        _ => "The disk is in service again.",
+    };
+    visit.api().admin(Method::POST, &["disks", visit.required("disk")?, command]).run().await?;
+    visit.done(notice)
+}
+
+pub(crate) async fn remove(visit: &Visit) -> Result<Response> {
+    visit.confirm("Remove this disk from the cluster for good?")?;
+    visit.api().admin(Method::DELETE, &["disks", visit.required("disk")?]).run().await?;
+    visit.done_at("/console/nodes", "The disk is removed, and can be taken out.")
+}

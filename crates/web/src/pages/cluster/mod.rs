@@ -1,0 +1,10 @@
+//! What operators see and order, all of it by the admin API.
+
+pub(super) mod accounts;
+pub(super) mod certificates;
+pub(super) mod disk;
+pub(super) mod grid;
+pub(super) mod nodes;
+pub(super) mod trace;
+pub(super) mod verdict;
+pub(super) mod work;

@@ -1,0 +1,145 @@
+//! All nodes, and one of them.
+
+use admin_api::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview, Safety, Upgrade};
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+
+use super::{disk, grid, verdict};
+use crate::failure::{Failure, Result};
+use crate::pages::missing;
+use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
+use crate::view::text::{name, short};
+use crate::view::{Page, Tone, card, form, hint, snippet};
+use crate::visit::Visit;
+
+const COLUMNS: [Column; 4] =
+    [Column::Text("Directory"), Column::Text("State"), Column::Extra("Identity"), Column::Number("Share")];
+
+pub(super) fn link(node: u64) -> String {
+    format!("/console/node?node={node}")
+}
+
+pub(super) fn badge(node: &Node) -> Markup {
+    let tone = match node.state {
+        NodeState::Up => Tone::Good,
+        NodeState::Down => Tone::Bad,
+        NodeState::Leaving | NodeState::Other(_) => Tone::Fair,
+    };
+    tone.badge(node.state.as_str())
+}
+
+pub(crate) async fn list(visit: &Visit) -> Result<Response> {
+    let cluster: Overview = visit.api().status("cluster").await?;
+    let upgrade =
+        if verdict::is_available(&cluster) { visit.api().status::<Upgrade>("upgrade").await.ok() } else { None };
+    let (rows, pager) = paged(visit, &cluster.nodes, ROWS_SIZE_MAX, |node| grid::row(&cluster, node));
+    Ok(Page::new(visit, "Nodes and disks").tools(form::action(visit, "join", "Add a node", &[])).render(html! {
+        (hint("Choose a node to add a disk to it, or a disk to drain, replace or remove it."))
+        section.card id="grid" data-live { @for row in &rows { (row) } (pager) (grid::work(&cluster)) }
+        (card("Cluster", html! {
+            dl {
+                dt { "Identity" } dd { code { (cluster.cluster) } }
+                dt { "Erasure code" } dd { (cluster.profile) " data and parity shards, chosen at the first start" }
+                dt { "Leader" } dd { @if let Some(node) = cluster.leader { "Node " (node) } @else { "None" } }
+                dt { "This console" } dd { "Node " (cluster.answered_by) ", Stonecrop " (env!("CARGO_PKG_VERSION")) }
+                @if let Some(upgrade) = &upgrade { dt { "Data level" } dd { (upgrade.level) " of " (upgrade.highest) } }
+            }
+            @if upgrade.is_some_and(|upgrade| upgrade.level < upgrade.highest) {
+                (form::action(visit, "upgrade", "Finish the upgrade", &[]))
+            }
+        }))
+    }))
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let (cluster, id): (Overview, _) = (visit.api().status("cluster").await?, visit.required("node")?);
+    let node = cluster.nodes.iter().find(|node| node.id.to_string() == id).ok_or_else(|| missing("node"))?;
+    let safety = match verdict::is_available(&cluster) {
+        true => visit.api().admin(Method::GET, &["nodes", id, "safe-to-stop"]).json().await,
+        false => Err(Failure::invalid("the cluster is unavailable")),
+    };
+    let disks = grid::disks_of(&cluster, node);
+    let is_drained = node.state == NodeState::Leaving
+        || disks.iter().any(|disk| matches!(disk.state, DiskState::Draining | DiskState::Empty));
+    let tools = html! {
+        (form::dialog(visit, "add", ["Add a disk", "Add"], disk::directory_field()))
+        (form::action(visit, "drain", "Drain", &[]))
+        @if is_drained { (form::action(visit, "undrain", "Undrain", &[])) }
+        (form::action(visit, "delete", "Remove", &[]))
+    };
+    let (rows, pager) = paged(visit, &disks, ROWS_SIZE_MAX, |disk| row(disk));
+    Ok(Page::new(visit, &format!("Node {id}")).tools(tools).render(html! {
+        .stack id="node" data-live {
+            @if node.state == NodeState::Down {
+                p.notice.bad {
+                    "This node does not answer. Start it again and it rejoins. If it is lost for good, remove it."
+                }
+            }
+            section.card { (details(node, safety)) }
+            (card("Disks", html! { (table(&COLUMNS, &rows, "It has no disks.")) (pager) }))
+        }
+    }))
+}
+
+fn details(node: &Node, safety: Result<Safety>) -> Markup {
+    let safety = match safety {
+        Ok(Safety { safe: true, .. }) => "Yes: clients would notice nothing".to_owned(),
+        Ok(Safety { reasons, .. }) => format!("No: {}", reasons.join("; ")),
+        Err(failure) => format!("Not known: {}", failure.message),
+    };
+    html! {
+        dl {
+            dt { "State" } dd { (badge(node)) }
+            dt { "Role" } dd { @if node.votes { "Votes" } @else { "Follows" } }
+            @if !node.address.is_empty() { dt { "Address" } dd { (name(&node.address)) } }
+            @if !node.rack.is_empty() { dt { "Rack" } dd { (name(&node.rack)) } }
+            @if let Some(offset) = node.clock_offset_seconds { dt { "Clock offset" } dd { (offset) " s" } }
+            dt { "Safe to stop" } dd { (short(&safety, 2000)) }
+        }
+    }
+}
+
+fn row(own: &Disk) -> Markup {
+    let (tone, state) = disk::state(own);
+    html! {
+        td { a href=(disk::link(&own.id)) { (short(&own.path, 200)) } }
+        td { (tone.badge(state)) }
+        td.extra { code { (format!("{:.8}", own.id)) } }
+        td.number { (own.weight) " GiB" }
+    }
+}
+
+pub(crate) async fn command(visit: &Visit) -> Result<Response> {
+    let (node, command) = (visit.required("node")?, visit.field("do"));
+    if command == "drain" {
+        visit.confirm(format!("Move everything on node {node} to the others? It goes on serving."))?;
+    }
+    visit.api().admin(Method::POST, &["nodes", node, command]).run().await?;
+    visit.done(if command == "drain" { "The node is being drained." } else { "The node takes its share again." })
+}
+
+pub(crate) async fn remove(visit: &Visit) -> Result<Response> {
+    let node = visit.required("node")?;
+    visit.confirm(format!("Move everything on node {node} to the others, and then remove it for good?"))?;
+    visit.api().admin(Method::DELETE, &["nodes", node]).run().await?;
+    visit.done_at("/console/nodes", format!("Node {node} leaves once its disks are empty."))
+}
+
+pub(crate) async fn invite(visit: &Visit) -> Result<Response> {
+    let cluster: Overview = visit.api().status("cluster").await?;
+    let own = cluster.nodes.iter().find(|node| node.id == cluster.answered_by && !node.address.is_empty());
+    let own = own.ok_or_else(|| Failure::invalid("Others can join only a server that runs with --node-address."))?;
+    let JoinToken { token } = visit.api().admin(Method::POST, &["join-tokens"]).json().await?;
+    let command = format!("stonecrop server --node-address HOST:PORT --join {} --token {token} DISK...", own.address);
+    Ok(Page::new(visit, "Add a node").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
+        p { "Run this on the new machine within a day, with its own address and directories." }
+        (snippet("Command", &command))
+    }))
+}
+
+pub(crate) async fn finish_upgrade(visit: &Visit) -> Result<Response> {
+    visit.confirm("Finish the upgrade? The older release cannot be put back afterwards.")?;
+    let upgrade: Upgrade = visit.api().admin(Method::POST, &["upgrade", "finish"]).json().await?;
+    visit.done(format!("The data has level {}.", upgrade.level))
+}

@@ -1,0 +1,61 @@
+//! The verdict in colour, with the next step as a button.
+
+use admin_api::cluster::{DiskState, NodeState, Overview, VerdictState};
+use maud::{Markup, html};
+
+use super::{disk, nodes, work};
+use crate::view::text::short;
+use crate::view::{Icon, Tone};
+use crate::visit::Visit;
+
+pub(crate) fn banner(visit: &Visit, cluster: &Overview) -> Markup {
+    let Some(verdict) = &cluster.verdict else { return html! {} };
+    let (tone, icon) = match verdict.state {
+        VerdictState::Healthy => (Tone::Good, Icon::SHIELD),
+        VerdictState::Degraded | VerdictState::Other(_) => (Tone::Fair, Icon::WARNING),
+        VerdictState::AtRisk | VerdictState::Unwritable | VerdictState::Unavailable => (Tone::Bad, Icon::WARNING),
+    };
+    let (word, rest) = verdict.sentence.split_once(": ").unwrap_or((verdict.state.as_str(), &verdict.sentence));
+    html! {
+        section.verdict.(tone.class()) {
+            (icon)
+            div { h2 { (word.to_lowercase()) } @for clause in rest.split("; ") { p { (short(clause, 1000)) } } }
+            (next_step(visit, cluster, &verdict.state))
+        }
+    }
+}
+
+/// Whether it is worth asking for metadata. Without a majority that takes many seconds to fail, just when the verdict
+/// is wanted most.
+pub(crate) fn is_available(cluster: &Overview) -> bool {
+    cluster.verdict.as_ref().is_none_or(|verdict| verdict.state != VerdictState::Unavailable)
+}
+
+/// The most urgent thing that an operator can do.
+fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup {
+    let link = |label: &str, to: &str| html! { a.button href=(to) { (label) } };
+    let disk_in = |states: &[DiskState]| cluster.disks.iter().find(|disk| states.contains(&disk.state));
+    let is_repairing = 0 < cluster.slots_rebuilding || cluster.heal.left.is_some_and(|left| 0 < left.shards);
+    if let Some(node) = cluster.nodes.iter().find(|node| node.state == NodeState::Down) {
+        link(&format!("Check node {}", node.id), &nodes::link(node.id))
+    } else if cluster.heal.paused {
+        work::button(visit, "heal/start", "Resume repair")
+    } else if let Some(offline) = disk_in(&[DiskState::Offline]) {
+        link("Bring the disk online", &disk::link(&offline.id))
+    } else if let Some(failed) = disk_in(&[DiskState::Absent, DiskState::Suspect]) {
+        link(if failed.slots == 0 { "Remove the failed disk" } else { "Replace the disk" }, &disk::link(&failed.id))
+    } else if is_repairing {
+        link("Watch the repair", "/console/work")
+    } else if cluster.rebalance.paused {
+        work::button(visit, "rebalance/resume", "Resume moves")
+    } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {
+        link("Remove the unused disk", &disk::link(&unused.id))
+    } else if cluster.profile.ends_with("+0") {
+        // Further disks would add no parity.
+        link("See the disks", "/console/nodes")
+    } else if *state != VerdictState::Healthy || cluster.disks.iter().any(|disk| disk.full) {
+        link("Add a disk", &nodes::link(cluster.answered_by))
+    } else {
+        link("Browse buckets", "/console/buckets")
+    }
+}

@@ -1,0 +1,91 @@
+//! Connecting an application: a user of its own that may use one bucket, and the settings for its key.
+
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_wire::xml::Element;
+
+use super::policy::template;
+use crate::api::Xml;
+use crate::failure::{Failure, Result, permitted};
+use crate::view::{Page, form, hint, snippet, url};
+use crate::visit::Visit;
+
+const POLICY: &str = "bucket";
+
+pub(super) async fn show(visit: &Visit) -> Result<Response> {
+    let listed = visit.api().bucket(Method::GET, "").with(&[("max-buckets", "200")]).xml("ListAllMyBucketsResult");
+    let buckets = permitted(listed.await)?.unwrap_or_default();
+    let names = buckets.texts("Buckets/Bucket/Name");
+    let chosen = if let [only] = names[..] { only } else { visit.parameter("bucket") };
+    let fields = html! {
+        (hint("The application gets a user of its own, whose key opens this bucket and nothing else."))
+        (form::required("Name of the application", "user", ""))
+        (form::suggesting("Bucket", "bucket", chosen, &names))
+        (form::select("It may", "rights", "", &[("write", "Read, write and delete"), ("read", "Only read")]))
+        (form::primary("create", "Make a key"))
+    };
+    Ok(Page::new(visit, "Connect an application").render(html! { section.card.narrow { (form::post(visit, fields)) } }))
+}
+
+pub(super) async fn create(visit: &Visit) -> Result<Response> {
+    let (api, bucket, user) = (visit.api(), visit.required("bucket")?, ("UserName", visit.required("user")?));
+    if !s3_wire::is_valid_bucket_name(bucket) {
+        return Err(Failure::invalid("That is not the name of a bucket."));
+    }
+    permitted(visit.bucket(Method::GET, "location")?.run().await)?;
+    let policy = if visit.field("rights") == "write" { template::read_write(bucket) } else { template::read(bucket) };
+    api.iam("CreateUser", &[user]).await?;
+    let key = async {
+        api.iam("PutUserPolicy", &[user, ("PolicyName", POLICY), ("PolicyDocument", &policy)]).await?;
+        api.iam("CreateAccessKey", &[user]).await
+    };
+    let key = key.await;
+    if key.is_err() {
+        // A second attempt needs the name. Whoever may not undo this is told the first refusal all the same.
+        drop(api.iam("DeleteUserPolicy", &[user, ("PolicyName", POLICY)]).await);
+        drop(api.iam("DeleteUser", &[user]).await);
+    }
+    Ok(reveal(visit, pair(&key?), bucket, &url("user", &[("user", user.1)])))
+}
+
+/// Access key and secret key in the answer to CreateAccessKey.
+pub(super) fn pair(answer: &Element) -> [&str; 2] {
+    [answer.at("*/AccessKey/AccessKeyId"), answer.at("*/AccessKey/SecretAccessKey")]
+}
+
+/// The page that shows a new key, once. `bucket` may be empty.
+pub(super) fn reveal(visit: &Visit, key: [&str; 2], bucket: &str, next: &str) -> Response {
+    Page::new(visit, "The new key").tools(html! { a.button href=(next) { "Done" } }).render(html! {
+        p.notice.fair { "Copy the secret key now. It cannot be shown again." }
+        .columns { (snippet("Access key", key[0])) (snippet("Secret key", key[1])) }
+        (settings(visit, key, bucket))
+    })
+}
+
+fn settings(visit: &Visit, [access_key, secret_key]: [&str; 2], bucket: &str) -> Markup {
+    let (endpoint, region) = (visit.s3_url(), &visit.console.config.region);
+    let variables = format!(
+        "AWS_ENDPOINT_URL={endpoint}\nAWS_DEFAULT_REGION={region}\nAWS_ACCESS_KEY_ID={access_key}\n\
+         AWS_SECRET_ACCESS_KEY={secret_key}"
+    );
+    let exports: String = variables.lines().map(|line| format!("export {line}\n")).collect();
+    let rclone = format!(
+        "[stonecrop]\ntype = s3\nprovider = Other\nendpoint = {endpoint}\nregion = {region}\n\
+         access_key_id = {access_key}\nsecret_access_key = {secret_key}\nno_check_bucket = {}",
+        !bucket.is_empty()
+    );
+    let call =
+        if bucket.is_empty() { "list_buckets()".to_owned() } else { format!("list_objects_v2(Bucket={bucket:?})") };
+    let boto3 = format!(
+        "import boto3\n\ns3 = boto3.client(\n    \"s3\",\n    endpoint_url={endpoint:?},\n    \
+         region_name={region:?},\n    aws_access_key_id={access_key:?},\n    \
+         aws_secret_access_key={secret_key:?},\n)\nprint(s3.{call})"
+    );
+    html! {
+        (snippet("aws CLI", &format!("{exports}aws s3 ls s3://{bucket}")))
+        (snippet("env file", &variables))
+        (snippet("rclone.conf", &rclone))
+        (snippet("boto3", &boto3))
+    }
+}

@@ -1,0 +1,106 @@
+//! Users, groups, policies and keys of the user's own account.
+
+pub(super) mod grants;
+pub(super) mod groups;
+pub(super) mod keys;
+pub(super) mod policies;
+pub(super) mod users;
+
+use axum::response::Response;
+use maud::{Markup, html};
+use s3_wire::xml::Element;
+
+use crate::api::{Parameters, Xml};
+use crate::failure::{Result, permitted};
+use crate::view::table::{Column, pager, table};
+use crate::view::text::{date, name};
+use crate::view::{Icon, Page, form, url};
+use crate::visit::Visit;
+
+/// Users or groups: what holds policies.
+#[derive(Clone, Copy)]
+struct Holder {
+    /// As in the names of IAM's actions.
+    kind: &'static str,
+    /// What IAM calls the name of one.
+    parameter: &'static str,
+    /// The page of one, and the parameter that names it there.
+    page: &'static str,
+    icon: Icon,
+}
+
+const USER: Holder = Holder { kind: "User", parameter: "UserName", page: "user", icon: Icon::USER };
+const GROUP: Holder = Holder { kind: "Group", parameter: "GroupName", page: "group", icon: Icon::GROUP };
+
+impl Holder {
+    /// The kind that an address names.
+    fn of(visit: &Visit) -> Self {
+        if visit.page() != USER.page && visit.query.has(GROUP.page) { GROUP } else { USER }
+    }
+
+    /// Calls an action about the one that `visit` names. In `action`, `_` stands for the kind.
+    async fn call(self, visit: &Visit, action: &str, more: Parameters<'_>) -> Result<Element> {
+        let parameters = [&[(self.parameter, visit.required(self.page)?)], more].concat();
+        visit.api().iam(&action.replace('_', self.kind), &parameters).await
+    }
+
+    fn link(self, own: &str) -> Markup {
+        html! { a.entry href=(url(self.page, &[(self.page, own)])) { (self.icon) (name(own)) } }
+    }
+
+    /// A field for the name of one, which proposes the first hundred.
+    async fn field(self, visit: &Visit) -> Result<Markup> {
+        let all = permitted(visit.api().iam(&format!("List{}s", self.kind), &[]).await)?.unwrap_or_default();
+        Ok(form::suggesting(self.kind, self.page, "", &all.texts(&format!("*/*/member/{}", self.parameter))))
+    }
+
+    async fn list(self, visit: &Visit) -> Result<Response> {
+        let Self { kind, parameter, page, .. } = self;
+        let listed = visit.api().iam(&format!("List{kind}s"), &page_of(visit)).await?;
+        let row =
+            |one: &Element| html! { td { (self.link(one.at(parameter))) } td.number { (date(one.at("CreateDate"))) } };
+        let rows: Vec<_> = listed.all("*/*/member").into_iter().map(row).collect();
+        let creator =
+            form::dialog(visit, "create", [&format!("New {page}"), "Create"], form::required("Name", page, ""));
+        Ok(Page::new(visit, &format!("{kind}s")).tools(creator).render(html! {
+            section.card {
+                (table(&[Column::Text("Name"), Column::Number("Created")], &rows, &format!("No {page}s yet.")))
+                (pager(visit, Some(listed.at("*/Marker"))))
+            }
+        }))
+    }
+
+    async fn create(self, visit: &Visit) -> Result<Response> {
+        self.call(visit, "Create_", &[]).await?;
+        let notice = format!("The {} is created, and has no permissions yet.", self.page);
+        visit.done_at(&url(self.page, &[(self.page, visit.required(self.page)?)]), notice)
+    }
+
+    /// Asks for confirmation, and deletes one that has nothing. Returns whether it is gone. Trying this first keeps
+    /// somebody who may not delete it from stripping it of its keys and policies.
+    async fn try_delete(self, visit: &Visit, with: &str) -> Result<bool> {
+        visit.confirm(format!("Delete the {} {} with its {with}?", self.page, visit.required(self.page)?))?;
+        match self.call(visit, "Delete_", &[]).await {
+            Err(failure) if failure.code == "DeleteConflict" => Ok(false),
+            deleted => deleted.map(|_| true),
+        }
+    }
+
+    /// Calls `remove` with each `member` of what `list` lists, until nothing is left.
+    async fn clear(self, visit: &Visit, [list, member, remove]: [&str; 3]) -> Result<()> {
+        loop {
+            let listed = self.call(visit, list, &[]).await?;
+            for entry in listed.all("*/*/member") {
+                let name = if entry.at(member).is_empty() { entry.text() } else { entry.at(member) };
+                self.call(visit, remove, &[(member, name)]).await?;
+            }
+            if listed.at("*/IsTruncated") != "true" {
+                return Ok(());
+            }
+        }
+    }
+}
+
+fn page_of(visit: &Visit) -> [(&str, &str); 2] {
+    [("MaxItems", "50"), ("Marker", visit.parameter("after"))]
+}

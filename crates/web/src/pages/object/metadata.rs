@@ -1,0 +1,67 @@
+//! The type and the user metadata of an object. S3 changes them only by copying the object onto itself.
+
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_wire::uri::{encode, encode_path};
+
+use super::Head;
+use crate::api::Call;
+use crate::failure::Result;
+use crate::pages::bucket;
+use crate::view::{self, form, hint};
+use crate::visit::Visit;
+
+const PREFIX: &str = "x-amz-meta-";
+/// What no copy inherits by itself.
+const OF_EVERY_COPY: [&str; 6] = [
+    "x-amz-storage-class",
+    "x-amz-server-side-encryption",
+    "x-amz-server-side-encryption-aws-kms-key-id",
+    "x-amz-server-side-encryption-context",
+    "x-amz-server-side-encryption-bucket-key-enabled",
+    "x-amz-website-redirect-location",
+];
+/// What a copy with new metadata would lose besides.
+const STANDARD: [&str; 5] = ["cache-control", "content-disposition", "content-encoding", "content-language", "expires"];
+
+pub(super) fn editor(visit: &Visit, head: &Head) -> Markup {
+    let names = head.0.keys().map(|name| name.as_str());
+    let pairs: Vec<_> = names.filter_map(|name| Some((name.strip_prefix(PREFIX)?, head.get(name)))).collect();
+    let fields = html! {
+        (form::hidden(&[("etag", head.get("etag"))]))
+        (form::input("Content type", "type", head.get("content-type")))
+        (form::pairs("Metadata", &pairs))
+        (hint("Saving writes the object anew: with today's date, a private ACL and the bucket's default lock."))
+    };
+    html! {
+        (view::pairs(&pairs, "It has no metadata of its own."))
+        @if bucket::snapshot_of(visit).is_none() && visit.parameter("version").is_empty() {
+            .tools { (form::dialog(visit, "metadata", ["Edit metadata", "Save"], fields)) }
+        }
+    }
+}
+
+/// Makes a copy of `version`, which may be empty, the current object, encrypted as it was.
+pub(super) async fn copy<'a>(visit: &'a Visit, version: &str) -> Result<(Head, Call<'a>)> {
+    let (api, bucket, key) = (visit.api(), visit.required("bucket")?, visit.required("key")?);
+    let head = Head::read(api.object(Method::HEAD, bucket, key).with(&[("versionId", version)])).await?;
+    let query = if version.is_empty() { "" } else { "?versionId=" };
+    let source = format!("/{}/{}{query}{}", encode(bucket), encode_path(key), encode(version));
+    let call = head.keep(&OF_EVERY_COPY, api.object(Method::PUT, bucket, key).header("x-amz-copy-source", &source));
+    Ok((head, call))
+}
+
+pub(crate) async fn save(visit: &Visit) -> Result<Response> {
+    let (head, call) = copy(visit, "").await?;
+    let mut call = head.keep(&STANDARD, call).header("x-amz-metadata-directive", "REPLACE");
+    for (name, value) in form::read_pairs(visit) {
+        call = call.header(&format!("{PREFIX}{}", name.trim()), value.trim());
+    }
+    // The condition keeps the copy from replacing what somebody writes meanwhile.
+    call.header("content-type", visit.required("type")?)
+        .header("if-match", visit.required("etag")?)
+        .xml("CopyObjectResult")
+        .await?;
+    visit.done("The metadata is saved.")
+}

@@ -1,0 +1,112 @@
+//! A look into an object: a picture, or the beginning of a text or a table. HTML is text like any other.
+
+use csv_core::{ReadFieldResult, ReaderBuilder};
+use http::Method;
+use maud::{Markup, html};
+
+use super::{Head, link};
+use crate::failure::Result;
+use crate::view::hint;
+use crate::view::table::fitting;
+use crate::view::text::{lines, short};
+use crate::visit::Visit;
+
+const PICTURES: [(&str, &str); 8] = [
+    ("png", "image/png"),
+    ("jpg", "image/jpeg"),
+    ("jpeg", "image/jpeg"),
+    ("gif", "image/gif"),
+    ("webp", "image/webp"),
+    ("avif", "image/avif"),
+    ("bmp", "image/bmp"),
+    ("svg", "image/svg+xml"),
+];
+const PICTURE_SIZE_MAX: u64 = 32 << 20;
+/// Most bytes of a text that are read, and most bytes of the HTML that they become.
+const TEXT_SIZE_MAX: usize = 16 << 10;
+const COLUMNS_MAX: usize = 30;
+
+fn is_of_kind(key: &str, head: &Head, (extension, kind): (&str, &str)) -> bool {
+    head.get("content-type").starts_with(kind)
+        || key.rsplit_once('.').is_some_and(|(_, own)| own.eq_ignore_ascii_case(extension))
+}
+
+pub(super) fn picture_type(key: &str, head: &Head) -> Option<&'static str> {
+    PICTURES.into_iter().find(|picture| is_of_kind(key, head, *picture)).map(|(_, kind)| kind)
+}
+
+pub(super) async fn of(visit: &Visit, head: &Head) -> Result<Markup> {
+    let key = visit.parameter("key");
+    if head.size() == 0 {
+        return Ok(html! { p.empty { "This object is empty." } });
+    }
+    if picture_type(key, head).is_some() && head.size() <= PICTURE_SIZE_MAX {
+        return Ok(html! { img.preview src=(link(visit, "download")) alt="The object as a picture"; });
+    }
+    let bytes = visit.object(Method::GET)?.header("range", &format!("bytes=0-{}", TEXT_SIZE_MAX - 1)).run().await?;
+    let Some(text) = decode(&bytes) else {
+        return Ok(html! { p.empty { "There is no preview of this kind of file." } });
+    };
+    let is_table =
+        [("csv", "text/csv"), ("tsv", "text/tab-separated")].into_iter().any(|kind| is_of_kind(key, head, kind));
+    let all = if is_table { rows(&text) } else { pieces(&text) };
+    let count = all.len();
+    let shown = fitting(all, TEXT_SIZE_MAX);
+    Ok(html! {
+        .preview tabindex="0" role="region" aria-label="Content" {
+            @if is_table { table { @for row in &shown { (row) } } } @else { pre { @for piece in &shown { (piece) } } }
+        }
+        @if shown.len() < count || (bytes.len() as u64) < head.size() {
+            (hint("This is the beginning. Download it to see all."))
+        }
+    })
+}
+
+/// `None` for what is not text. The last character may be cut off.
+fn decode(bytes: &[u8]) -> Option<String> {
+    let cuts = if bytes.len() == TEXT_SIZE_MAX { 0..4 } else { 0..1 };
+    let exact = cuts.into_iter().find_map(|cut| s3_wire::read_text(&bytes[..bytes.len() - cut]));
+    let text = exact.unwrap_or_else(|| String::from_utf8_lossy(bytes));
+    let is_text = !text.contains('\0') && 10 * text.matches('\u{fffd}').count() <= bytes.len();
+    is_text.then(|| text.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn pieces(text: &str) -> Vec<Markup> {
+    let characters: Vec<char> = lines(text).chars().collect();
+    characters.chunks(256).map(|piece| html! { (String::from_iter(piece)) }).collect()
+}
+
+fn rows(text: &str) -> Vec<Markup> {
+    let row = |(index, cells): (usize, &Vec<String>)| {
+        html! {
+            tr {
+                @for cell in cells.iter().take(COLUMNS_MAX) {
+                    @if index == 0 { th { (short(cell, 80)) } } @else { td { (short(cell, 80)) } }
+                }
+                @if COLUMNS_MAX < cells.len() { td { "…" } }
+            }
+        }
+    };
+    records(text).iter().enumerate().map(row).collect()
+}
+
+/// The delimiter is the one that the first line has most of.
+fn records(text: &str) -> Vec<Vec<String>> {
+    let first = text.lines().next().unwrap_or_default();
+    let delimiter = b"\t;,".iter().max_by_key(|delimiter| first.matches(char::from(**delimiter)).count());
+    let mut reader = ReaderBuilder::new().delimiter(*delimiter.unwrap_or(&b',')).build();
+    let (mut rest, mut field, mut filled) = (text.as_bytes(), vec![0; text.len() + 1], 0);
+    let (mut records, mut record) = (Vec::new(), Vec::new());
+    loop {
+        let (result, read, written) = reader.read_field(rest, &mut field[filled..]);
+        (rest, filled) = (&rest[read..], filled + written);
+        match result {
+            ReadFieldResult::InputEmpty => {}
+            ReadFieldResult::Field { record_end } => {
+                record.push(String::from_utf8_lossy(&field[..std::mem::take(&mut filled)]).into_owned());
+                records.extend(record_end.then(|| std::mem::take(&mut record)));
+            }
+            ReadFieldResult::End | ReadFieldResult::OutputFull => return records,
+        }
+    }
+}

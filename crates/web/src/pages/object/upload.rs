@@ -1,0 +1,48 @@
+//! What `upload.js` asks: PutObject, or a multipart upload. The browser sends the SHA-256 of each body, which S3
+//! checks, and `If-None-Match` until the user has agreed to replace objects.
+
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use http::{Method, StatusCode};
+use s3_wire::xml::Writer;
+
+use crate::api::Xml;
+use crate::failure::{Failure, Result};
+use crate::visit::Visit;
+
+/// A whole object, or a part. Answers with its ETag.
+pub(crate) async fn put(visit: &Visit, body: Body) -> Result<Response> {
+    let size = visit.header("content-length").parse();
+    let size = size.map_err(|_| Failure::new(StatusCode::LENGTH_REQUIRED, "An upload needs a Content-Length."))?;
+    let call = visit
+        .object(Method::PUT)?
+        .with(&[("uploadId", visit.parameter("upload")), ("partNumber", visit.parameter("part"))]);
+    let call = call.forward(&["content-type", "if-none-match", "x-amz-checksum-sha256"]).stream(body, size);
+    Ok(super::Head::read(call).await?.get("etag").to_owned().into_response())
+}
+
+/// Answers with the id of the upload.
+pub(crate) async fn begin(visit: &Visit) -> Result<Response> {
+    let call = visit.object(Method::POST)?.flag("uploads").header("x-amz-checksum-algorithm", "SHA256");
+    let begun = call.header("content-type", visit.required("type")?).xml("InitiateMultipartUploadResult").await?;
+    Ok(begun.at("UploadId").to_owned().into_response())
+}
+
+pub(crate) async fn complete(visit: &Visit) -> Result<Response> {
+    let mut document = Writer::new("CompleteMultipartUpload");
+    for ((etag, checksum), number) in visit.fields("etag").zip(visit.fields("checksum")).zip(1..) {
+        document.open("Part");
+        document.value("PartNumber", number);
+        document.text("ETag", etag);
+        document.text("ChecksumSHA256", checksum);
+        document.close();
+    }
+    let call = visit.object(Method::POST)?.with(&[("uploadId", visit.required("upload")?)]).forward(&["if-none-match"]);
+    call.body(document.finish()).xml("CompleteMultipartUploadResult").await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+pub(crate) async fn abort(visit: &Visit) -> Result<Response> {
+    visit.object(Method::DELETE)?.with(&[("uploadId", visit.required("upload")?)]).run().await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}

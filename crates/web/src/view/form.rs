@@ -1,0 +1,118 @@
+//! Forms and their fields. A button names the action, which `pages` looks up.
+
+use maud::{Markup, html};
+
+use super::text::cut;
+use crate::api::Parameters;
+use crate::visit::Visit;
+
+/// A form that is posted to the page that it is on.
+pub(crate) fn post(visit: &Visit, content: Markup) -> Markup {
+    let token = visit.session.as_ref().map_or("", |session| &session.token);
+    html! { form method="post" { (hidden(&[("token", token)])) (content) } }
+}
+
+/// A form that is one button.
+pub(crate) fn action(visit: &Visit, action: &str, label: &str, fields: Parameters<'_>) -> Markup {
+    post(visit, html! { (hidden(fields)) (button(action, label)) })
+}
+
+/// A button that opens a form above the page.
+pub(crate) fn dialog(visit: &Visit, action: &str, [title, submit]: [&str; 2], fields: Markup) -> Markup {
+    let id = format!("dialog-{action}");
+    let buttons = html! {
+        button type="button" popovertarget=(id) popovertargetaction="hide" { "Cancel" }
+        (primary(action, submit))
+    };
+    html! {
+        button type="button" popovertarget=(id) { (title) }
+        dialog id=(id) popover aria-label=(title) {
+            (post(visit, html! { h2 { (title) } (fields) .tools { (buttons) } }))
+        }
+    }
+}
+
+/// A form that asks for the same page with another parameter `search`.
+pub(crate) fn search(visit: &Visit, label: &str, kept: Parameters<'_>) -> Markup {
+    html! {
+        form.row role="search" {
+            (hidden(kept))
+            input type="search" name="search" value=(visit.parameter("search")) placeholder=(label) aria-label=(label);
+            button { "Find" }
+        }
+    }
+}
+
+pub(crate) fn hidden(fields: Parameters<'_>) -> Markup {
+    html! { @for (name, value) in fields { input type="hidden" name=(name) value=(value); } }
+}
+
+pub(crate) fn button(action: &str, label: &str) -> Markup {
+    html! { button.danger[action.starts_with("delete")] name="do" value=(action) { (label) } }
+}
+
+pub(crate) fn primary(action: &str, label: &str) -> Markup {
+    html! { button.primary name="do" value=(action) { (label) } }
+}
+
+pub(crate) fn input(label: &str, name: &str, value: &str) -> Markup {
+    html! { label { (label) input name=(name) value=(value) autocapitalize="off" spellcheck="false"; } }
+}
+
+pub(crate) fn required(label: &str, name: &str, value: &str) -> Markup {
+    html! { label { (label) input name=(name) value=(value) required autocapitalize="off" spellcheck="false"; } }
+}
+
+/// A required field that proposes values, and takes others.
+pub(crate) fn suggesting(label: &str, name: &str, value: &str, values: &[&str]) -> Markup {
+    html! {
+        label { (label) input name=(name) value=(value) list={ "list-" (name) } required autocomplete="off"; }
+        datalist id={ "list-" (name) } { @for value in values { option value=(value) {} } }
+    }
+}
+
+pub(crate) fn number(label: &str, name: &str, value: &str) -> Markup {
+    html! { label { (label) input type="number" min="0" name=(name) value=(value); } }
+}
+
+pub(crate) fn checkbox(label: &str, name: &str, is_checked: bool) -> Markup {
+    html! { label.check { input type="checkbox" name=(name) value="true" checked[is_checked]; (label) } }
+}
+
+/// `options` are values with their labels. A chosen value that is none of them is kept, and not replaced by the first.
+pub(crate) fn select(label: &str, name: &str, chosen: &str, options: Parameters<'_>) -> Markup {
+    let is_listed = chosen.is_empty() || options.iter().any(|(value, _)| *value == chosen);
+    html! {
+        label {
+            (label)
+            select name=(name) {
+                @if !is_listed { option value=(chosen) { (cut(chosen, 100)) } }
+                @for (value, label) in options { option value=(value) selected[*value == chosen] { (label) } }
+            }
+        }
+    }
+}
+
+/// The field `document`.
+pub(crate) fn editor(label: &str, text: &str) -> Markup {
+    html! {
+        label for="document" { (label) } textarea id="document" name="document" rows="20" spellcheck="false" { (text) }
+    }
+}
+
+/// Fields for names with values, and for one more. [`read_pairs`] reads them.
+pub(crate) fn pairs(what: &str, pairs: Parameters<'_>) -> Markup {
+    html! {
+        @for (name, value) in pairs.iter().chain([&("", "")]) {
+            .row {
+                input name="name" value=(name) placeholder="Name" aria-label={ (what) " name" };
+                input name="value" value=(value) placeholder="Value" aria-label={ (what) " value" };
+            }
+        }
+        @if !pairs.is_empty() { p.hint { "Empty a name to remove it." } }
+    }
+}
+
+pub(crate) fn read_pairs(visit: &Visit) -> Vec<(&str, &str)> {
+    visit.fields("name").zip(visit.fields("value")).filter(|(name, _)| !name.is_empty()).collect()
+}

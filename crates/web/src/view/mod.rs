@@ -1,0 +1,75 @@
+//! The parts that pages are made of. `maud` escapes every value, and checks the templates when they are compiled.
+
+pub(crate) mod form;
+mod icon;
+mod page;
+pub(crate) mod table;
+pub(crate) mod text;
+
+use maud::{Markup, html};
+use s3_wire::uri::encode;
+
+use crate::api::Parameters;
+pub(crate) use icon::Icon;
+pub(crate) use page::Page;
+
+/// The address of a page, with those parameters that are not empty.
+pub(crate) fn url(page: &str, parameters: Parameters<'_>) -> String {
+    let mut url = format!("/console/{page}");
+    for (index, (name, value)) in parameters.iter().filter(|(_, value)| !value.is_empty()).enumerate() {
+        url.push_str(&format!("{}{name}={}", if index == 0 { '?' } else { '&' }, encode(value)));
+    }
+    url
+}
+
+/// What a colour says. A word beside it always says the same.
+#[derive(Clone, Copy)]
+pub(crate) enum Tone {
+    Good,
+    Fair,
+    Bad,
+    Plain,
+}
+
+impl Tone {
+    pub(crate) fn class(self) -> &'static str {
+        match self {
+            Self::Good => "good",
+            Self::Fair => "fair",
+            Self::Bad => "bad",
+            Self::Plain => "plain",
+        }
+    }
+
+    pub(crate) fn badge(self, word: &str) -> Markup {
+        html! { span.badge.(self.class()) { (word) } }
+    }
+}
+
+pub(crate) fn card(title: &str, body: Markup) -> Markup {
+    html! { section.card { h2 { (title) } (body) } }
+}
+
+pub(crate) fn hint(text: &str) -> Markup {
+    html! { p.hint { (self::text::short(text, 1000)) } }
+}
+
+/// Names with their values; the sentence `empty` if there are none.
+pub(crate) fn pairs(pairs: Parameters<'_>, empty: &str) -> Markup {
+    html! {
+        @if pairs.is_empty() { (hint(empty)) }
+        @else {
+            dl { @for (name, value) in pairs { dt { (text::short(name, 100)) } dd { (text::short(value, 500)) } } }
+        }
+    }
+}
+
+/// Text to be pasted elsewhere, with a button that copies it.
+pub(crate) fn snippet(title: &str, content: &str) -> Markup {
+    html! {
+        figure.snippet {
+            figcaption { (title) button type="button" data-copy aria-label={ "Copy: " (title) } { "Copy" } }
+            pre { (text::lines(content)) }
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! [`Page`]: what stands around the content: menu, heading, and the notice of the last change.
+
+use axum::response::{Html, IntoResponse, Response};
+use maud::{DOCTYPE, Markup, html};
+
+use super::text::{cut, short};
+use super::{Icon, form};
+use crate::assets;
+use crate::session::Session;
+use crate::visit::Visit;
+
+/// An entry of the menu with the pages that belong to it. It leads to the first.
+type Entry = (&'static str, Icon, &'static [&'static str]);
+
+const STORAGE: [Entry; 3] = [
+    ("Overview", Icon::OVERVIEW, &[""]),
+    ("Buckets", Icon::BUCKET, &["buckets", "objects", "object", "time", "changes", "access", "settings", "document"]),
+    ("Connect", Icon::PLUG, &["connect"]),
+];
+const IDENTITIES: [Entry; 4] = [
+    ("Users", Icon::USER, &["users", "user"]),
+    ("Groups", Icon::GROUP, &["groups", "group"]),
+    ("Policies", Icon::SHIELD, &["policies", "policy"]),
+    ("My keys", Icon::KEY, &["keys"]),
+];
+const OPERATIONS: [Entry; 5] = [
+    ("Nodes and disks", Icon::DISKS, &["nodes", "node", "disk"]),
+    ("Background work", Icon::CYCLE, &["work"]),
+    ("Live trace", Icon::PULSE, &["trace"]),
+    ("Certificates", Icon::LOCK, &["certificates"]),
+    ("Accounts", Icon::HOUSE, &["accounts"]),
+];
+
+/// A page without its content.
+pub(crate) struct Page<'a> {
+    visit: &'a Visit,
+    title: &'a str,
+    tools: Markup,
+    tabs: Markup,
+}
+
+impl<'a> Page<'a> {
+    pub(crate) fn new(visit: &'a Visit, title: &'a str) -> Self {
+        Self { visit, title, tools: html! {}, tabs: html! {} }
+    }
+
+    /// With buttons beside the heading.
+    pub(crate) fn tools(self, tools: Markup) -> Self {
+        Self { tools, ..self }
+    }
+
+    /// With links below the heading.
+    pub(crate) fn tabs(self, tabs: Markup) -> Self {
+        Self { tabs, ..self }
+    }
+
+    pub(crate) fn render(self, content: Markup) -> Response {
+        let session = self.visit.session.as_deref();
+        let notice = session.filter(|_| !self.visit.is_scripted()).and_then(|session| session.notice.lock().take());
+        let page = html! {
+            (DOCTYPE)
+            html lang="en" {
+                (head(self.title))
+                body.outside[session.is_none()] data-token=(session.map_or("", |session| &session.token)) {
+                    header.side {
+                        a.skip href="#main" { "Skip to content" }
+                        a.brand href="/console/" { img src=(assets::url("icon.svg")) alt=""; "Stonecrop" }
+                        @if let Some(session) = session { (self.menu(session)) }
+                    }
+                    main id="main" tabindex="-1" {
+                        .heading { h1 { (short(self.title, 200)) } .tools { (self.tools) } }
+                        (self.tabs)
+                        @if let Some(notice) = notice { p.notice.good role="status" { (short(&notice, 1000)) } }
+                        (content)
+                    }
+                    (confirmation())
+                }
+            }
+        };
+        Html(page.into_string()).into_response()
+    }
+
+    fn menu(&self, session: &Session) -> Markup {
+        let links = |entries: &[Entry]| {
+            html! {
+                @for (label, icon, pages) in entries {
+                    @let current = pages.contains(&self.visit.page()).then_some("page");
+                    a href={ "/console/" (pages[0]) } aria-current=[current] { (icon) (label) }
+                }
+            }
+        };
+        html! {
+            button.opener popovertarget="menu" { "Menu" }
+            nav id="menu" popover aria-label="Main" {
+                (links(&STORAGE))
+                p { "Identities" } (links(&IDENTITIES))
+                @if session.is_operator { p { "Operations" } (links(&OPERATIONS)) }
+                (form::post(self.visit, html! { (short(&session.name, 64)) (form::button("log-out", "Log out")) }))
+            }
+        }
+    }
+}
+
+fn head(title: &str) -> Markup {
+    html! {
+        head {
+            meta charset="utf-8";
+            meta name="viewport" content="width=device-width, initial-scale=1";
+            title { (cut(title, 100)) " · Stonecrop" }
+            link rel="icon" href=(assets::url("icon.svg"));
+            link rel="stylesheet" href=(assets::url("console.css"));
+            script type="module" src=(assets::url("console.js")) {}
+        }
+    }
+}
+
+/// Where the script asks the questions of [`Visit::confirm`].
+fn confirmation() -> Markup {
+    html! {
+        dialog id="confirm" aria-labelledby="question" {
+            form method="dialog" {
+                p id="question" {}
+                .tools { button value="" { "Cancel" } button.danger value="yes" { "Confirm" } }
+            }
+        }
+    }
+}
