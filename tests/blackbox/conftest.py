@@ -4,11 +4,13 @@
     pytest --cluster DIR --broken    while someone breaks that cluster: clients retry as SDKs do by default
 """
 
+import contextlib
 import itertools
 import os
 
 import pytest
 
+import browser
 from cluster import SDK_RETRIES, AllNodes, Cluster
 from mounts import CAN_MOUNT, MountedServer
 from stonecrop import Server
@@ -107,6 +109,24 @@ def mounted(tmp_path):
     yield make
     for server in servers:
         server.end()
+
+
+@pytest.fixture(scope="module")
+def chromium():
+    with browser.launch() as launched:
+        yield launched
+
+
+@pytest.fixture
+def open_tab(chromium):
+    """Opens browsers, each with cookies of its own, for the console of a server or at a URL."""
+    with contextlib.ExitStack() as tabs:
+
+        def open_one(server=None, url=None, **options):
+            tab = browser.Tab(chromium, url or f"http://127.0.0.1:{server.admin_port}", **options)
+            return tabs.enter_context(contextlib.closing(tab))
+
+        yield open_one
 
 
 @pytest.fixture

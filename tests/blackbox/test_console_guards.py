@@ -1,0 +1,97 @@
+"""What the console refuses, over plain HTTP."""
+
+import json
+import re
+import urllib.parse
+
+import pytest
+import urllib3
+
+from stonecrop import ACCESS_KEY, SECRET_KEY, Server
+
+HTTP = urllib3.PoolManager(retries=False)
+
+
+@pytest.fixture(scope="module")
+def own(tmp_path_factory):
+    server = Server(tmp_path_factory.mktemp("guards"), flags=["--trusted-proxies", "127.0.0.1"]).start()
+    yield server
+    server.stop()
+
+
+class Visitor:
+    """Keeps the last cookie and the token of the last page."""
+
+    def __init__(self, server, headers=None):
+        self.url = f"http://127.0.0.1:{server.admin_port}"
+        self.headers = {"Origin": self.url} | (headers or {})
+        self.token = ""
+
+    def ask(self, method, page, headers=None, **fields):
+        form = None if method == "GET" else urllib.parse.urlencode({"token": self.token} | fields)
+        answer = HTTP.request(method, f"{self.url}/console/{page}", body=form, headers=self.headers | (headers or {}))
+        if "Set-Cookie" in answer.headers:
+            self.headers["Cookie"] = answer.headers["Set-Cookie"].split(";")[0]
+        if found := re.search(rb'name="token" value="(\w+)"', answer.data):
+            self.token = found[1].decode()
+        return answer
+
+    def log_in(self):
+        self.ask("GET", "login")
+        assert self.ask("POST", "login?next=//example.com", name=ACCESS_KEY, secret=SECRET_KEY).headers["Location"] == "/console/"
+        assert "default-src 'none'; script-src 'self';" in self.ask("GET", "").headers["Content-Security-Policy"]
+        return self
+
+
+def test_a_change_needs_the_origin_and_the_token_of_its_session(own):
+    visitor, other, form = Visitor(own).log_in(), Visitor(own).log_in(), {"do": "create", "bucket": "guarded"}
+    for headers in [{"Origin": ""}, {"Origin": "null"}, {"Origin": own.endpoint}, {"Host": f"localhost:{own.admin_port}"}]:
+        assert visitor.ask("POST", "buckets", headers, **form).status == 403, headers
+    for token in ["", other.token]:
+        assert visitor.ask("POST", "buckets", token=token, **form).status == 403
+    visitor.ask("GET", f"buckets?do=create&bucket=guarded&token={visitor.token}")
+    assert "guarded" not in str(own.client().list_buckets())
+    assert visitor.ask("POST", "buckets", **form).status == 303
+    assert visitor.ask("PUT", "upload?bucket=guarded&key=a").status == 403
+    damaged = {"x-console-token": visitor.token, "x-amz-checksum-sha256": "A" * 43 + "="}
+    assert visitor.ask("PUT", "upload?bucket=guarded&key=a", damaged).status == 400
+    assert visitor.ask("POST", "object?bucket=guarded&key=", do="delete", confirmed="yes").status == 400
+    assert own.client().list_objects_v2(Bucket="guarded")["KeyCount"] == 0
+    cookie = {"Cookie": visitor.headers["Cookie"]}
+    visitor.ask("POST", "", do="log-out")
+    assert visitor.ask("GET", "", cookie).status == 303
+
+
+def test_wrong_logins_are_refused(own):
+    visitor = Visitor(own)
+    assert visitor.ask("POST", "login", name=ACCESS_KEY, secret=SECRET_KEY).status == 403, "without a token"
+    visitor.ask("GET", "login")
+    for name, secret in [(ACCESS_KEY, "wrong"), (ACCESS_KEY, ""), ("nobody", SECRET_KEY), ("a\nb\0ü", "\0"), ("a/b,c", "x")]:
+        answer = visitor.ask("POST", "login", name=name, secret=secret)
+        assert answer.status == 403 and b"is wrong" in answer.data, name
+    assert visitor.ask("POST", "login", name="x" * 20_000).status == 400
+
+
+def test_beyond_loopback_it_takes_tls_and_policies_see_the_browser(own):
+    outside = {"Host": "store.example.com", "Origin": "https://store.example.com", "X-Forwarded-For": "192.0.2.7"}
+    for method in ["GET", "POST"]:
+        answer = Visitor(own, outside).ask(method, "login", name=ACCESS_KEY, secret=SECRET_KEY)
+        assert answer.status == 403 and b"needs TLS" in answer.data and b"password" not in answer.data
+    own.client().create_bucket(Bucket="inside")
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::inside"}
+    deny["Condition"] = {"IpAddress": {"aws:SourceIp": "192.0.2.7"}, "Bool": {"aws:SecureTransport": "true"}}
+    own.client().put_bucket_policy(Bucket="inside", Policy=json.dumps({"Statement": deny}))
+    visitors = [Visitor(own), Visitor(own, outside | {"X-Forwarded-Proto": "https"})]
+    assert [visitor.log_in().ask("GET", "objects?bucket=inside").status for visitor in visitors] == [200, 403]
+
+
+def test_no_page_fails_at_odd_parameters(own):
+    visitor = Visitor(own).log_in()
+    own.client().create_bucket(Bucket="odd")
+    pages = "buckets objects object download time changes access settings document user users group policy node disk work connect"
+    names = "key prefix search after version snapshot setting user group arn node disk".split()
+    for page in pages.split():
+        for value in ["", "%00", "%FF", "..%2F..", "9" * 30, "%C3%A9" * 300]:
+            for bucket in ["odd", value]:
+                query = "&".join([f"bucket={bucket}", *(f"{name}={value}" for name in names)])
+                assert visitor.ask("GET", f"{page}?{query}").status < 500, (page, bucket, value)
