@@ -67,7 +67,7 @@ async fn answer(frontend: &Frontend, console: Arc<Console>, request: Request) ->
 
 /// IAM has `/`, too, and an S3 client that is at the wrong port should not get a page.
 async fn lead_to_console(request: Request, next: Next) -> Response {
-    let is_visit =
-        request.method() == Method::GET && request.uri() == "/" && !request.headers().contains_key("authorization");
+    let accepted = request.headers().get("accept").and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let is_visit = request.method() == Method::GET && request.uri() == "/" && accepted.contains("text/html");
     if is_visit { Redirect::to("/console/").into_response() } else { next.run(request).await }
 }
