@@ -17,6 +17,7 @@ mod net;
 mod probe;
 mod process;
 mod task;
+mod throttle;
 mod user_files;
 
 pub use buffer::{Buffer, Buffers, DIRECT_ALIGNMENT};
@@ -31,6 +32,7 @@ pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive};
 pub use probe::{Bug, Moment};
 pub use process::ProcessUsage;
 pub use task::{Pace, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker};
+pub use throttle::Throttle;
 pub use user_files::{FileKind, FileStat, UserFiles};
 
 use std::sync::Arc;

@@ -10,7 +10,7 @@
 //! | 1 | 0.1 | everything that has no level of its own |
 //! | 2 | 0.2 | the command `RaiseLevel`; field 6 of the state record; what has certainly passed, in entries of the log |
 //! | 3 | 0.3 | manifests in the index by write; snapshots, restores and forks of buckets; copies of records |
-//! | 4 | 0.4 | lasting addresses of pages; snapshots of deleted buckets; parts that share a write |
+//! | 4 | 0.4 | lasting addresses of pages; snapshots of deleted buckets; parts that share a write; replicas and shadows |
 //!
 //! The first change after a release adds a level: a row here, and [`HIGHEST`]. Further ones join its row until that
 //! release is published; then the row never changes. How each kind of change is made, `docs/formats/compatibility.md`
@@ -41,6 +41,9 @@ pub const HIGHEST: Level = 4;
 /// name it, in trees that are copies of each other. What these records say of it themselves is how it was when it was
 /// committed.
 pub const OWN_MANIFESTS: Level = 3;
+
+/// From this level on there are replicas of versions, and shadows.
+pub const REPLICAS: Level = 4;
 
 /// Tree and key of the record that says the level of a state.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);

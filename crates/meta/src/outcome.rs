@@ -216,6 +216,12 @@ pub enum Refusal {
     /// The buckets do not descend from the same one, or the snapshot is another bucket's.
     #[error("the buckets are not related")]
     Unrelated,
+    /// The bucket does not have all its objects yet.
+    #[error("the bucket shadows one in another store")]
+    Shadowing,
+    /// The key was written here, another copy was faster, or the shadow has ended.
+    #[error("the copy from the old store is not needed any more")]
+    Superseded,
 }
 
 impl Refusal {
@@ -235,6 +241,7 @@ impl Refusal {
             | Self::NoObjectLock
             | Self::NotVersioned
             | Self::NotDue
+            | Self::Shadowing
             | Self::BaseChanged { .. }
             | Self::TooManyParts
             | Self::TokenReused
@@ -257,6 +264,7 @@ impl Refusal {
             | Self::StaleGroup { .. }
             | Self::TooFewShards { .. }
             | Self::NoSuchShard { .. }
+            | Self::Superseded
             | Self::VersioningLocked
             | Self::Versioned
             | Self::IsSnapshot

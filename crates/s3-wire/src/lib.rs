@@ -13,6 +13,7 @@ mod error_code;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 pub mod past;
+pub mod replica;
 pub mod timestamp;
 pub mod uri;
 pub mod xml;

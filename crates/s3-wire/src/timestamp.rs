@@ -117,6 +117,12 @@ pub fn parse_any(text: &str) -> Option<UnixMillis> {
     [ISO_8601, ISO_8601_SECONDS].iter().find_map(|form| parse(text, form)).or_else(|| parse_http_date(text))
 }
 
+/// Reads a moment of RFC 3339, with any offset and any number of decimals.
+pub fn parse_rfc_3339(text: &str) -> Option<UnixMillis> {
+    let moment = OffsetDateTime::parse(text, &time::format_description::well_known::Rfc3339).ok()?;
+    u64::try_from(moment.unix_timestamp_nanos() / 1_000_000).ok().map(UnixMillis)
+}
+
 fn format(moment: UnixMillis, form: &[BorrowedFormatItem<'_>]) -> String {
     date_time(moment).format(&form).unwrap_or_default()
 }

@@ -200,7 +200,11 @@ impl From<store::Error> for Error {
             error @ Store::TooFewDisks { .. } => {
                 Self::with_message(ErrorCode::ServiceUnavailable, format!("Please try again later: {error}."))
             }
-            Store::Unavailable { .. } => ErrorCode::ServiceUnavailable.into(),
+            Store::OldStore(reason) => {
+                tracing::warn!(reason, "the old store of a shadow fails");
+                Self::with_message(ErrorCode::ServiceUnavailable, "Please try again later: the old store fails.")
+            }
+            Store::Unavailable { .. } | Store::Superseded => ErrorCode::ServiceUnavailable.into(),
         }
     }
 }

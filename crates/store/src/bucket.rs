@@ -43,6 +43,8 @@ pub struct Bucket {
     pub lock: Option<BucketLock>,
     /// How much it may hold; `None` is without bounds.
     pub quota: Option<Quota>,
+    /// Since when it shadows a bucket of another store; `None` if it does not.
+    pub shadow: Option<Hlc>,
     /// The bucket that this is a snapshot of: then nothing in it changes.
     pub snapshot_of: Option<BucketId>,
     /// The bucket that it descends from by snapshots and forks, or itself. The keys of its objects are bound to that.
@@ -84,6 +86,17 @@ pub struct Usage {
 }
 
 impl Bucket {
+    /// The same bucket with only what this store has of it: nothing that is done in it asks an old store.
+    #[must_use]
+    pub fn without_shadow(&self) -> Self {
+        Self { shadow: None, ..self.clone() }
+    }
+
+    /// Tells it from the buckets of other clusters, too.
+    pub fn fingerprint(&self) -> String {
+        format!("{}-{}", self.id.0, self.created.0)
+    }
+
     pub(crate) fn of(bucket: query::Bucket, found_at: u64) -> Self {
         let BucketRecord {
             name, created, owner, region, configured, versioning, lock, quota, snapshot_of, origin, ..
@@ -98,6 +111,7 @@ impl Bucket {
             versioning,
             lock,
             quota,
+            shadow: bucket.record.shadow,
             snapshot_of,
             origin: origin.unwrap_or(bucket.id),
             found_at,

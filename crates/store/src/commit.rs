@@ -1,5 +1,6 @@
 //! Commits: the metadata names what writes have stored, by the placement of that moment.
 
+use meta::command::ReplicaWrite;
 use meta::record::{Body, ObjectRecord, Segment};
 use meta::{Command, Refusal, Reply};
 use placement::Group;
@@ -57,6 +58,10 @@ impl BodyStore {
 fn segments_mut(command: &mut Command) -> Vec<&mut Segment> {
     match command {
         Command::PutObject(put) => segments_of(&mut put.object),
+        Command::PutReplica(put) => match &mut put.write {
+            ReplicaWrite::Put(put) => segments_of(&mut put.object),
+            ReplicaWrite::Complete(_) | ReplicaWrite::Delete(_) => Vec::new(),
+        },
         Command::PutPart(put) => vec![&mut put.part.segment],
         Command::StripeBody(striped) => vec![&mut striped.body.segment],
         Command::AppendObject(append) => vec![&mut append.part.segment],

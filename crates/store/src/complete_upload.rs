@@ -1,9 +1,9 @@
 //! CompleteMultipartUpload: makes an object of the parts of an upload.
 
 use encryption::{CustomerKey, Method};
-use meta::command::CompleteUpload;
+use meta::command::{CompleteUpload, Replica, ReplicaWrite};
+use meta::query;
 use meta::record::{PartRecord, UploadRecord};
-use meta::{Command, query};
 
 use crate::bucket::Bucket;
 use crate::checksum::{Checksum, ChecksumKind, combine};
@@ -40,6 +40,8 @@ pub struct CompleteRequest {
     pub condition: Precondition,
     /// The key of an upload that is encrypted with its customer's.
     pub customer_key: Option<CustomerKey>,
+    /// What it was in the store that it comes from; `None` if it is new.
+    pub replica: Option<Replica>,
 }
 
 /// Largest object that a completion, or an append, may make.
@@ -53,6 +55,7 @@ impl Uploads<'_> {
     /// `NoSuchUpload`, `InvalidPart`, `InvalidPartOrder`, `EntityTooSmall`, `EntityTooLarge` (5 TiB),
     /// `ChecksumMismatch`, `InvalidRequest`, `Key`, `PreconditionFailed`, `NoSuchKey`.
     pub async fn complete(self, bucket: &Bucket, upload: &UploadId, request: CompleteRequest) -> Result<PutResult> {
+        self.store.shadows().before_write(bucket, &upload.key, &request.condition).await?;
         let origin = bucket.origin;
         let (bucket, reading) = (bucket.id, self.store.metadata().read_since(bucket.found_at).await?);
         let id = meta::record::UploadId::parse(&upload.token).ok_or(Error::NoSuchUpload)?;
@@ -87,7 +90,8 @@ impl Uploads<'_> {
             parts,
             precondition: request.condition.clone(),
         };
-        let reply = self.store.metadata().propose(Command::CompleteUpload(Box::new(command))).await;
+        let command = ReplicaWrite::Complete(Box::new(command)).command(request.replica);
+        let reply = self.store.metadata().propose(command).await;
         let result = PutResult::of(reply.map_err(|error| error.under(&request.condition))?)?;
         Ok(PutResult { encryption: encryption.map(|encryption| encryption.method), ..result })
     }

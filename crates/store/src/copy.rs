@@ -106,6 +106,7 @@ impl Store {
         key: &str,
         request: CopyRequest,
     ) -> Result<Copied> {
+        self.shadows().before_write(bucket, key, &request.condition).await?;
         if let Some(copied) = self.copy_record(source, bucket, key, &request).await? {
             return Ok(copied);
         }
@@ -131,6 +132,7 @@ impl Store {
             protection: request.protection,
             condition: request.condition,
             expected: expected(&reader, algorithm),
+            replica: None,
         };
         let protection = put.protection.clone();
         let (body, failure) = SourceBody::new(reader.body);

@@ -1,8 +1,8 @@
 //! DeleteObject and DeleteObjects.
 
 use futures_util::{FutureExt, StreamExt, stream};
-use meta::command::{DeleteObject, DeleteVersion};
-use meta::{BucketId, Command, Reply};
+use meta::command::{DeleteObject, DeleteVersion, Replica, ReplicaWrite};
+use meta::{Command, Reply};
 
 use crate::bucket::Bucket;
 use crate::condition::Precondition;
@@ -26,6 +26,8 @@ pub struct Deletion {
     pub conditions: Precondition,
     /// Whether a retention in governance mode keeps the version. The caller has asked who may bypass it.
     pub governance: Governance,
+    /// What the delete marker was in the store that it comes from; `None` if it is new.
+    pub replica: Option<Replica>,
 }
 
 impl Store {
@@ -35,12 +37,11 @@ impl Store {
     ///
     /// `NoSuchBucket`, `PreconditionFailed`, `NoSuchKey` (`If-Match` on a missing key), `Locked`.
     pub async fn delete_object(&self, bucket: &Bucket, deletion: Deletion) -> Result<Deleted> {
-        self.delete_in(bucket.id, deletion).await
+        self.delete_in(bucket, deletion).await
     }
 
     /// Performs each deletion on its own; the answers come in their order.
     pub async fn delete_objects(&self, bucket: &Bucket, deletions: Vec<Deletion>) -> Vec<Result<Deleted>> {
-        let bucket = bucket.id;
         // Owned and boxed: futures that borrow from the closure would not be `Send` in the eyes of the compiler.
         let deletions = deletions.into_iter().map(|deletion| {
             let store = self.clone();
@@ -49,11 +50,16 @@ impl Store {
         stream::iter(deletions.collect::<Vec<_>>()).buffered(DELETIONS_AT_ONCE).collect().await
     }
 
-    async fn delete_in(&self, bucket: BucketId, deletion: Deletion) -> Result<Deleted> {
-        let Deletion { key, version, conditions, governance } = deletion;
+    async fn delete_in(&self, bucket: &Bucket, deletion: Deletion) -> Result<Deleted> {
+        let Deletion { key, version, conditions, governance, replica } = deletion;
+        match version {
+            None => self.shadows().before_write(bucket, &key, &conditions).await?,
+            Some(_) => self.shadows().settle(bucket, &key).await?,
+        }
+        let bucket = bucket.id;
         let (precondition, write_id) = (conditions.clone(), self.metadata().new_write_id());
         let command = match version {
-            None => Command::DeleteObject(DeleteObject { bucket, key, precondition, write_id }),
+            None => ReplicaWrite::Delete(DeleteObject { bucket, key, precondition, write_id }).command(replica),
             Some(version) => {
                 Command::DeleteVersion(DeleteVersion { bucket, key, version, precondition, governance, write_id })
             }
@@ -69,6 +75,12 @@ impl Deletion {
     /// The deletion of a key, whatever it holds.
     pub fn of(key: &str) -> Self {
         let key = key.to_owned();
-        Self { key, version: None, conditions: Precondition::default(), governance: Governance::Observed }
+        Self {
+            key,
+            version: None,
+            conditions: Precondition::default(),
+            governance: Governance::Observed,
+            replica: None,
+        }
     }
 }

@@ -164,6 +164,12 @@ pub enum Error {
     /// The body failed.
     #[error(transparent)]
     Body(#[from] BodyError),
+    /// A copy from the old store of a shadow is not needed any more. No client meets it.
+    #[error("the copy from the old store is not needed any more")]
+    Superseded,
+    /// The old store of a shadow does not answer as it should: `ServiceUnavailable`.
+    #[error("the old store fails: {0}")]
+    OldStore(String),
     /// Too many requests at once: `SlowDown`, try again later.
     #[error("overloaded")]
     SlowDown,
@@ -284,6 +290,8 @@ impl From<Refusal> for Error {
                 Self::EntityTooLarge { size, limit: CONFIGURATION_SIZE_MAX as u64 }
             }
             Refusal::Locked => Self::Locked,
+            Refusal::Superseded => Self::Superseded,
+            Refusal::Shadowing => Self::InvalidBucketState("The bucket shadows another one: wait until that has ended"),
             Refusal::NoObjectLock => Self::NoObjectLock,
             Refusal::QuotaExceeded => Self::QuotaExceeded,
             Refusal::BaseChanged { .. } | Refusal::VersionChanged { .. } => Self::ConcurrentChange,

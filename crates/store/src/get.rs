@@ -13,6 +13,7 @@ use crate::bucket::Bucket;
 use crate::condition::ReadConditions;
 use crate::error::{Error, Result};
 use crate::object::{Found, Object, PartSummary};
+use crate::shadow::Route;
 use crate::store::Store;
 use crate::version::VersionName;
 
@@ -80,6 +81,10 @@ impl Store {
     /// `NoSuchBucket`, `NoSuchKey`, `KeyDeleted`, `NoSuchVersion`, `IsDeleteMarker`, `InvalidRange`, `NoSuchPart`, the
     /// conditions' `PreconditionFailed` and `NotModified`, `SlowDown`, `Unavailable`.
     pub async fn get_object(&self, bucket: &Bucket, key: &str, request: GetRequest) -> Result<ObjectReader> {
+        let bucket = &match self.shadows().route(bucket, key, &request).await? {
+            Route::Old(old) => return Box::pin(old.open()).await,
+            Route::Here(bucket) => bucket,
+        };
         let mut restarts = 0;
         loop {
             // Registered before the record is read, so that its shards are not freed under the reader.
@@ -110,6 +115,10 @@ impl Store {
     ///
     /// As [`Store::get_object`].
     pub async fn head_range(&self, bucket: &Bucket, key: &str, request: GetRequest) -> Result<Selection> {
+        let bucket = &match self.shadows().route(bucket, key, &request).await? {
+            Route::Old(old) => return Ok(old.selection),
+            Route::Here(bucket) => bucket,
+        };
         let found = self.object_without_body(bucket, key, request.version).await?;
         let selection = select(&found, &request)?;
         self.keys().check_customer_key(&selection.object, request.customer_key.as_ref()).await?;

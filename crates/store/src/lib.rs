@@ -11,7 +11,7 @@
 //! [`Store`] has the operations on objects, and leads to the types for everything else: `Buckets` (`bucket`), `Uploads`
 //! (`upload`, `complete_upload`, `get_part`), `Listings` (`list`, `version`), `Annotations` (`annotation`),
 //! `ObjectSettings` (`object_settings`) and `Past` (`past`). They read and change records through `metadata`; bytes
-//! pass through `body_store`.
+//! pass through `body_store`. `Shadows` (`shadow`) has what a bucket lacks brought from an old store.
 //!
 //! Invariants: an acknowledged object is durable on at least `k + ⌈m/2⌉` disks; a body is byte-identical to one
 //! committed version or it ends in an error; memory grows with stripes in flight, never with object size; a shard
@@ -32,6 +32,7 @@ pub mod object_settings;
 pub mod past;
 pub mod put;
 pub mod rename;
+pub mod shadow;
 pub mod upload;
 pub mod version;
 

@@ -3,12 +3,13 @@
 use env::{Bug, UnixMillis};
 use meta::query::{self, ObjectEntry};
 use meta::record::ObjectHead;
+use meta::{BucketId, View};
 
 use crate::bucket::Bucket;
 use crate::checksum::{ChecksumAlgorithm, ChecksumKind};
 use crate::error::{Error, Result};
 use crate::etag::Etag;
-use crate::metadata::Metadata;
+use crate::store::Store;
 
 /// What to list.
 #[derive(Clone, Debug, Default)]
@@ -66,7 +67,15 @@ impl ListedObject {
 }
 
 impl ListPage {
-    fn of(page: query::ObjectPage) -> Self {
+    /// The page as one state has it.
+    pub(crate) fn read(view: &dyn View, bucket: BucketId, request: &ListRequest) -> meta::Result<Self> {
+        let request = query::ListObjects {
+            prefix: &request.prefix,
+            delimiter: request.delimiter.as_deref().unwrap_or_default(),
+            after: &request.after,
+            limit: request.limit,
+        };
+        let page = query::list_objects(view, bucket, &request)?;
         let mut listed = Self { next: page.next, ..Self::default() };
         for entry in page.entries {
             match entry {
@@ -74,14 +83,14 @@ impl ListPage {
                 ObjectEntry::Object { key, head } => listed.objects.push(ListedObject::of(key, head)),
             }
         }
-        listed
+        Ok(listed)
     }
 }
 
 /// Lists what is in a bucket, in order and a page at a time.
 #[derive(Clone, Copy)]
 pub struct Listings<'a> {
-    pub(crate) metadata: &'a Metadata,
+    pub(crate) store: &'a Store,
 }
 
 impl Listings<'_> {
@@ -91,24 +100,23 @@ impl Listings<'_> {
     ///
     /// `NoSuchBucket`.
     pub async fn objects(self, bucket: &Bucket, request: &ListRequest) -> Result<ListPage> {
-        let (id, request, reading) = (bucket.id, request.clone(), self.metadata.read_since(bucket.found_at).await?);
-        let page = self
-            .metadata
+        if bucket.shadow.is_some()
+            && let Some(page) = Box::pin(self.store.shadows().objects(bucket, request)).await?
+        {
+            return Ok(page);
+        }
+        let metadata = self.store.metadata();
+        let (id, request, reading) = (bucket.id, request.clone(), metadata.read_since(bucket.found_at).await?);
+        let mut page = metadata
             .ask(reading, move |view| {
                 if query::bucket_by_id(view, id)?.is_none() {
                     return Ok(None);
                 }
-                let request = query::ListObjects {
-                    prefix: &request.prefix,
-                    delimiter: request.delimiter.as_deref().unwrap_or_default(),
-                    after: &request.after,
-                    limit: request.limit,
-                };
-                query::list_objects(view, id, &request).map(Some)
+                ListPage::read(view, id, &request).map(Some)
             })
             .await?
             .ok_or(Error::NoSuchBucket)?;
-        let mut page = ListPage::of(page);
+
         if Bug::ListingsEndEarly.is_planted() {
             page.objects.pop();
         }

@@ -11,7 +11,9 @@ use crate::bucket::Bucket;
 use crate::checksum::Checksum;
 use crate::error::{Error, Result};
 use crate::etag::Etag;
+use crate::get::GetRequest;
 use crate::keys::ObjectEncryption;
+use crate::shadow::Route;
 use crate::store::Store;
 use crate::version::{DeleteMarker, VersionName};
 
@@ -113,7 +115,11 @@ impl Store {
     ///
     /// `NoSuchBucket`, `NoSuchKey`, `KeyDeleted`, `NoSuchVersion`, `IsDeleteMarker`.
     pub async fn head_object(&self, bucket: &Bucket, key: &str, version: Option<VersionName>) -> Result<Object> {
-        Object::of(&self.object_without_body(bucket, key, version).await?)
+        let request = GetRequest { version, ..GetRequest::default() };
+        match self.shadows().route(bucket, key, &request).await? {
+            Route::Old(old) => Ok(old.selection.object),
+            Route::Here(bucket) => Object::of(&self.object_without_body(&bucket, key, version).await?),
+        }
     }
 
     /// Describes an object, its current version if none is named, and at most `part_limit` of its parts with numbers
@@ -172,6 +178,7 @@ impl Store {
         version: Option<VersionName>,
         (current, named): (CurrentLookup, VersionLookup),
     ) -> Result<Found> {
+        self.shadows().settle(bucket, key).await?;
         let (bucket, key, reading) = (bucket.id, key.to_owned(), self.metadata().read_since(bucket.found_at).await?);
         let found =
             self.metadata().ask_little(reading, move |view| find(view, bucket, &key, version, (current, named)));

@@ -90,6 +90,7 @@ impl ObjectSettings<'_> {
         version: Option<VersionName>,
         detail: ObjectDetail,
     ) -> Result<()> {
+        self.store.shadows().settle(bucket, key).await?;
         let (bucket, key) = (bucket.id, key.to_owned());
         self.store
             .metadata()
@@ -112,6 +113,7 @@ impl ObjectSettings<'_> {
         protection: &Protection,
     ) -> Result<()> {
         const REASON: &str = "Only objects that are encrypted with SSE-S3 or SSE-KMS can be given another key";
+        self.store.shadows().settle(bucket, key).await?;
         for _ in 0..ATTEMPTS_MAX {
             let object = self.store.head_object(bucket, key, version).await?;
             let encryption = object.encryption.filter(|it| matches!(it.method, Method::S3 | Method::Kms(_)));

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use encryption::{Method, Protection, SegmentName};
 use env::UnixMillis;
-use meta::command::{PutAnnotated, PutObject};
+pub use meta::command::Replica;
+use meta::command::{PutAnnotated, PutObject, ReplicaWrite};
 use meta::record::{Body, ObjectRecord, VersionLock};
 use meta::{Command, ObjectPut, Reply};
 
@@ -49,6 +50,8 @@ pub struct PutRequest {
     pub condition: Precondition,
     /// What the body must be.
     pub expected: ExpectedBody,
+    /// What it was in the store that it comes from; `None` if it is new.
+    pub replica: Option<Replica>,
 }
 
 /// What the client declared about a body. A body that differs is not stored.
@@ -83,6 +86,7 @@ pub struct PutResult {
 pub(crate) struct PreparedPut {
     pub(crate) write: ActiveWrite,
     command: PutObject,
+    replica: Option<Replica>,
     targets: WrittenTargets,
     encryption: Option<Method>,
 }
@@ -104,6 +108,7 @@ impl Store {
         request: PutRequest,
         body: Box<dyn body::Body>,
     ) -> Result<PutResult> {
+        self.shadows().before_write(bucket, key, &request.condition).await?;
         let prepared = self.prepare_put(bucket, key, request, body).await?;
         self.commit_put(prepared, StoredAnnotations::none(self.bodies())).await
     }
@@ -154,7 +159,8 @@ impl Store {
             write_id: write.write_id(),
             intent_epoch: write.intent_epoch(),
         };
-        Ok(PreparedPut { write, command, targets, encryption: encryptor.map(|encryptor| encryptor.method().clone()) })
+        let encryption = encryptor.map(|encryptor| encryptor.method().clone());
+        Ok(PreparedPut { write, command, replica: request.replica, targets, encryption })
     }
 
     /// Makes what was stored an object, with these annotations.
@@ -163,12 +169,12 @@ impl Store {
         prepared: PreparedPut,
         annotations: StoredAnnotations<'_>,
     ) -> Result<PutResult> {
-        let PreparedPut { write, command, mut targets, encryption } = prepared;
+        let PreparedPut { write, command, replica, mut targets, encryption } = prepared;
         let condition = command.precondition.clone();
         let (mut writes, annotations) = annotations.take(&mut targets);
         writes.push(write);
         let command = if annotations.is_empty() {
-            Command::PutObject(Box::new(command))
+            ReplicaWrite::Put(Box::new(command)).command(replica)
         } else {
             Command::PutAnnotated(Box::new(PutAnnotated { put: command, annotations }))
         };

@@ -37,6 +37,8 @@ impl Store {
         if source == target {
             return Err(Error::InvalidRequest("An object cannot be renamed to the name that it has"));
         }
+        self.shadows().settle(bucket, &source).await?;
+        self.shadows().settle(bucket, target).await?;
         let bucket = bucket.id;
         let fingerprint = fingerprint(bucket, (&source, &source_condition), (target, &target_condition));
         let write_id = token.map_or_else(|| self.metadata().new_write_id(), |token| token_id(bucket, &token));

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cluster::{Cluster, Verdict};
 use disk::Disk;
 use env::Env;
+use meta::level;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
 use crate::annotation::Annotations;
@@ -20,6 +21,7 @@ use crate::maintenance::{Maintenance, Queues};
 use crate::metadata::Metadata;
 use crate::object_settings::ObjectSettings;
 use crate::past::Past;
+use crate::shadow::{ShadowState, Shadows};
 use crate::shards::Shards;
 use crate::upload::Uploads;
 
@@ -94,6 +96,7 @@ struct Shared {
     bodies: Arc<BodyStore>,
     keys: ObjectKeys,
     copies: Semaphore,
+    shadows: ShadowState,
 }
 
 impl Store {
@@ -119,7 +122,8 @@ impl Store {
         };
         let copies = Semaphore::new(memory_size / (STRIPES_MIN * stripe_size));
         let (bodies, keys) = (Arc::new(bodies), ObjectKeys::default());
-        let store = Self { shared: Arc::new(Shared { cluster, config, metadata, bodies, keys, copies }) };
+        let shadows = ShadowState::default();
+        let store = Self { shared: Arc::new(Shared { cluster, config, metadata, bodies, keys, copies, shadows }) };
         let maintenance = Maintenance::new(store.clone(), memory_size);
         maintenance.answer_operators();
         Ok((store, maintenance, Queues { faults, discarded }))
@@ -137,7 +141,21 @@ impl Store {
 
     /// Where the keys and the versions of a bucket are listed.
     pub fn listings(&self) -> Listings<'_> {
-        Listings { metadata: self.metadata() }
+        Listings { store: self }
+    }
+
+    /// Where buckets are made to shadow those of other stores.
+    pub fn shadows(&self) -> Shadows<'_> {
+        Shadows { store: self }
+    }
+
+    /// Checks that the data has the level of replicas and shadows.
+    ///
+    /// # Errors
+    ///
+    /// `UpgradeUnfinished`.
+    pub fn require_replicas(&self) -> Result<()> {
+        Ok(level::require(self.cluster().consensus().newest().view.as_ref(), level::REPLICAS)?)
     }
 
     /// Where multipart uploads are begun, filled, completed and aborted.
@@ -198,6 +216,10 @@ impl Store {
 
     pub(crate) fn bodies(&self) -> &Arc<BodyStore> {
         &self.shared.bodies
+    }
+
+    pub(crate) fn shadow_state(&self) -> &ShadowState {
+        &self.shared.shadows
     }
 
     pub(crate) fn shards(&self) -> &Shards {

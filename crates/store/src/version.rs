@@ -118,9 +118,19 @@ impl Listings<'_> {
     ///
     /// `NoSuchBucket`.
     pub async fn versions(self, bucket: &Bucket, request: &ListVersionsRequest) -> Result<VersionPage> {
-        let (id, request, reading) = (bucket.id, request.clone(), self.metadata.read_since(bucket.found_at).await?);
-        let page = self
-            .metadata
+        if bucket.shadow.is_some()
+            && let Some(page) = Box::pin(self.store.shadows().versions(bucket, request)).await?
+        {
+            return Ok(page);
+        }
+        self.own_versions(bucket, request).await
+    }
+
+    /// The same of what this store has.
+    pub(crate) async fn own_versions(self, bucket: &Bucket, request: &ListVersionsRequest) -> Result<VersionPage> {
+        let metadata = self.store.metadata();
+        let (id, request, reading) = (bucket.id, request.clone(), metadata.read_since(bucket.found_at).await?);
+        let page = metadata
             .ask(reading, move |view| {
                 if query::bucket_by_id(view, id)?.is_none() {
                     return Ok(None);

@@ -61,11 +61,17 @@ pub enum Bug {
     OwnClockProven,
     /// Another start of the process confirms a clock as another boot does.
     RestartIsBoot,
+    /// A deletion leaves no mark in a shadow, so the object of the old store shows again.
+    ShadowForgetsDeletions,
+    /// The conditions of writes do not see what only the old store of a shadow has.
+    ShadowConditionsLocal,
+    /// What a shadow copies replaces what was written meanwhile.
+    ShadowOverwrites,
 }
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 32] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -95,6 +101,9 @@ impl Bug {
         Self::LostEntriesForgotten,
         Self::OwnClockProven,
         Self::RestartIsBoot,
+        Self::ShadowForgetsDeletions,
+        Self::ShadowConditionsLocal,
+        Self::ShadowOverwrites,
     ];
 
     /// Whether this bug is in the program, from [`Bug::plant`] on.

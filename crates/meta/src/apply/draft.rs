@@ -1,13 +1,15 @@
 //! The effect of one command while it is being decided.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use env::{Bug, UnixMillis};
 
 use super::quota::Growth;
+use super::replica;
 use super::version::Key;
-use crate::command::LogStamp;
+use crate::command::{LogStamp, Replica};
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
@@ -72,6 +74,10 @@ pub(super) struct Draft<'a> {
     annotations: BTreeMap<(TreeId, Vec<u8>), Option<Bytes>>,
     /// What is added to a bucket with a quota.
     pub(super) growth: Option<Growth>,
+    /// What the new version was in another store.
+    pub(super) replica: Option<Replica>,
+    /// The bucket that the command changes and its shadow, if it has one.
+    pub(super) shadowed: Cell<Option<(BucketId, Hlc)>>,
     /// Writes that this command has marked as shared, which its reads do not see.
     pub(super) shared: BTreeSet<WriteId>,
 }
@@ -88,6 +94,8 @@ impl<'a> Draft<'a> {
             dues: BTreeMap::new(),
             annotations: BTreeMap::new(),
             growth: None,
+            replica: None,
+            shadowed: Cell::new(None),
             shared: BTreeSet::new(),
         })
     }
@@ -239,7 +247,11 @@ impl<'a> Draft<'a> {
         let record: Option<BucketRecord> = self.read(TreeId::Catalog, &keys::bucket(bucket))?;
         match record {
             Some(record) if record.snapshot_of.is_some() => Err(Refusal::IsSnapshot.into()),
-            record => Ok(record.ok_or(Refusal::NoSuchBucket)?),
+            Some(record) => {
+                self.shadowed.set(record.shadow.map(|shadow| (bucket, shadow)));
+                Ok(if self.replica.is_some() { replica::without_defaults(record) } else { record })
+            }
+            None => Err(Refusal::NoSuchBucket.into()),
         }
     }
 

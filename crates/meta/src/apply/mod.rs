@@ -6,7 +6,7 @@
 //! naming or dropping a segment; `version` holds where the versions of a key are; `lock` what keeps them from being
 //! removed; `lifecycle` what expires them when their time has come; `quota` how many there may be. `snapshot`,
 //! `restore` and `fork` copy trees, `copy` single records, and `unnamed` retires what nothing names any more when the
-//! copies are gone.
+//! copies are gone. `replica` writes what comes from another store, `shadow` notes what still is only there.
 
 mod annotation;
 mod append;
@@ -23,7 +23,9 @@ mod object;
 mod quota;
 mod rename;
 mod repair;
+mod replica;
 mod restore;
+mod shadow;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -88,6 +90,9 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::PutAnnotation(command) => annotation::put(&mut draft, command),
         Command::DeleteAnnotation(command) => annotation::delete(&mut draft, command),
         Command::PutAnnotated(command) => object::put(&mut draft, &command.put, &command.annotations),
+        Command::PutReplica(command) => replica::put(&mut draft, command),
+        Command::SetShadow(command) => shadow::set(&mut draft, command),
+        Command::DrainShadow(command) => shadow::drain(&mut draft, command),
         Command::RaiseLevel(command) => internal::raise_level(&mut draft, command),
         Command::TakeSnapshot(command) => snapshot::take(&mut draft, command),
         Command::DropSnapshot(command) => snapshot::drop(&mut draft, command),
@@ -102,6 +107,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::CopyKey(command) => copy::key(&mut draft, command),
     };
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));
+    let decision = decision.and_then(|reply| shadow::settle(&mut draft, command, &reply).map(|()| reply));
     match decision {
         Ok(reply) => Ok((Ok(reply), draft.finish())),
         Err(Stop::Refused(refusal)) => Ok((Err(refusal), Edits::new())),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use env::Bug;
+use env::{Bug, UnixMillis};
 
 use super::draft::{Decision, Draft, ResultKey};
 use super::quota::signed;
@@ -84,6 +84,9 @@ pub(super) fn replace(
     mut object: ObjectRecord,
 ) -> Decision<ObjectPut> {
     object.modified = time_above(draft, current.as_ref());
+    if let Some(etag) = draft.replica.as_ref().and_then(|replica| replica.etag.clone()) {
+        object.etag = etag;
+    }
     let (put, removed) = supersede(draft, key, current, object)?;
     if let Some(removed) = &removed {
         version::retire(draft, key, removed)?;
@@ -122,9 +125,12 @@ pub(super) fn supersede(
     Ok((ObjectPut { modified, etag, checksum, size, version }, removed))
 }
 
-/// When a version is committed above `current`.
+/// When a version is committed above `current`; of a replica, when it was in its own store.
 pub(super) fn time_above(draft: &Draft<'_>, current: Option<&ObjectRecord>) -> Hlc {
-    draft.date_above(current.map(|current| current.modified))
+    match &draft.replica {
+        Some(replica) => draft.now().moved_to(UnixMillis(replica.modified_millis)),
+        None => draft.date_above(current.map(|current| current.modified)),
+    }
 }
 
 /// The id of a new version; `None` if it is the null version.

@@ -40,6 +40,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
         command,
         Command::PutObject(_)
             | Command::CompleteUpload(_)
+            | Command::PutReplica(_)
             | Command::AppendObject(_)
             | Command::PutAnnotation(_)
             | Command::PutAnnotated(_)

@@ -7,6 +7,7 @@ mod bucket;
 mod copy;
 mod internal;
 mod object;
+mod replica;
 mod snapshot;
 mod upload;
 
@@ -32,6 +33,7 @@ pub use self::object::{
     AppendObject, DeleteObject, DeleteVersion, EtagCondition, ObjectBase, ObjectDetail, Precondition, PutObject,
     RenameCondition, RenameObject, SetObjectDetail, StripeBody,
 };
+pub use self::replica::{DrainShadow, Fill, PutReplica, Replica, ReplicaWrite, SetShadow};
 pub use self::snapshot::{
     DropReason, DropSnapshot, EndWalk, FORK_BASE, ForkBucket, GatherManifests, RestoreBucket, RetireUnnamed,
     SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX, SetSnapshot, SnapshotTerm, TakeSnapshot,
@@ -134,6 +136,12 @@ pub enum Command {
     CopyObject(Box<CopyObject>),
     /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut) or [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
     CopyKey(Box<CopyKey>),
+    /// Answers as the command within it does.
+    PutReplica(Box<PutReplica>),
+    /// Answers [`Reply::Done`](crate::Reply::Done).
+    SetShadow(Box<SetShadow>),
+    /// Answers [`Reply::Drained`](crate::Reply::Drained).
+    DrainShadow(DrainShadow),
 }
 
 impl Command {
@@ -149,6 +157,7 @@ impl Command {
             Self::ForkBucket(_) | Self::CopyObject(_) => true,
             Self::CopyKey(command) => command.source.is_some(),
             Self::SetLifecycle(command) => command.lifecycle.is_some(),
+            Self::PutReplica(command) => matches!(command.write, ReplicaWrite::Put(_)),
             _ => false,
         }
     }
@@ -158,6 +167,7 @@ impl Command {
         match self {
             // Whoever reads it must be able to go on at the new level.
             Self::RaiseLevel(command) => command.to.max(2),
+            Self::PutReplica(_) | Self::SetShadow(_) | Self::DrainShadow(_) => level::REPLICAS,
             Self::TakeSnapshot(_)
             | Self::DropSnapshot(_)
             | Self::GatherManifests(_)
@@ -234,6 +244,8 @@ impl Command {
             | Self::PutAnnotation(_)
             | Self::DeleteAnnotation(_)
             | Self::PutAnnotated(_)
+            | Self::PutReplica(_)
+            | Self::DrainShadow(_)
             | Self::RaiseLevel(_)
             | Self::GatherManifests(_)
             | Self::RetireUnnamed(_)
@@ -257,6 +269,7 @@ impl Command {
             | Self::SetObjectDetail(_)
             | Self::SetBucketLock(_)
             | Self::SetLifecycle(_)
+            | Self::SetShadow(_)
             | Self::SetBucketQuota(_)
             | Self::SetSnapshot(_)
             // Another snapshot or bucket may have the name meanwhile.

@@ -11,6 +11,7 @@ mod list_versions;
 mod manifests;
 mod name_walk;
 mod object;
+mod shadow;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -44,6 +45,7 @@ pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, 
 pub use manifests::Manifests;
 pub use name_walk::NameWalk;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};
+pub use shadow::{is_unmarked, shadow_mark, shadows};
 pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshots_by_age};
 pub use upload::{PartPage, completed_upload, list_parts, part, parts, upload};
 pub(crate) use version::{decode_version, locate_null_version, locate_version, newest_versions, visit_versions};

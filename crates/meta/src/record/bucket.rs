@@ -32,6 +32,8 @@ pub struct BucketRecord {
     pub quota: Option<Quota>,
     /// When its lifecycle rules were set, which names their index; `None` if it has none that are enabled.
     pub lifecycle: Option<Hlc>,
+    /// Since when it shadows a bucket of another store, which names its marks; `None` if it does not.
+    pub shadow: Option<Hlc>,
     /// When its objects were last copied into or from a tree that may still be there.
     pub copied: Option<Hlc>,
     /// The bucket that this is a snapshot of: then it never changes.
@@ -55,6 +57,7 @@ const LIFECYCLE: u8 = 8;
 const COPIED: u8 = 9;
 const SNAPSHOT_OF: u8 = 10;
 const ORIGIN: u8 = 11;
+const SHADOW: u8 = 20;
 
 impl Record for BucketRecord {
     const KIND: u8 = 0x02;
@@ -73,6 +76,7 @@ impl Record for BucketRecord {
         fields.option(COPIED, self.copied.as_ref());
         fields.option(SNAPSHOT_OF, self.snapshot_of.as_ref().map(|bucket| &bucket.0));
         fields.option(ORIGIN, self.origin.as_ref().map(|bucket| &bucket.0));
+        fields.option(SHADOW, self.shadow.as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -93,6 +97,7 @@ impl Record for BucketRecord {
         let copied = fields.option(COPIED)?;
         let snapshot_of = fields.option(SNAPSHOT_OF)?.map(BucketId);
         let origin = fields.option(ORIGIN)?.map(BucketId);
+        let shadow = fields.option(SHADOW)?;
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             name,
@@ -104,6 +109,7 @@ impl Record for BucketRecord {
             lock,
             quota,
             lifecycle,
+            shadow,
             copied,
             snapshot_of,
             origin,

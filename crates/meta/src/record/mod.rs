@@ -17,6 +17,7 @@ mod result;
 #[cfg(test)]
 pub(crate) mod samples;
 mod segment;
+mod shadow;
 mod snapshot;
 
 #[cfg(test)]
@@ -49,6 +50,7 @@ pub use quota::Quota;
 pub(crate) use quota::UsageRecord;
 pub(crate) use result::{RememberedReply, ResultRecord, ResultSlotRecord};
 pub use segment::{Segment, StripeException, StripeSlot, WriteId};
+pub use shadow::{HistoryPosition, SHADOW_PROGRESS, SHADOW_SOURCE, ShadowMark};
 pub(crate) use snapshot::ForkRecord;
 pub use snapshot::{SnapshotKind, SnapshotRecord};
 pub use upload::{PART_NUMBER_MAX, PART_SIZE_MIN, PartRecord, UploadId, UploadRecord};

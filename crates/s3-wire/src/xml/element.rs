@@ -33,6 +33,16 @@ impl Element {
         document.filter(|element| element.name == root).ok_or_else(|| ErrorCode::MalformedXml.into())
     }
 
+    /// Its name, without a namespace prefix.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// All children, in order.
+    pub fn all_children(&self) -> &[Element] {
+        &self.children
+    }
+
     /// All children called `name`, in order.
     pub fn children<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Element> {
         self.children.iter().filter(move |child| child.name == name)

@@ -9,6 +9,7 @@ mod acceleration;
 mod added_actions;
 mod condition_context;
 mod relative;
+mod shadow;
 mod snapshot;
 
 use std::collections::BTreeMap;
@@ -160,11 +161,13 @@ impl Frontend {
         }
         let charged = check_payer(request, &access)?;
         request.access = Some(access);
+        shadow::refuse_loop(request)?;
         let object = self.object_facts(request, action).await?;
         let resource_context = ResourceContext { access: Some(request.access()), object: object.as_ref() };
         let may_list = self.decide(request, resource_context, Action::ListBucket, request.bucket()).is_ok();
         if let Err(denied) = self.check_all(request, resource_context, action) {
-            let hidden = !may_list || !operation.reads_object();
+            // The old store of a shadow is not asked for somebody who is refused.
+            let hidden = !may_list || !operation.reads_object() || request.found().shadow.is_some();
             return Err(if hidden { denied } else { self.denied_or_missing(request, denied).await });
         }
         if request.found().snapshot_of.is_some() {
@@ -360,6 +363,8 @@ impl Frontend {
         if !tags_count && (untouched || !settings.ownership().has_acls()) {
             return Ok(None);
         }
+        // What a shadow copies has no ACL: only tags are a reason to ask its old store.
+        let bucket = if tags_count { bucket } else { &bucket.without_shadow() };
         let object = match self.store.head_object(bucket, key, version).await {
             Ok(object) => object,
             // The operation itself will say what is wrong with it.

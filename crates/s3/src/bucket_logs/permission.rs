@@ -113,6 +113,7 @@ mod tests {
             found_at: 0,
             lock: None,
             quota: None,
+            shadow: None,
             snapshot_of: None,
             origin: store::bucket::BucketId(0),
         };

@@ -2,6 +2,7 @@
 
 use http::HeaderMap;
 use http::header::HOST;
+use iam::Action;
 use s3_wire::uri;
 use s3_wire::xml::{Element, Writer};
 use store::complete_upload::{CompleteRequest, CompletedPart};
@@ -10,8 +11,8 @@ use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{checksum, condition, encryption, single};
-use crate::operation::lifecycle;
 use crate::operation::upload::upload_id;
+use crate::operation::{lifecycle, replica};
 use crate::request::Request;
 use crate::response::{self, Response};
 
@@ -36,6 +37,7 @@ pub(super) async fn complete_multipart_upload(frontend: &Frontend, mut request: 
         size: object_size(&request.headers)?,
         condition: condition::precondition(&request.headers)?,
         customer_key: customer_key.clone(),
+        replica: replica::requested(frontend, &request, Action::ReplicateObject)?,
     };
 
     let (store, access, upload) = (frontend.store.clone(), request.access().clone(), upload_id(&request));

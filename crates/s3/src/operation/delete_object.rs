@@ -11,7 +11,7 @@ use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{condition, refusal, single};
-use crate::operation::object_lock;
+use crate::operation::{object_lock, replica};
 use crate::request::{Request, parse_version};
 use crate::response::{self, Response};
 use crate::target::check_key;
@@ -27,7 +27,8 @@ pub(super) async fn delete_object(frontend: &Frontend, request: Request) -> Resu
     refusal::check_second_factor(&request.headers)?;
     let (key, version) = (request.key().to_owned(), request.version()?);
     let governance = object_lock::governance(frontend, &request, &key)?;
-    let deletion = Deletion { key, version, conditions: precondition(&request.headers)?, governance };
+    let replica = replica::requested(frontend, &request, Action::ReplicateDelete)?;
+    let deletion = Deletion { key, version, conditions: precondition(&request.headers)?, governance, replica };
     let deleted = ignore_missing(frontend.store.delete_object(request.found(), deletion).await)?;
     let mut response = response::empty(StatusCode::NO_CONTENT);
     response::set_version(response.headers_mut(), deleted.version);

@@ -28,6 +28,7 @@ mod object_lock;
 mod preflight;
 mod put_object;
 mod rename_object;
+mod replica;
 mod restore_object;
 mod smart_storage;
 mod snapshot;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ::encryption::CustomerKey;
 use http::header::TRANSFER_ENCODING;
 use http::{HeaderMap, HeaderValue, StatusCode};
+use iam::Action;
 use store::append::Append;
 use store::lifecycle::Facts;
 use store::object::VersionLock;
@@ -14,7 +15,7 @@ use store::{ChecksumRequest, PutRequest, PutResult};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::{Frontend, content_length};
 use crate::header::{checksum, condition, encryption, lock, metadata, single, tagging};
-use crate::operation::{acl, lifecycle};
+use crate::operation::{acl, lifecycle, replica};
 use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::{protection, storage_class};
@@ -36,6 +37,7 @@ pub(super) async fn put_object(frontend: &Frontend, mut request: Request) -> Res
         lock,
         condition: condition::precondition(&request.headers)?,
         expected,
+        replica: if append.is_none() { replica::requested(frontend, &request, Action::ReplicateObject)? } else { None },
     };
     let (bucket, key) = (request.found().clone(), request.key().to_owned());
     // What is appended to an object has no say in its tags, on which its rules depend.

@@ -211,6 +211,7 @@ impl Annotations<'_> {
         (key, version): (&str, Option<VersionName>),
         request: ListAnnotations,
     ) -> Result<AnnotationPage> {
+        self.store.shadows().settle(bucket, key).await?;
         let (bucket, key, reading) =
             (bucket.id, key.to_owned(), self.store.metadata().read_since(bucket.found_at).await?);
         let limit = request.limit;
@@ -296,6 +297,7 @@ impl Annotations<'_> {
 
     /// An annotation, with its bytes if they are few, and the object that it belongs to.
     async fn find(self, bucket: &Bucket, target: &AnnotationTarget) -> Result<(Found, ObjectRecord)> {
+        self.store.shadows().settle(bucket, &target.key).await?;
         let (bucket, target, reading) =
             (bucket.id, target.clone(), self.store.metadata().read_since(bucket.found_at).await?);
         let found = self.store.metadata().ask_little(reading, move |view| {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::Topology;
+use env::Throttle;
 use futures_util::FutureExt;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use meta::query;
@@ -15,7 +16,6 @@ use placement::Epoch;
 
 use crate::error::Result;
 use crate::maintenance::repair::{RepairProgress, Repairer, repair_size};
-use crate::maintenance::throttle::Throttle;
 use crate::maintenance::work_progress::WorkProgress;
 use crate::presence::Presence;
 use crate::shards::Stripe;

@@ -24,7 +24,6 @@ mod repair;
 
 mod census;
 mod scrub;
-mod throttle;
 
 mod expiration;
 mod garbage;

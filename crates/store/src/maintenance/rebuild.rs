@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster::{PausedWork, SlotSeen};
-use env::Moment;
+use env::{Moment, Throttle};
 use futures_util::FutureExt;
 use meta::record::Segment;
 use placement::{GroupId, Slot};
@@ -19,7 +19,6 @@ use crate::maintenance::census::SegmentWalk;
 use crate::maintenance::garbage::StrayDeletion;
 use crate::maintenance::repair::{RepairProgress, Repaired, Repairer, repair_size};
 use crate::maintenance::shard_work::{Reason, Tally};
-use crate::maintenance::throttle::Throttle;
 use crate::maintenance::work_progress::{OpenSlot, RemainingWork, WorkProgress};
 use crate::presence::Presence;
 use crate::shards::Stripe;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::{Buffers, Bug, Moment};
+use env::{Buffers, Bug, Moment, Throttle};
 use erasure::{Codec, FramedShard};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -25,7 +25,6 @@ use crate::error::{Error, ProposeError, Result};
 use crate::layout::Layout;
 use crate::maintenance::garbage::StrayDeletion;
 use crate::maintenance::shard_work::{Reason, Tally};
-use crate::maintenance::throttle::Throttle;
 use crate::maintenance::work_progress::WorkProgress;
 use crate::shards::{FaultyStripe, Stripe};
 use crate::store::Store;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::{Disk, Finding, ScrubCursor};
-use env::UnixMillis;
+use env::{Throttle, UnixMillis};
 use meta::command::{DocumentState, SetDocument};
 use meta::record::WriteId;
 use meta::{Command, query};
@@ -14,7 +14,6 @@ use tokio::sync::watch;
 
 use crate::error::Result;
 use crate::maintenance::repair::Repairer;
-use crate::maintenance::throttle::Throttle;
 use crate::maintenance::work_progress::WorkProgress;
 use crate::shards::FaultyStripe;
 use crate::store::Store;

@@ -17,6 +17,7 @@ use meta::{BucketId, Command};
 use placement::{DiskId, Epoch, GroupId};
 
 use crate::past_commands::{copy_key, copy_object, drop, fork, restore, set, take};
+use crate::replica_commands;
 use crate::values::*;
 
 const BUCKET: BucketId = BucketId(300);
@@ -284,6 +285,9 @@ fn commands() -> Vec<(String, Command)> {
         RemoveBucket: [Command::RemoveBucket(DeleteBucket { bucket })],
         CopyObject: [copy_object()],
         CopyKey: [copy_key()],
+        PutReplica: [replica_commands::put(), replica_commands::complete(), replica_commands::delete()],
+        SetShadow: [replica_commands::set_shadow()],
+        DrainShadow: [Command::DrainShadow(DrainShadow { bucket, shadow: TIME, limit: 300 })],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };
     let details = variants!(ObjectDetail {

@@ -39,6 +39,7 @@ fn refusals() -> Vec<(String, Refusal)> {
         lock: Some(BucketLock::default()),
         quota: Some(Quota { bytes: Some(300), objects: None }),
         lifecycle: Some(TIME),
+        shadow: None,
         copied: None,
         snapshot_of: None,
         origin: None,
@@ -85,6 +86,8 @@ fn refusals() -> Vec<(String, Refusal)> {
         StillNamed: [Refusal::StillNamed(WRITE)],
         SnapshotLocked: [Refusal::SnapshotLocked],
         Unrelated: [Refusal::Unrelated],
+        Shadowing: [Refusal::Shadowing],
+        Superseded: [Refusal::Superseded],
     })
 }
 
@@ -99,6 +102,7 @@ fn since(refusal: &Refusal) -> u16 {
         | Refusal::SnapshotLocked
         | Refusal::Unrelated
         | Refusal::StillNamed(_) => 3,
+        Refusal::Shadowing | Refusal::Superseded => 4,
         _ => 1,
     }
 }

@@ -10,6 +10,7 @@ mod lifecycle;
 mod model;
 mod object;
 mod repair;
+mod shadow;
 mod snapshot;
 mod upload;
 mod version;

@@ -7,6 +7,7 @@
 mod buckets;
 mod objects;
 mod past;
+mod replicas;
 mod upkeep;
 mod uploads;
 mod writer;
@@ -174,4 +175,9 @@ fn a_log_of_level_2_has_the_effects_that_it_had() {
 #[test]
 fn a_log_of_level_3_has_the_effects_that_it_had() {
     check(3);
+}
+
+#[test]
+fn a_log_of_level_4_has_the_effects_that_it_had() {
+    check(4);
 }

@@ -18,7 +18,7 @@ const KEY_COUNT: u64 = 30;
 pub(super) const SHORT: &str = "short-";
 
 /// Makes one command of a kind, if the state has something for it to act on.
-type Maker = fn(&mut Writer, &dyn View) -> Option<Command>;
+pub(super) type Maker = fn(&mut Writer, &dyn View) -> Option<Command>;
 
 /// What happens, and how often.
 const MAKERS: [(u64, Maker); 34] = [
@@ -123,7 +123,8 @@ impl Writer {
     fn commands(&mut self, view: &dyn View) -> Vec<Command> {
         let count = 1 + self.below(3);
         let newer: &[_] = if self.level < 3 { &[] } else { &MAKERS_OF_LEVEL_3 };
-        let makers = || MAKERS.iter().chain(newer);
+        let replicas: &[_] = if self.level < 4 { &[] } else { &super::replicas::MAKERS };
+        let makers = || MAKERS.iter().chain(newer).chain(replicas);
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
         while (commands.len() as u64) < count {

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Clock;
 use parking_lot::Mutex;
 
+use crate::Clock;
+
 /// Lets through so many bytes a second, in bursts of at most one second's worth.
-pub(crate) struct Throttle {
+pub struct Throttle {
     clock: Arc<dyn Clock>,
     rate: u64,
     state: Mutex<Bucket>,
@@ -21,14 +22,14 @@ struct Bucket {
 
 impl Throttle {
     /// Lets through `rate` bytes a second, at least 1.
-    pub(crate) fn new(clock: Arc<dyn Clock>, rate: u64) -> Self {
+    pub fn new(clock: Arc<dyn Clock>, rate: u64) -> Self {
         let rate = rate.max(1);
         let state = Mutex::new(Bucket { tokens: i128::from(rate), refilled: clock.monotonic() });
         Self { clock, rate, state }
     }
 
     /// Waits until `bytes` may pass. A request larger than a burst passes alone and is paid off afterwards.
-    pub(crate) async fn pass(&self, bytes: u64) {
+    pub async fn pass(&self, bytes: u64) {
         let wait = self.take(bytes);
         if !wait.is_zero() {
             self.clock.sleep(wait).await;
@@ -51,7 +52,7 @@ impl Throttle {
 
 #[cfg(test)]
 mod tests {
-    use env::{ManualClock, UnixMillis};
+    use crate::{ManualClock, UnixMillis};
 
     use super::*;
 

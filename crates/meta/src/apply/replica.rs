@@ -1,0 +1,40 @@
+//! Replicas: versions that were first written in another store.
+
+use std::collections::BTreeMap;
+
+use super::draft::{Decision, Draft, ResultKey};
+use super::{object, shadow, upload};
+use crate::command::{PutReplica, ReplicaWrite};
+use crate::keys;
+use crate::outcome::Reply;
+use crate::record::{BucketLock, BucketRecord, Versioning};
+
+pub(super) fn put(draft: &mut Draft<'_>, PutReplica { write, replica }: &PutReplica) -> Decision<Reply> {
+    // Before the fill is looked at: a replay would find its own mark, and its proposer would discard the shards.
+    if let Some(reply) = draft.remembered(&result_key(write))? {
+        return Ok(reply);
+    }
+    if let Some(fill) = &replica.fill {
+        shadow::mark_copied(draft, write.target(), fill)?;
+    }
+    draft.replica = Some(replica.clone());
+    match write {
+        ReplicaWrite::Put(put) => object::put(draft, put, &BTreeMap::new()),
+        ReplicaWrite::Complete(complete) => upload::complete(draft, complete),
+        ReplicaWrite::Delete(delete) => object::delete(draft, delete),
+    }
+}
+
+/// A bucket as a replica meets it: the other store has decided which versions stay, and for how long.
+pub(super) fn without_defaults(bucket: BucketRecord) -> BucketRecord {
+    let versioning = bucket.versioning.map(|_| Versioning::Enabled);
+    BucketRecord { versioning, lock: bucket.lock.map(|_| BucketLock::default()), ..bucket }
+}
+
+fn result_key(write: &ReplicaWrite) -> ResultKey {
+    match write {
+        ReplicaWrite::Put(put) => ResultKey::Write(keys::write_result(put.write_id)),
+        ReplicaWrite::Complete(complete) => ResultKey::Upload(keys::upload_result(complete.bucket, complete.upload)),
+        ReplicaWrite::Delete(delete) => ResultKey::Write(keys::write_result(delete.write_id)),
+    }
+}

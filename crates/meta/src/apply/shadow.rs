@@ -1,0 +1,138 @@
+//! Shadows: which keys of a bucket still are as an old store has them (decision 0022).
+//!
+//! Every write and deletion of a client marks its key in the same step, and a copy from the old store is refused by
+//! that mark. So no order of the two loses the client's.
+
+use env::Bug;
+
+use super::bucket::{check_size, put_configuration};
+use super::draft::{Decision, Draft, ResultKey};
+use crate::command::{Command, DrainShadow, Fill, ReplicaWrite, SetShadow};
+use crate::outcome::{ObjectDeleted, Refusal, Reply};
+use crate::record::{BucketRecord, RememberedReply, SHADOW_PROGRESS, SHADOW_SOURCE, ShadowMark, WriteId};
+use crate::view::{BucketId, TreeId};
+use crate::{keys, query};
+
+pub(super) fn set(draft: &mut Draft<'_>, command: &SetShadow) -> Decision<Reply> {
+    let (bucket, record) = (command.bucket, draft.require_bucket(command.bucket)?);
+    if record.shadow != command.shadow {
+        return Err(Refusal::VersionChanged { version: record.shadow.unwrap_or_default().bits() }.into());
+    }
+    let source = command.source.as_ref().filter(|_| !command.ends);
+    for (kind, value) in [(SHADOW_SOURCE, source), (SHADOW_PROGRESS, command.progress.as_ref())] {
+        let Some(value) = value else { continue };
+        check_size(value)?;
+        put_configuration(draft, bucket, kind, value);
+    }
+    if command.ends {
+        draft.remove(TreeId::Catalog, keys::configuration(bucket, SHADOW_SOURCE));
+        draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { shadow: None, ..record });
+    } else if record.shadow.is_none() {
+        // Of a key that both have, nobody could tell which is newer.
+        if draft.view().cursor(TreeId::Objects(bucket))?.next()?.is_some() {
+            return Err(Refusal::BucketNotEmpty.into());
+        }
+        let shadow = draft.now();
+        draft.put(TreeId::Internal, keys::shadow_mark(bucket, shadow, ""), &ShadowMark::default());
+        draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { shadow: Some(shadow), ..record });
+    }
+    Ok(Reply::Done)
+}
+
+pub(super) fn drain(draft: &mut Draft<'_>, command: &DrainShadow) -> Decision<Reply> {
+    let DrainShadow { bucket, shadow, limit } = *command;
+    if query::bucket_by_id(draft.view(), bucket)?.is_some_and(|record| record.shadow == Some(shadow)) {
+        return Err(Refusal::Shadowing.into());
+    }
+    let (prefix, mut cursor) = (keys::shadow_mark(bucket, shadow, ""), draft.view().cursor(TreeId::Internal)?);
+    cursor.seek(&prefix)?;
+    for _ in 0..limit.max(1) {
+        match cursor.next()?.filter(|(key, _)| key.starts_with(&prefix)) {
+            Some((key, _)) => draft.remove(TreeId::Internal, key),
+            None => return Ok(Reply::Drained { finished: true }),
+        }
+    }
+    Ok(Reply::Drained { finished: false })
+}
+
+/// Notes that a version of a key is copied, or refuses the copy.
+pub(super) fn mark_copied(draft: &mut Draft<'_>, (bucket, key): (BucketId, &str), fill: &Fill) -> Decision<()> {
+    let tree_key = keys::shadow_mark(bucket, fill.shadow, key);
+    let mark: ShadowMark = draft.read(TreeId::Internal, &tree_key)?.unwrap_or_default();
+    let has_ended = draft.require_bucket(bucket)?.shadow != Some(fill.shadow);
+    let is_written = mark.written.is_some() && !Bug::ShadowOverwrites.is_planted();
+    if has_ended || is_written || Some(fill.position) <= mark.copied {
+        return Err(Refusal::Superseded.into());
+    }
+    let mark = ShadowMark { copied: Some(fill.position), is_complete: fill.is_last, ..mark };
+    draft.put(TreeId::Internal, tree_key, &mark);
+    Ok(())
+}
+
+/// Marks the keys that `command` has written, and refuses what takes a bucket with a shadow for complete.
+pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) -> Decision<()> {
+    for bucket in needed_complete(command) {
+        if query::bucket_by_id(draft.view(), bucket)?.is_some_and(|record| record.shadow.is_some()) {
+            return Err(Refusal::Shadowing.into());
+        }
+    }
+    let Some((bucket, shadow)) = draft.shadowed.get() else { return Ok(()) };
+    if let Some(write) = deletion(command) {
+        if Bug::ShadowForgetsDeletions.is_planted() {
+            return Ok(());
+        }
+        if *reply == Reply::ObjectDeleted(ObjectDeleted::default()) {
+            // It found nothing here, but hides what the old store has: a replay must not delete again.
+            let result = ResultKey::Write(keys::write_result(write));
+            draft.remember(result, RememberedReply::Deleted(ObjectDeleted::default()))?;
+        }
+    }
+    for key in written_keys(command) {
+        let tree_key = keys::shadow_mark(bucket, shadow, key);
+        let mark: ShadowMark = draft.read(TreeId::Internal, &tree_key)?.unwrap_or_default();
+        if mark.written.is_none() {
+            draft.put(TreeId::Internal, tree_key, &ShadowMark { written: Some(draft.date()), ..mark });
+        }
+    }
+    Ok(())
+}
+
+/// The buckets of which a command has to know everything.
+fn needed_complete(command: &Command) -> Vec<BucketId> {
+    match command {
+        Command::DeleteBucket(command) | Command::RemoveBucket(command) => vec![command.bucket],
+        Command::TakeSnapshot(command) => vec![command.bucket],
+        Command::RestoreBucket(command) => vec![command.bucket],
+        Command::ForkBucket(command) => vec![command.from],
+        Command::CopyKey(command) => vec![command.from, command.bucket],
+        _ => Vec::new(),
+    }
+}
+
+/// The keys whose versions a client changes by a command.
+fn written_keys(command: &Command) -> Vec<&str> {
+    match command {
+        Command::PutObject(command) => vec![&command.key],
+        Command::PutAnnotated(command) => vec![&command.put.key],
+        Command::CompleteUpload(command) => vec![&command.key],
+        Command::AppendObject(command) => vec![&command.key],
+        Command::CopyObject(command) => vec![&command.key],
+        Command::DeleteObject(command) => vec![&command.key],
+        Command::DeleteVersion(command) => vec![&command.key],
+        Command::RenameObject(command) => vec![&command.source, &command.target],
+        Command::PutReplica(command) if command.replica.fill.is_none() => vec![command.write.target().1],
+        _ => Vec::new(),
+    }
+}
+
+/// The identity of a command that deletes a key.
+fn deletion(command: &Command) -> Option<WriteId> {
+    match command {
+        Command::DeleteObject(delete) => Some(delete.write_id),
+        Command::PutReplica(put) => match &put.write {
+            ReplicaWrite::Delete(delete) => Some(delete.write_id),
+            ReplicaWrite::Put(_) | ReplicaWrite::Complete(_) => None,
+        },
+        _ => None,
+    }
+}

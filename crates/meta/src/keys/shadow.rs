@@ -1,0 +1,23 @@
+//! Keys of the marks of shadows, in the internal tree.
+
+use super::escape;
+use crate::record::Hlc;
+use crate::view::BucketId;
+
+/// What the keys of all marks start with.
+pub(crate) const SHADOW_MARKS: [u8; 1] = [0x60];
+
+/// The mark of an object key. That of the empty key is there from the beginning, and is a prefix of all others.
+pub(crate) fn shadow_mark(bucket: BucketId, shadow: Hlc, key: &str) -> Vec<u8> {
+    let mut tree_key = SHADOW_MARKS.to_vec();
+    tree_key.extend_from_slice(&bucket.0.to_be_bytes());
+    tree_key.extend_from_slice(&shadow.bits().to_be_bytes());
+    escape(key.as_bytes(), &mut tree_key);
+    tree_key
+}
+
+/// Bucket and shadow of a key that [`shadow_mark`] made.
+pub(crate) fn parse_shadow_mark(tree_key: &[u8]) -> Option<(BucketId, Hlc)> {
+    let (bucket, rest) = tree_key.strip_prefix(&SHADOW_MARKS)?.split_first_chunk()?;
+    Some((BucketId(u64::from_be_bytes(*bucket)), Hlc::from_bits(u64::from_be_bytes(*rest.first_chunk()?))))
+}

@@ -1,0 +1,42 @@
+//! Shadows and their marks.
+
+use super::{bucket_by_id, scan};
+use crate::error::Result;
+use crate::keys;
+use crate::record::{Hlc, ShadowMark};
+use crate::view::{BucketId, TreeId, View, read};
+
+/// The mark of a key; `None` if the bucket has no shadow.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn shadow_mark(view: &dyn View, bucket: BucketId, key: &str) -> Result<Option<ShadowMark>> {
+    let Some(shadow) = bucket_by_id(view, bucket)?.and_then(|record| record.shadow) else { return Ok(None) };
+    Ok(Some(read(view, TreeId::Internal, &keys::shadow_mark(bucket, shadow, key))?.unwrap_or_default()))
+}
+
+/// Whether the bucket has a shadow, in which nothing has happened to any key that starts with `prefix`.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn is_unmarked(view: &dyn View, bucket: BucketId, prefix: &str) -> Result<bool> {
+    let Some(shadow) = bucket_by_id(view, bucket)?.and_then(|record| record.shadow) else { return Ok(false) };
+    Ok(scan(view, TreeId::Internal, &keys::shadow_mark(bucket, shadow, prefix), None, 1, |_, _| Ok(()))?.is_empty())
+}
+
+/// All shadows that go on, or of which marks are left.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn shadows(view: &dyn View) -> Result<Vec<(BucketId, Hlc)>> {
+    let (mut cursor, mut found) = (view.cursor(TreeId::Internal)?, Vec::new());
+    cursor.seek(&keys::SHADOW_MARKS)?;
+    while let Some((bucket, shadow)) = cursor.next()?.and_then(|(key, _)| keys::parse_shadow_mark(&key)) {
+        found.push((bucket, shadow));
+        cursor.seek(&keys::shadow_mark(bucket, shadow.next(), ""))?;
+    }
+    Ok(found)
+}

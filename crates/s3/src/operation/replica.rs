@@ -1,0 +1,51 @@
+//! The headers with which another store, or a tool that moves one, writes a version as it was there. They are MinIO's.
+
+use iam::Action;
+use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME};
+use s3_wire::timestamp;
+use store::Etag;
+use store::put::Replica;
+
+use crate::error::{Error, Result};
+use crate::frontend::Frontend;
+use crate::header::{condition, single};
+use crate::request::Request;
+
+/// How far the clock of the other store may be ahead: as far as that of a signer.
+const AHEAD_MILLIS_MAX: u64 = 15 * 60_000;
+
+/// What `request` says its version was elsewhere, if its sender may do `action`. The headers of others have no effect,
+/// unless they insist by [`REPLICATION_REQUEST`].
+///
+/// # Errors
+///
+/// `InvalidArgument`; `AccessDenied` and `NotImplemented` for those who insist.
+pub(super) fn requested(frontend: &Frontend, request: &Request, action: Action) -> Result<Option<Replica>> {
+    let headers = &request.headers;
+    let Some(date) = single(headers, SOURCE_MTIME)? else { return Ok(None) };
+    if let Err(refused) = check(frontend, request, action) {
+        return if headers.contains_key(REPLICATION_REQUEST) { Err(refused) } else { Ok(None) };
+    }
+    let latest = frontend.env.clock.now().0 + AHEAD_MILLIS_MAX;
+    let modified = timestamp::parse_rfc_3339(date).filter(|modified| modified.0 <= latest);
+    let message = "The date of a replica must be in RFC 3339 format, and not in the future";
+    let modified = modified.ok_or_else(|| Error::invalid_argument(message, SOURCE_MTIME, date))?;
+    let etag = single(headers, SOURCE_ETAG)?.map(parse_etag).transpose()?;
+    Ok(Some(Replica { modified_millis: modified.0, etag, fill: None }))
+}
+
+fn check(frontend: &Frontend, request: &Request, action: Action) -> Result<()> {
+    frontend.check_object(request, action, request.key())?;
+    // A replica goes without the default retention, so its sender decides how long it is kept.
+    if action == Action::ReplicateObject && request.found().lock.is_some_and(|lock| lock.default.is_some()) {
+        frontend.check_object(request, Action::PutObjectRetention, request.key())?;
+    }
+    Ok(frontend.store.require_replicas()?)
+}
+
+fn parse_etag(text: &str) -> Result<Etag> {
+    let bare = condition::unquote_etag(text);
+    let is_plain = bare.bytes().all(|byte| byte.is_ascii_graphic() && !b"\",".contains(&byte));
+    let etag = Etag::parse(bare).filter(|_| is_plain);
+    etag.ok_or_else(|| Error::invalid_argument("This is no entity tag", SOURCE_ETAG, text))
+}

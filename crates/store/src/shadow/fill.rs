@@ -1,0 +1,162 @@
+//! Settling a key: its versions are copied from the old store, the oldest first.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use env::Bug;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Shared};
+use meta::command::{Fill, Replica};
+use meta::record::PART_NUMBER_MAX;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use super::{History, OldBucket, OldVersion, Shadows};
+use crate::bucket::{Bucket, BucketId};
+use crate::complete_upload::{CompleteRequest, CompletedPart};
+use crate::condition::Precondition;
+use crate::copy::SourceBody;
+use crate::delete::Deletion;
+use crate::error::{Error, Result};
+use crate::list::ListRequest;
+use crate::put::{ExpectedBody, PutRequest};
+use crate::store::Store;
+use crate::upload::{CreateUploadRequest, UploadId};
+
+/// Keys that one node copies at a time for requests that wait.
+const FILLS_MAX: usize = 1024;
+/// What is larger is copied in parts of this size or more, in bytes.
+const PART_SIZE: u64 = 256 << 20;
+
+/// The copies that go on, so that many requests for one key wait for the same.
+pub(super) type Fills = Mutex<BTreeMap<(BucketId, String), Shared<oneshot::Receiver<Result<()>>>>>;
+
+/// A key of the old store on its way into a bucket.
+#[derive(Clone)]
+pub(super) struct KeyCopy {
+    store: Store,
+    bucket: Bucket,
+    pub(super) old: Arc<dyn OldBucket>,
+    pub(super) history: History,
+}
+
+impl Shadows<'_> {
+    /// Sees to it that this store has all there is of a key. Costs nothing in a bucket without a shadow.
+    pub(crate) async fn settle(self, bucket: &Bucket, key: &str) -> Result<()> {
+        if bucket.shadow.is_some()
+            && let Some(copy) = Box::pin(self.unsettled(bucket, key)).await?
+        {
+            copy.start().await?;
+        }
+        Ok(())
+    }
+
+    /// Settles a key, unless a write under `condition` replaces whatever it has.
+    pub(crate) async fn before_write(self, bucket: &Bucket, key: &str, condition: &Precondition) -> Result<()> {
+        let is_blind = *condition == Precondition::default() || Bug::ShadowConditionsLocal.is_planted();
+        if is_blind && bucket.versioning.is_none() { Ok(()) } else { self.settle(bucket, key).await }
+    }
+
+    /// What the old store has of a key, if it answers for it.
+    pub(super) async fn unsettled(self, bucket: &Bucket, key: &str) -> Result<Option<KeyCopy>> {
+        if self.mark(bucket, key).await?.is_none_or(|mark| mark.is_settled()) {
+            return Ok(None);
+        }
+        let Some(old) = self.old(bucket).await? else { return Ok(None) };
+        // Of all keys that start with it, it is the first.
+        let page = old.histories(&ListRequest { prefix: key.to_owned(), limit: 1, ..ListRequest::default() }).await?;
+        let history = page.histories.into_iter().find(|history| history.key == key);
+        Ok(history.map(|history| self.copy_of(bucket, &old, history)))
+    }
+
+    pub(super) fn copy_of(self, bucket: &Bucket, old: &Arc<dyn OldBucket>, history: History) -> KeyCopy {
+        KeyCopy { store: self.store.clone(), bucket: bucket.clone(), old: old.clone(), history }
+    }
+}
+
+impl KeyCopy {
+    /// Copies in a task of its own, unless one does already: it goes on when a client gives up waiting.
+    pub(super) fn start(self) -> BoxFuture<'static, Result<()>> {
+        let (store, name) = (self.store.clone(), (self.bucket.id, self.history.key.clone()));
+        let mut fills = store.shadow_state().fills.lock();
+        if FILLS_MAX <= fills.len() {
+            return std::future::ready(Err(Error::SlowDown)).boxed();
+        }
+        let done = fills.entry(name.clone()).or_insert_with(|| {
+            let (sender, receiver) = oneshot::channel();
+            let task = async move {
+                let copied = self.copy_all().await;
+                self.store.shadow_state().fills.lock().remove(&name);
+                // Nobody need be waiting.
+                let _ = sender.send(copied);
+            };
+            drop(store.env().spawn.task("shadow fill", Box::pin(task)));
+            receiver.shared()
+        });
+        done.clone().map(|copied| copied.unwrap_or(Err(Error::SlowDown))).boxed()
+    }
+
+    async fn copy_all(&self) -> Result<()> {
+        let mark = self.store.shadows().mark(&self.bucket, &self.history.key).await?;
+        let Some((shadow, mark)) = self.bucket.shadow.zip(mark) else { return Ok(()) };
+        let versions = if mark.written.is_some() { Vec::new() } else { self.history.behind(&mark) };
+        let last = versions.last().map(|(position, _)| *position);
+        for (position, version) in versions {
+            let fill = Some(Fill { shadow, position, is_last: Some(position) == last });
+            let replica = Replica { modified_millis: version.modified.0, etag: version.etag.clone(), fill };
+            match self.copy(version, replica).await {
+                Ok(()) | Err(Error::Superseded) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        // The leader may have answered before this node has applied it.
+        self.store.metadata().read().await.map(drop)
+    }
+
+    async fn copy(&self, version: &OldVersion, replica: Replica) -> Result<()> {
+        let (bucket, key, replica) = (self.bucket.without_shadow(), &self.history.key, Some(replica));
+        if version.etag.is_none() {
+            return self.store.delete_object(&bucket, Deletion { replica, ..Deletion::of(key) }).await.map(drop);
+        }
+        if PART_SIZE < version.size {
+            return self.copy_large(&bucket, version, replica).await;
+        }
+        let (request, body) = self.old.read(key, version, 0..version.size).await?;
+        let (body, failure) = SourceBody::new(body);
+        let put = self.store.put_object(&bucket, key, PutRequest { replica, ..request }, Box::new(body)).await;
+        put.map(drop).map_err(|error| failure.lock().take().unwrap_or(error))
+    }
+
+    async fn copy_large(&self, bucket: &Bucket, version: &OldVersion, replica: Option<Replica>) -> Result<()> {
+        let (key, uploads) = (&self.history.key, self.store.uploads());
+        let PutRequest { headers, user_metadata, storage_class, tags, acl, protection, lock, .. } =
+            self.old.read(key, version, 0..0).await?.0;
+        let request =
+            CreateUploadRequest { headers, user_metadata, storage_class, tags, acl, protection, lock, checksum: None };
+        let upload = uploads.create(bucket, key, request).await?.id;
+        let completing = async {
+            let parts = self.copy_parts(bucket, &upload, version).await?;
+            uploads.complete(bucket, &upload, CompleteRequest { parts, replica, ..CompleteRequest::default() }).await
+        };
+        let completed = completing.await;
+        if completed.is_err() {
+            // The first failure is the one to tell.
+            let _ = uploads.abort(bucket, &upload).await;
+        }
+        completed.map(drop)
+    }
+
+    async fn copy_parts(&self, bucket: &Bucket, upload: &UploadId, version: &OldVersion) -> Result<Vec<CompletedPart>> {
+        let part_size = PART_SIZE.max(version.size.div_ceil(PART_NUMBER_MAX.into()));
+        let mut parts = Vec::new();
+        for (index, number) in (0..version.size.div_ceil(part_size)).zip(1_u16..) {
+            let range = index * part_size..version.size.min((index + 1).saturating_mul(part_size));
+            let expected = ExpectedBody { size: Some(range.end - range.start), ..ExpectedBody::default() };
+            let (body, failure) = SourceBody::new(self.old.read(&upload.key, version, range).await?.1);
+            let put = self.store.uploads().put_part(bucket, upload, number, expected, Box::new(body)).await;
+            let etag = put.map_err(|error| failure.lock().take().unwrap_or(error))?.etag.to_string();
+            parts.push(CompletedPart { number, etag, checksum: None });
+        }
+        Ok(parts)
+    }
+}

@@ -1,0 +1,168 @@
+//! Listings of a bucket with a shadow: settled keys as they are here, all others as the old store has them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use meta::{View, query};
+
+use super::{OldBucket, Shadows};
+use crate::bucket::{Bucket, BucketId};
+use crate::error::Result;
+use crate::list::{ListPage, ListRequest, ListedObject};
+use crate::version::{ListVersionsRequest, Listed, VersionName, VersionPage};
+
+/// Fewest entries that are asked for at a time: many of them may be deleted here.
+const PAGE_SIZE_MIN: usize = 100;
+/// Most keys that are copied for one page of versions, and how many at a time.
+const VERSIONED_KEYS_MAX: usize = 250;
+const COPIES_AT_ONCE: usize = 16;
+
+/// What stands under a name in a joined listing.
+enum Entry {
+    Object(ListedObject),
+    Prefix,
+    /// A common prefix of the old store, whose keys may all be deleted here.
+    DoubtfulPrefix,
+}
+
+impl Shadows<'_> {
+    /// A page of the objects of both stores; `None` once the shadow has ended.
+    pub(crate) async fn objects(self, bucket: &Bucket, request: &ListRequest) -> Result<Option<ListPage>> {
+        let Some(old) = self.old(bucket).await?.filter(|_| 0 < request.limit) else { return Ok(None) };
+        let (mut page, mut left) = (ListPage::default(), request.limit);
+        let mut asked = ListRequest { limit: request.limit.max(PAGE_SIZE_MIN), ..request.clone() };
+        loop {
+            let (mut entries, next) = self.join(bucket, old.as_ref(), &asked).await?;
+            while let Some((name, entry)) = entries.pop_first() {
+                match entry {
+                    Entry::Object(object) => page.objects.push(object),
+                    Entry::DoubtfulPrefix if !self.has_object(bucket, old.as_ref(), &name).await? => continue,
+                    Entry::Prefix | Entry::DoubtfulPrefix => page.common_prefixes.push(name.clone()),
+                }
+                left -= 1;
+                if left == 0 {
+                    return Ok(Some(ListPage {
+                        next: (next.is_some() || !entries.is_empty()).then_some(name),
+                        ..page
+                    }));
+                }
+            }
+            let Some(next) = next else { return Ok(Some(page)) };
+            asked.after = next;
+        }
+    }
+
+    /// Whether any key that starts with `prefix` has an object.
+    async fn has_object(self, bucket: &Bucket, old: &dyn OldBucket, prefix: &str) -> Result<bool> {
+        let mut asked = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
+        loop {
+            match self.join(bucket, old, &asked).await? {
+                (entries, Some(next)) if entries.is_empty() => asked.after = next,
+                (entries, _) => return Ok(!entries.is_empty()),
+            }
+        }
+    }
+
+    async fn join(self, bucket: &Bucket, old: &dyn OldBucket, request: &ListRequest) -> Result<Joined> {
+        let (id, theirs, request) = (bucket.id, old.list(request).await?, request.clone());
+        let reading = self.store.metadata().read_since(bucket.found_at).await?;
+        self.store.metadata().ask(reading, move |view| join(view, id, &request, theirs)).await
+    }
+
+    /// A page of versions; `None` once the shadow has ended. Versions get their ids when they are copied, so the keys
+    /// of the page are settled first.
+    pub(crate) async fn versions(self, bucket: &Bucket, request: &ListVersionsRequest) -> Result<Option<VersionPage>> {
+        let Some(old) = self.old(bucket).await?.filter(|_| 0 < request.limit) else { return Ok(None) };
+        let ListVersionsRequest { prefix, delimiter, key_marker: after, limit, .. } = request.clone();
+        let asked = ListRequest { prefix, delimiter, after, limit: limit.min(VERSIONED_KEYS_MAX) };
+        let theirs = old.histories(&asked).await?;
+        let copies = stream::iter(theirs.histories).map(|history| self.copy_of(bucket, &old, history).start());
+        copies.buffered(COPIES_AT_ONCE).try_collect::<()>().await?;
+        let mut prefixes = BTreeSet::new();
+        for prefix in theirs.common_prefixes {
+            if self.has_version(bucket, old.as_ref(), &prefix).await? {
+                prefixes.insert(prefix);
+            }
+        }
+        let mut page = self.store.listings().own_versions(bucket, request).await?;
+        prefixes.extend(page.common_prefixes.drain(..));
+        page.common_prefixes.extend(prefixes);
+        Ok(Some(cut(page, theirs.next, limit)))
+    }
+
+    /// Whether a common prefix of the old store is to be listed: all its versions may be deleted here.
+    async fn has_version(self, bucket: &Bucket, old: &dyn OldBucket, prefix: &str) -> Result<bool> {
+        let (id, own, metadata) = (bucket.id, prefix.to_owned(), self.store.metadata());
+        let is_certain = move |view: &dyn View| {
+            let first = query::ListVersions { prefix: &own, limit: 1, ..Default::default() };
+            Ok(query::is_unmarked(view, id, &own)? || !query::list_versions(view, id, &first)?.entries.is_empty())
+        };
+        if metadata.ask(metadata.read_since(bucket.found_at).await?, is_certain).await? {
+            return Ok(true);
+        }
+        let mut asked = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
+        loop {
+            let page = old.histories(&asked).await?;
+            for history in page.histories {
+                if self.mark(bucket, &history.key).await?.is_some_and(|mark| !mark.is_settled()) {
+                    return Ok(true);
+                }
+            }
+            let Some(next) = page.next else { return Ok(false) };
+            asked.after = next;
+        }
+    }
+}
+
+/// Entries by name, and the name up to which they are all unless that is the end.
+type Joined = (BTreeMap<String, Entry>, Option<String>);
+
+/// Joins a page of the old store with the same page here.
+fn join(view: &dyn View, bucket: BucketId, request: &ListRequest, theirs: ListPage) -> meta::Result<Joined> {
+    let ours = ListPage::read(view, bucket, request)?;
+    let mut entries = BTreeMap::new();
+    for prefix in theirs.common_prefixes {
+        let entry = if query::is_unmarked(view, bucket, &prefix)? { Entry::Prefix } else { Entry::DoubtfulPrefix };
+        entries.insert(prefix, entry);
+    }
+    entries.extend(ours.common_prefixes.into_iter().map(|prefix| (prefix, Entry::Prefix)));
+    for (objects, are_ours) in [(theirs.objects, false), (ours.objects, true)] {
+        for object in objects {
+            if query::shadow_mark(view, bucket, &object.key)?.is_none_or(|mark| mark.is_settled()) == are_ours {
+                entries.insert(object.key.clone(), Entry::Object(object));
+            }
+        }
+    }
+    let next = theirs.next.into_iter().chain(ours.next).min();
+    entries.retain(|name, _| next.as_ref().is_none_or(|next| name <= next));
+    Ok((entries, next))
+}
+
+/// Ends a page where that of either store ends, and after `limit` entries.
+fn cut(mut page: VersionPage, their_next: Option<String>, limit: usize) -> VersionPage {
+    if let Some(theirs) = their_next.filter(|theirs| page.next.as_ref().is_none_or(|(ours, _)| theirs < ours)) {
+        page.next = Some((theirs, None));
+    }
+    if let Some((end, _)) = &page.next {
+        page.versions.retain(|listed| marker_of(listed).0 <= *end);
+        page.common_prefixes.retain(|prefix| prefix <= end);
+    }
+    let last = |page: &VersionPage| {
+        page.versions.last().map(marker_of).max(page.common_prefixes.last().map(|prefix| (prefix.clone(), None)))
+    };
+    while limit < page.versions.len() + page.common_prefixes.len() {
+        match last(&page) {
+            Some((_, Some(_))) => drop(page.versions.pop()),
+            _ => drop(page.common_prefixes.pop()),
+        }
+        page.next = last(&page);
+    }
+    page
+}
+
+fn marker_of(listed: &Listed) -> (String, Option<VersionName>) {
+    match listed {
+        Listed::Object { object, version, .. } => (object.key.clone(), Some(*version)),
+        Listed::Marker { key, marker, .. } => (key.clone(), Some(marker.version)),
+    }
+}

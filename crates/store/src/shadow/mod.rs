@@ -1,0 +1,168 @@
+//! [`Shadows`]: buckets that answer for one in an old store while they take its objects over (decision 0022).
+//!
+//! A key is *settled* once it was written here or all its versions are copied; until then the old store answers for it.
+//! Operations on a key settle it first (`fill`), but for reads of large objects, which pass through (`read`). Listings
+//! join both stores (`list`). The leader copies what nobody asks for, and ends the shadow (`sweep`). How the old store
+//! is spoken to, a [`Connector`] knows (`old`).
+
+mod fill;
+mod list;
+mod old;
+mod read;
+mod sweep;
+
+use std::sync::{Arc, OnceLock};
+
+use meta::command::SetShadow;
+use meta::record::{SHADOW_PROGRESS, SHADOW_SOURCE, ShadowMark};
+use meta::{Command, query};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+pub use self::old::{Connector, History, HistoryPage, OldBucket, OldVersion};
+pub(crate) use self::read::Route;
+pub use self::sweep::{Outcome, Pass, Progress};
+use crate::bucket::{Bucket, ConfigurationKind};
+use crate::error::{Error, Result};
+use crate::store::Store;
+
+/// The format of both documents of a shadow.
+const VERSION: u8 = 1;
+
+/// Where the old bucket is, and how it is copied.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Source {
+    /// Scheme, host and port of the old store.
+    pub endpoint: String,
+    /// The bucket there.
+    pub bucket: String,
+    /// The region to sign for.
+    pub region: String,
+    /// Access key and sealed secret; `None` asks without.
+    pub credentials: Option<(String, String)>,
+    /// Whether that bucket has versions.
+    pub is_versioned: bool,
+    /// Whether the background copy waits.
+    pub is_paused: bool,
+    /// Most bytes a second that it reads.
+    pub rate: Option<u64>,
+}
+
+impl Source {
+    /// The address of the old bucket.
+    pub fn address(&self) -> String {
+        format!("{}/{}", self.endpoint, self.bucket)
+    }
+}
+
+/// What all shadows of a node share.
+#[derive(Default)]
+pub(crate) struct ShadowState {
+    connector: OnceLock<Arc<dyn Connector>>,
+    fills: fill::Fills,
+}
+
+/// Begins, follows and ends the shadows of buckets.
+#[derive(Clone, Copy)]
+pub struct Shadows<'a> {
+    pub(crate) store: &'a Store,
+}
+
+impl Shadows<'_> {
+    /// Says how old stores are reached. Only the first call counts; without one, what is not settled is unavailable.
+    pub fn connect_by(self, connector: Arc<dyn Connector>) {
+        self.store.shadow_state().connector.get_or_init(|| connector);
+    }
+
+    /// Has an empty bucket shadow `source`, or changes how its shadow reaches the old store.
+    ///
+    /// # Errors
+    ///
+    /// `BucketNotEmpty`, `UpgradeUnfinished`; `ConcurrentChange` if a shadow began or ended since `bucket` was found.
+    pub async fn set(self, bucket: &Bucket, source: &Source) -> Result<()> {
+        let progress = bucket.shadow.is_none().then(|| Progress { from: source.address(), ..Progress::default() });
+        self.propose(bucket, Some(source), progress.as_ref()).await
+    }
+
+    /// Ends a shadow now: what is not copied yet stays in the old store alone.
+    ///
+    /// # Errors
+    ///
+    /// `ConcurrentChange` if it ended since `bucket` was found.
+    pub async fn abandon(self, bucket: &Bucket) -> Result<()> {
+        let Some(progress) = self.progress(bucket).await?.filter(|_| bucket.shadow.is_some()) else { return Ok(()) };
+        self.propose(bucket, None, Some(&Progress { outcome: Some(Outcome::Abandoned), ..progress })).await
+    }
+
+    /// The source of a shadow that goes on.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn source(self, bucket: &Bucket) -> Result<Option<Source>> {
+        self.document(bucket, SHADOW_SOURCE).await
+    }
+
+    /// How far the last shadow of a bucket has come; `None` if it never had one.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn progress(self, bucket: &Bucket) -> Result<Option<Progress>> {
+        self.document(bucket, SHADOW_PROGRESS).await
+    }
+
+    async fn propose(self, bucket: &Bucket, source: Option<&Source>, progress: Option<&Progress>) -> Result<()> {
+        let ends = progress.is_some_and(|progress| progress.outcome.is_some());
+        let (source, progress) = (source.map(encode), progress.map(encode));
+        let command = SetShadow { bucket: bucket.id, shadow: bucket.shadow, source, progress, ends };
+        self.store.metadata().propose(Command::SetShadow(Box::new(command))).await?;
+        Ok(())
+    }
+
+    async fn document<T: DeserializeOwned>(self, bucket: &Bucket, kind: ConfigurationKind) -> Result<Option<T>> {
+        let Some(bytes) = self.store.buckets().configuration(bucket, kind).await? else { return Ok(None) };
+        let decoded = bytes.strip_prefix(&[VERSION]).and_then(|rest| postcard::from_bytes(rest).ok());
+        decoded.map(Some).ok_or_else(|| Error::Unavailable { reason: "a shadow cannot be read".to_owned() })
+    }
+
+    /// The old bucket; `None` once the shadow has ended.
+    async fn old(self, bucket: &Bucket) -> Result<Option<Arc<dyn OldBucket>>> {
+        let Some(source) = self.source(bucket).await? else { return Ok(None) };
+        let connector = self.store.shadow_state().connector.get();
+        let connector = connector.ok_or_else(|| Error::OldStore("this process asks no other store".to_owned()))?;
+        connector.connect(self.store, bucket, &source).await.map(Some)
+    }
+
+    /// The mark of a key; `None` once the shadow has ended.
+    async fn mark(self, bucket: &Bucket, key: &str) -> Result<Option<ShadowMark>> {
+        let (id, key, metadata) = (bucket.id, key.to_owned(), self.store.metadata());
+        let reading = metadata.read_since(bucket.found_at).await?;
+        metadata.ask_little(reading, move |view| query::shadow_mark(view, id, &key)).await
+    }
+}
+
+fn encode(document: &impl Serialize) -> Vec<u8> {
+    postcard::to_stdvec(&(VERSION, document)).expect("strings and numbers can be encoded")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn golden_documents_of_shadows() {
+        let [endpoint, bucket, region, from, after] =
+            ["http://old", "bucket", "region", "from", "after"].map(String::from);
+        let pair = ("first".to_owned(), "second".to_owned());
+        let (credentials, rate) = (Some(pair.clone()), Some(300));
+        let source = Source { endpoint, bucket, region, credentials, is_versioned: true, is_paused: false, rate };
+        let current =
+            Pass { keys: 1, versions: 2, bytes: 300, copied: 4, failed: 5, conflicts: 6, problems: vec![pair] };
+        let (previous, error, outcome) = (Some(Pass::default()), Some("error".to_owned()), Some(Outcome::Abandoned));
+        let mut samples = golden::Samples::new("shadows");
+        samples.add(4, "source", encode(&source));
+        samples.add(4, "progress", encode(&Progress { from, after, current, previous, error, outcome }));
+        samples.check();
+    }
+}

@@ -1,0 +1,186 @@
+//! The background copy: passes over all keys of the old store, until one finds nothing missing and ends the shadow.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::Throttle;
+use futures_util::{StreamExt, stream};
+use meta::command::DrainShadow;
+use meta::{Command, View, query};
+use serde::{Deserialize, Serialize};
+
+use super::{History, OldBucket, Shadows, Source};
+use crate::bucket::{Bucket, BucketId, Hlc};
+use crate::error::Result;
+use crate::list::ListRequest;
+
+/// Keys between two notes of the progress, and marks that one command removes.
+const PAGE_SIZE: u16 = 1000;
+const COPIES_AT_ONCE: usize = 32;
+/// Most problems that a pass names.
+const PROBLEMS_MAX: usize = 20;
+/// How often it is looked whether there is work, or whether that under way is still wanted.
+const LOOK_PERIOD: Duration = Duration::from_secs(1);
+/// How long the old store is left alone after a failure.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+/// How far the background copy of a shadow is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    /// The address of the old bucket.
+    pub from: String,
+    /// The key up to which the pass under way has come.
+    pub after: String,
+    /// That pass.
+    pub current: Pass,
+    /// The last one that came to its end.
+    pub previous: Option<Pass>,
+    /// Why the old store could not be listed at the last attempt.
+    pub error: Option<String>,
+    /// How the shadow has ended.
+    pub outcome: Option<Outcome>,
+}
+
+/// What one pass over the keys of the old store has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pass {
+    /// Keys there.
+    pub keys: u64,
+    /// Their versions and delete markers.
+    pub versions: u64,
+    /// Their bytes.
+    pub bytes: u64,
+    /// Keys that were missing here, and are copied now.
+    pub copied: u64,
+    /// Keys that are missing, and could not be copied.
+    pub failed: u64,
+    /// Keys that were written in both stores. They stay as they are here.
+    pub conflicts: u64,
+    /// The first keys that failed or conflict, and why.
+    pub problems: Vec<(String, String)>,
+}
+
+/// How a shadow has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// A whole pass found nothing missing.
+    Complete,
+    /// The operator has ended it.
+    Abandoned,
+}
+
+/// What a pass finds of one key.
+enum Found {
+    Here,
+    Copied,
+    Conflict,
+}
+
+impl Shadows<'_> {
+    /// Does the background work of all shadows whenever this node leads. Never ends; cancel safe.
+    pub async fn sweep(self) {
+        loop {
+            let pause = if self.store.cluster().is_leader() { self.step_all().await } else { Ok(LOOK_PERIOD) };
+            let pause = pause.inspect_err(|error| tracing::warn!(%error, "the copy of a shadow is interrupted"));
+            self.store.env().clock.sleep(pause.unwrap_or(RETRY_PAUSE)).await;
+        }
+    }
+
+    /// Takes every shadow one page further; returns how long to wait.
+    async fn step_all(self) -> Result<Duration> {
+        let metadata = self.store.metadata();
+        let mut pauses = Vec::new();
+        for (bucket, shadow) in metadata.ask(metadata.read_since(0).await?, query::shadows).await? {
+            pauses.push(self.step(bucket, shadow).await?);
+        }
+        Ok(pauses.into_iter().min().unwrap_or(LOOK_PERIOD))
+    }
+
+    async fn step(self, id: BucketId, shadow: Hlc) -> Result<Duration> {
+        let metadata = self.store.metadata();
+        let reading = metadata.read().await?;
+        let found_at = reading.index;
+        let record = metadata.ask_little(reading, move |view: &dyn View| query::bucket_by_id(view, id)).await?;
+        let Some(record) = record.filter(|record| record.shadow == Some(shadow)) else {
+            metadata.propose(Command::DrainShadow(DrainShadow { bucket: id, shadow, limit: PAGE_SIZE.into() })).await?;
+            return Ok(Duration::ZERO);
+        };
+        let bucket = Bucket::of(query::Bucket { id, record }, found_at);
+        let source = self.source(&bucket).await?.filter(|source| !source.is_paused);
+        let Some((source, before)) = source.zip(self.progress(&bucket).await?) else { return Ok(LOOK_PERIOD) };
+        let copied = tokio::select! {
+            biased;
+            copied = self.copy_page(&bucket, &source, before.clone()) => copied,
+            changed = self.until_changed(&bucket, &source) => return changed.map(|()| Duration::ZERO),
+        };
+        let progress = copied.unwrap_or_else(|error| Progress { error: Some(error.to_string()), ..before.clone() });
+        if progress != before {
+            self.propose(&bucket, None, Some(&progress)).await?;
+        }
+        let has_failed = progress.after.is_empty() && progress.previous.is_some_and(|pass| 0 < pass.failed);
+        Ok(if has_failed || progress.error.is_some() { RETRY_PAUSE } else { Duration::ZERO })
+    }
+
+    /// Waits until the operator orders something else, or another node leads.
+    async fn until_changed(self, bucket: &Bucket, source: &Source) -> Result<()> {
+        while self.store.cluster().is_leader() && self.source(bucket).await?.as_ref() == Some(source) {
+            self.store.env().clock.sleep(LOOK_PERIOD).await;
+        }
+        Ok(())
+    }
+
+    async fn copy_page(self, bucket: &Bucket, source: &Source, mut progress: Progress) -> Result<Progress> {
+        let Some(old) = &self.old(bucket).await? else { return Ok(progress) };
+        let request = ListRequest { after: progress.after.clone(), limit: PAGE_SIZE.into(), ..ListRequest::default() };
+        let page = old.histories(&request).await?;
+        let throttle = &Throttle::new(self.store.env().clock.clone(), source.rate.unwrap_or(u64::MAX));
+        // No page begins with a burst: small objects would never wait.
+        throttle.pass(source.rate.unwrap_or_default()).await;
+        let visit = |history: History| async move { (self.visit(bucket, old, &history, throttle).await, history) };
+        let mut visits = stream::iter(page.histories).map(visit).buffer_unordered(COPIES_AT_ONCE);
+        while let Some((found, history)) = visits.next().await {
+            progress.current.count(history, found);
+        }
+        if page.next.is_none() {
+            let pass = progress.previous.insert(std::mem::take(&mut progress.current));
+            progress.outcome = (pass.copied + pass.failed == 0).then_some(Outcome::Complete);
+        }
+        Ok(Progress { after: page.next.unwrap_or_default(), error: None, ..progress })
+    }
+
+    /// Copies what is missing of a key: also what the old store has got since the key was copied.
+    async fn visit(
+        self,
+        bucket: &Bucket,
+        old: &Arc<dyn OldBucket>,
+        history: &History,
+        throttle: &Throttle,
+    ) -> Result<Found> {
+        let Some(mark) = self.mark(bucket, &history.key).await? else { return Ok(Found::Here) };
+        let Some((newest, _)) = history.behind(&mark).pop() else { return Ok(Found::Here) };
+        if let Some(written) = mark.written {
+            let was_replaced = mark.copied.is_none() && newest.millis <= written.millis().0;
+            return Ok(if was_replaced { Found::Here } else { Found::Conflict });
+        }
+        throttle.pass(history.size()).await;
+        self.copy_of(bucket, old, history.clone()).start().await.map(|()| Found::Copied)
+    }
+}
+
+impl Pass {
+    fn count(&mut self, history: History, found: Result<Found>) {
+        self.keys += 1;
+        self.versions += history.versions.len() as u64;
+        self.bytes = self.bytes.saturating_add(history.size());
+        let (count, problem) = match found {
+            Ok(Found::Here) => return,
+            Ok(Found::Copied) => (&mut self.copied, None),
+            Ok(Found::Conflict) => (&mut self.conflicts, Some("it was written in both stores".to_owned())),
+            Err(error) => (&mut self.failed, Some(error.to_string())),
+        };
+        *count += 1;
+        if let Some(problem) = problem.filter(|_| self.problems.len() < PROBLEMS_MAX) {
+            self.problems.push((history.key, problem));
+        }
+    }
+}
