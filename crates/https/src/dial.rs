@@ -22,7 +22,10 @@ pub(crate) async fn connect(net: Arc<dyn Net>, reach: Reach, server: Uri) -> io:
     }
     let (host, port) = host_and_port(&server, if is_encrypted { 443 } else { 80 })
         .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address names no server"))?;
-    let mut outcome = Err(refused("its addresses are not of the public internet"));
+    let mut outcome = Err(refused(match reach {
+        Reach::Private => "link-local and metadata addresses are refused",
+        Reach::Public | Reach::Everywhere => "its addresses are not of the public internet",
+    }));
     for address in net.resolve(host, port).await? {
         if !reach.includes(address.ip()) {
             continue;

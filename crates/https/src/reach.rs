@@ -7,6 +7,9 @@ use std::net::{IpAddr, Ipv6Addr};
 pub enum Reach {
     /// Those of the public internet, by TLS.
     Public,
+    /// Those of private networks and of this machine, too, also without TLS: what an operator may name. Not link-local
+    /// addresses, nor the others at which clouds hand out the credentials of a machine.
+    Private,
     /// Any, also without TLS.
     Everywhere,
 }
@@ -14,8 +17,30 @@ pub enum Reach {
 impl Reach {
     /// Whether the server at `address` may be asked.
     pub(crate) fn includes(self, address: IpAddr) -> bool {
-        self == Self::Everywhere || is_public(address)
+        match self {
+            Self::Public => is_public(address),
+            Self::Private => is_server(address),
+            Self::Everywhere => true,
+        }
     }
+}
+
+/// Metadata services that are not link-local: of Alibaba Cloud, Oracle Cloud, Azure; of AWS and Google Cloud.
+const METADATA_V4: [[u8; 4]; 3] = [[100, 100, 100, 200], [192, 0, 0, 192], [168, 63, 129, 16]];
+const METADATA_V6_PREFIXES: [[u16; 2]; 2] = [[0xfd00, 0x0ec2], [0xfd20, 0x00ce]];
+
+/// Whether an address can be that of somebody's server.
+fn is_server(address: IpAddr) -> bool {
+    let is_special = match address {
+        IpAddr::V4(address) => {
+            address.is_link_local() || address.is_broadcast() || METADATA_V4.contains(&address.octets())
+        }
+        IpAddr::V6(address) => {
+            let is_metadata = METADATA_V6_PREFIXES.iter().any(|prefix| address.segments().starts_with(prefix));
+            is_metadata || address.is_unicast_link_local() || embedded(address).is_some_and(|inner| !is_server(inner))
+        }
+    };
+    !(is_special || address.is_unspecified() || address.is_multicast())
 }
 
 /// Whether an address is one of the public internet, where nothing behind a firewall answers.
@@ -59,6 +84,19 @@ fn embedded(address: Ipv6Addr) -> Option<IpAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn operators_may_name_private_servers_but_no_metadata_service() {
+        let includes = |text: &str| Reach::Private.includes(text.parse().unwrap());
+        for address in "127.0.0.1 ::1 10.0.0.7 192.168.1.2 100.64.0.1 fd12::1 203.0.113.9 ::ffff:10.0.0.7".split(' ') {
+            assert!(includes(address), "{address}");
+        }
+        let version_4 = "169.254.169.254 169.254.170.2 100.100.100.200 168.63.129.16 0.0.0.0 224.0.0.1";
+        let version_6 = "fe80::1 fd00:ec2::254 fd20:ce::254 ::ffff:169.254.169.254 64:ff9b::a9fe:a9fe ::";
+        for address in version_4.split(' ').chain(version_6.split(' ')) {
+            assert!(!includes(address), "{address}");
+        }
+    }
 
     #[test]
     fn only_the_public_internet_is_asked() {
