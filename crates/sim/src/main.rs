@@ -31,6 +31,9 @@ struct Arguments {
     /// Has somebody take, read and delete snapshots meanwhile.
     #[arg(long)]
     past: bool,
+    /// Has the bucket shadow one of an old store.
+    #[arg(long)]
+    shadow: bool,
     /// Prints every event of the last world.
     #[arg(long)]
     trace: bool,
@@ -62,7 +65,7 @@ fn main() -> ExitCode {
         None if arguments.runs == 1 => {
             let Arguments { seed, nodes, seconds, past, trace, .. } = arguments;
             let span = Duration::from_secs(seconds);
-            let world = World { seed, nodes, span, has_past: past, is_verbose: trace };
+            let world = World { seed, nodes, span, has_past: past, has_shadow: arguments.shadow, is_verbose: trace };
             print(&arguments, &world.run())
         }
         None => sweep(&arguments),
@@ -119,6 +122,9 @@ fn run_apart(seed: u64, arguments: &Arguments) -> bool {
     if arguments.past {
         command.arg("--past");
     }
+    if arguments.shadow {
+        command.arg("--shadow");
+    }
     #[cfg(feature = "probes")]
     if let Some(bug) = arguments.bug {
         command.args(["--bug", &format!("{bug:?}")]);
@@ -140,7 +146,8 @@ fn print(arguments: &Arguments, report: &Report) -> bool {
         println!("VIOLATION with seed {seed}: {violation}");
         let nodes = arguments.nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
         let (seconds, past) = (arguments.seconds, if arguments.past { " --past" } else { "" });
-        println!("again: cargo run --release -p sim -- --seed {seed}{nodes} --seconds {seconds}{past} --trace");
+        let shadow = if arguments.shadow { " --shadow" } else { "" };
+        println!("again: cargo run --release -p sim -- --seed {seed}{nodes} --seconds {seconds}{past}{shadow} --trace");
     }
     report.result.is_ok()
 }

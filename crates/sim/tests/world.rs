@@ -32,3 +32,9 @@ fn a_seed_gives_the_same_trace_in_two_processes() {
         assert_eq!(first, second);
     }
 }
+
+#[test]
+fn a_shadow_loses_nothing_of_either_store_and_ends() {
+    let (output, text) = simulate(&["--seed", "1", "--runs", "3", "--seconds", "3", "--shadow"]);
+    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+}

@@ -19,6 +19,7 @@ use super::door::Missed;
 use super::history::{Begun, History};
 use super::linear::{Condition, Effect};
 use super::machine::Machine;
+use super::shadow;
 use crate::dice::Dice;
 use crate::oracle::{Violation, Written};
 
@@ -26,7 +27,7 @@ pub(super) const BUCKET: &str = "world";
 /// Keys in use at a time: few, so that clients meet.
 const KEYS: u64 = 5;
 /// Around the borders of inline bodies, blocks and stripes. None is empty: no two bodies are equal.
-const SIZES: [usize; 8] = [16, 900, 16_384, 16_385, 65_537, 200_000, 700_001, 1_500_000];
+pub(super) const SIZES: [usize; 8] = [16, 900, 16_384, 16_385, 65_537, 200_000, 700_001, 1_500_000];
 const PART_SIZE: usize = 5 << 20;
 /// How long a client waits for an answer.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -117,9 +118,10 @@ impl Client {
 
     /// A key that takes more operations.
     fn key(&self) -> String {
-        let number = self.dice.below(KEYS);
+        let has_shadow = self.machines[0].old_store.get().is_some();
+        let number = self.dice.below(KEYS) + if has_shadow { shadow::first_key(turmoil::elapsed()) } else { 0 };
         let history = self.history.lock();
-        let generations = (0_u32..).map(|generation| format!("key-{number}-{generation:03}"));
+        let generations = (0_u32..).map(|generation| key_name(number, generation));
         generations.into_iter().find(|key| history.has_space(key)).expect("generations do not end")
     }
 
@@ -271,7 +273,7 @@ impl Client {
                 }
                 Ok(Some(version))
             }
-            Err(Failed::Store(Error::NoSuchKey)) => Ok(None),
+            Err(Failed::Store(Error::NoSuchKey | Error::KeyDeleted(_))) => Ok(None),
             Err(failed) => Err(failed),
         };
         Ok(self.end_read(&begun, found))
@@ -286,7 +288,7 @@ impl Client {
             );
         let found = match result.await {
             Ok(selection) => Ok(Some(self.history.lock().version_of(key, &selection.object.etag)?)),
-            Err(Failed::Store(Error::NoSuchKey)) => Ok(None),
+            Err(Failed::Store(Error::NoSuchKey | Error::KeyDeleted(_))) => Ok(None),
             Err(failed) => Err(failed),
         };
         Ok(self.end_read(&begun, found))
@@ -342,6 +344,10 @@ impl Client {
         history.note(now(), &format!("client {} listed {found:?}", self.number));
         Ok(true)
     }
+}
+
+pub(super) fn key_name(number: u64, generation: u32) -> String {
+    format!("key-{number}-{generation:03}")
 }
 
 /// The time of the whole simulation; `turmoil::elapsed` begins with each client.

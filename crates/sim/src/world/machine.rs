@@ -1,8 +1,8 @@
 //! One machine: disks that outlive it, clocks, and the node that it runs.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Entry, NodeConfig};
@@ -16,6 +16,7 @@ use super::clock::SimClock;
 use super::door::{Door, Node};
 use super::net::SimNet;
 use super::release::Release;
+use super::shadow::OldStore;
 use crate::dice::Dice;
 
 /// Small extents, so that sealing and compaction happen in every run.
@@ -44,6 +45,8 @@ const ROLE_PAUSE: Duration = Duration::from_millis(100);
 pub(super) struct Machine {
     pub(super) name: String,
     pub(super) door: Door,
+    /// What its shadows read, in a world that has any.
+    pub(super) old_store: OnceLock<OldStore>,
     pub(super) clock: Arc<SimClock>,
     /// How often it has moved.
     moves: AtomicU16,
@@ -80,6 +83,7 @@ impl Machine {
         Self {
             name: format!("node-{number}"),
             door: Door::default(),
+            old_store: OnceLock::new(),
             clock: Arc::new(SimClock::new(number as u64)),
             moves: AtomicU16::new(0),
             disk_count,
@@ -249,6 +253,9 @@ impl Machine {
             Err(error) => return error.into(),
         };
         let _background = Background::start(&maintenance, queues);
+        if let Some(old) = self.old_store.get() {
+            old.serve(&env, store.clone());
+        }
         let node = Node { cluster, store, maintenance };
         *self.node.lock() = Some(node.clone());
         let mut visits = self.door.open();

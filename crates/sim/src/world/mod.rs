@@ -30,6 +30,7 @@ mod panics;
 mod past;
 mod power;
 mod release;
+mod shadow;
 mod unknown_outcomes;
 mod usurper;
 
@@ -48,6 +49,7 @@ use self::nemesis::Nemesis;
 use self::operator::{Operator, Upgrader};
 use self::past::Historian;
 use self::release::{Release, Upgrading};
+use self::shadow::OldStore;
 use crate::dice::Dice;
 use crate::entropy;
 use crate::oracle::Violation;
@@ -75,6 +77,8 @@ pub struct World {
     pub span: Duration,
     /// Whether somebody takes snapshots meanwhile.
     pub has_past: bool,
+    /// Whether the bucket shadows one of an old store.
+    pub has_shadow: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -146,9 +150,13 @@ impl World {
     fn run_in(self, sim: &mut turmoil::Sim<'_>, history: &Arc<Mutex<History>>) -> Result<(), Violation> {
         let dice = Dice::new(self.seed);
         // Dice of its own: what happens otherwise does not depend on it.
-        let upgrading = Arc::new(Upgrading::new(!self.seed));
+        let upgrading = Arc::new(if self.has_shadow { Upgrading::finished() } else { Upgrading::new(!self.seed) });
         let machines = self.new_machines(&dice, &upgrading);
+        let old = self.has_shadow.then(|| OldStore::new(&mut history.lock(), self.seed.rotate_left(16)));
         for machine in machines.iter() {
+            if let Some(old) = &old {
+                machine.old_store.get_or_init(|| old.clone());
+            }
             let serving = machine.clone();
             sim.host(machine.name.as_str(), move || serving.clone().serve());
         }
@@ -157,10 +165,12 @@ impl World {
         let mut nemesis = Nemesis::new(machines.clone(), history.clone(), upgrading.clone(), dice.below(u64::MAX));
 
         let (founding, first) = (operator::found(machines.clone()), client(0));
+        let shadowing = shadow::begin(machines.clone());
         sim.client("operator", async move {
             founding.await?;
             // Before the first fault, or clients might spend all their time waiting for their bucket.
             first.prepare().await;
+            shadowing.await;
             Ok(())
         });
         run_steps(sim, &machines, PATIENCE, |_| ())?;
@@ -193,7 +203,9 @@ impl World {
 
         nemesis.relent(sim);
         let (relented, last) = (sim.elapsed(), client(CLIENTS));
+        let shadow_ends = shadow::end(machines.clone(), CONVALESCENCE);
         sim.client("last-look", async move {
+            shadow_ends.await?;
             ledger.look(CONVALESCENCE).await?;
             last.look(CONVALESCENCE).await?;
             if self.has_past {

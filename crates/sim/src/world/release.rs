@@ -39,6 +39,11 @@ impl Upgrading {
         Self { dice, begins_older, is_finishing: AtomicBool::new(false) }
     }
 
+    /// That of a world that has the newest level from the beginning.
+    pub(super) fn finished() -> Self {
+        Self { begins_older: false, ..Self::new(0) }
+    }
+
     /// Whether there is anything to upgrade.
     pub(super) fn is_under_way(&self) -> bool {
         self.begins_older

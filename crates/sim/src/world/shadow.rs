@@ -1,0 +1,180 @@
+//! An old store, slow and unreliable, that the bucket shadows from the beginning.
+//!
+//! What it has enters the history as writes before all others, so both stores together have to be linearizable. Clients
+//! move on to new keys all the time, against the direction of the background copy: most of what can go wrong does when
+//! a key is first touched. In the end the shadow has to be complete, and its marks gone.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::{Env, UnixMillis};
+use futures_util::future::BoxFuture;
+use futures_util::stream;
+use md5::{Digest, Md5};
+use meta::query;
+use store::bucket::{Bucket, Versioning};
+use store::get::ObjectBody;
+use store::list::{ListPage, ListRequest, ListedObject};
+use store::shadow::{self, Connector, HistoryPage, OldBucket, OldVersion, Source};
+use store::{Error, Etag, PutRequest, Result, Store};
+
+use super::client::{BUCKET, SIZES, key_name, sleep};
+use super::history::History;
+use super::linear::{Condition, Effect};
+use super::machine::Machine;
+use crate::dice::Dice;
+use crate::oracle::{Violation, Written};
+
+/// The numbers of its keys, which sort as their names do.
+const KEYS: Range<u64> = 10..40;
+/// After this time clients take up another key.
+const KEY_PERIOD: Duration = Duration::from_millis(200);
+/// Most keys of a page of objects, and of a page of histories.
+const PAGE_SIZES: (usize, usize) = (12, 2);
+/// No client has this number.
+const WRITER: u64 = 99;
+/// How long it fails now and then.
+const FAILING_SPAN: Duration = Duration::from_secs(6);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// A version and its bytes.
+type Stored = (OldVersion, Bytes);
+
+/// The old store. It never changes. Clones share everything.
+#[derive(Clone)]
+pub(super) struct OldStore {
+    keys: Arc<BTreeMap<String, Vec<Stored>>>,
+    is_versioned: bool,
+    dice: Arc<Dice>,
+}
+
+impl OldStore {
+    pub(super) fn new(history: &mut History, seed: u64) -> Self {
+        let dice = Arc::new(Dice::new(seed));
+        let (is_versioned, mut keys) = (dice.below(3) == 0, BTreeMap::<_, Vec<_>>::new());
+        for (number, key) in KEYS.map(|number| (number, key_name(number, 0))) {
+            for rank in 0..if is_versioned { dice.below(4) } else { dice.below(6).min(1) } {
+                // Few are large: all of them are scrubbed again and again.
+                let written = Written {
+                    writer: WRITER,
+                    sequence: number * 10 + rank,
+                    size: dice.pick(&SIZES).min(dice.pick(&SIZES)),
+                };
+                let is_marker = is_versioned && dice.below(4) == 0;
+                let content = if is_marker { Bytes::new() } else { written.content() };
+                let etag = (!is_marker).then(|| Etag::Md5(Md5::digest(&content).into()));
+                let version = etag.clone().map(|etag| history.add_version(&key, written, etag));
+                let effect = Effect::Write { version, condition: Condition::Always };
+                let begun = history.begin(&key, effect);
+                history.end(&begun, effect);
+                // Some are of the same millisecond.
+                let (id, modified) = (Some(rank.to_string()), UnixMillis(1000 + rank / 2));
+                let version = OldVersion { id, modified, size: content.len() as u64, etag };
+                keys.entry(key.clone()).or_default().push((version, content));
+            }
+        }
+        Self { keys: Arc::new(keys), is_versioned, dice }
+    }
+
+    /// Has a node read from it, and copy in the background until its machine stops.
+    pub(super) fn serve(&self, env: &Env, store: Store) {
+        store.shadows().connect_by(Arc::new(self.clone()));
+        drop(env.spawn.task("shadows", Box::pin(async move { store.shadows().sweep().await })));
+    }
+
+    async fn answer(&self, millis_max: u64) -> Result<()> {
+        sleep(self.dice.millis(1, millis_max)).await;
+        if self.dice.below(60) == 0 && turmoil::sim_elapsed().is_some_and(|elapsed| elapsed < FAILING_SPAN) {
+            Err(Error::OldStore("it is away".to_owned()))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// What `show` makes of the first keys that are asked for, and the last of them if others follow.
+    fn page<T>(
+        &self,
+        request: &ListRequest,
+        size: usize,
+        show: impl Fn(String, &[Stored]) -> Option<T>,
+    ) -> (Vec<T>, Option<String>) {
+        let asked = self.keys.iter().filter(|(key, _)| key.starts_with(&request.prefix) && request.after < **key);
+        let mut shown = asked.filter_map(|(key, versions)| Some((key.clone(), show(key.clone(), versions)?)));
+        let (mut keys, page): (Vec<_>, _) = shown.by_ref().take(size.min(request.limit)).unzip();
+        (page, shown.next().and(keys.pop()))
+    }
+}
+
+impl Connector for OldStore {
+    fn connect<'a>(&'a self, _: &'a Store, _: &'a Bucket, _: &'a Source) -> BoxFuture<'a, Result<Arc<dyn OldBucket>>> {
+        Box::pin(async { Ok(Arc::new(self.clone()) as Arc<dyn OldBucket>) })
+    }
+}
+
+impl OldBucket for OldStore {
+    fn list<'a>(&'a self, request: &'a ListRequest) -> BoxFuture<'a, Result<ListPage>> {
+        let (objects, next) = self.page(request, PAGE_SIZES.0, |key, versions| {
+            let OldVersion { size, modified, etag, .. } = versions.last()?.0.clone();
+            Some(ListedObject { key, size, modified, etag: etag?, checksum: None, storage_class: None })
+        });
+        Box::pin(async { self.answer(30).await.map(|()| ListPage { objects, next, ..ListPage::default() }) })
+    }
+
+    fn histories<'a>(&'a self, request: &'a ListRequest) -> BoxFuture<'a, Result<HistoryPage>> {
+        let (histories, next) = self.page(request, PAGE_SIZES.1, |key, versions| {
+            Some(shadow::History { key, versions: versions.iter().map(|(version, _)| version.clone()).collect() })
+        });
+        Box::pin(async { self.answer(30).await.map(|()| HistoryPage { histories, next, ..HistoryPage::default() }) })
+    }
+
+    fn read<'a>(
+        &'a self,
+        key: &'a str,
+        version: &'a OldVersion,
+        range: Range<u64>,
+    ) -> BoxFuture<'a, Result<(PutRequest, ObjectBody)>> {
+        let (_, content) = self.keys[key].iter().find(|(own, _)| own.id == version.id).expect("it was listed");
+        let [start, end] = [range.start, range.end].map(|at| usize::try_from(at).expect("bodies are small"));
+        let body: ObjectBody = Box::pin(stream::iter([Ok(content.slice(start..end))]));
+        Box::pin(async { self.answer(300).await.map(|()| (PutRequest::default(), body)) })
+    }
+}
+
+/// The lowest number of the keys that clients use so long after they began.
+pub(super) fn first_key(elapsed: Duration) -> u64 {
+    let passed = u64::try_from(elapsed.as_millis() / KEY_PERIOD.as_millis()).expect("simulations are short");
+    (KEYS.end - 4).saturating_sub(passed)
+}
+
+/// Begins the shadow, in a world that has an old store.
+pub(super) async fn begin(machines: Arc<Vec<Arc<Machine>>>) {
+    let Some(&OldStore { is_versioned, .. }) = machines[0].old_store.get() else { return };
+    let set = move |store: Store| async move {
+        let bucket = store.buckets().find(BUCKET).await?;
+        if is_versioned {
+            store.buckets().set_versioning(&bucket, Versioning::Enabled).await?;
+        }
+        store.shadows().set(&bucket, &Source::default()).await
+    };
+    while !matches!(machines[0].door.visit(move |node| set(node.store)).await, Ok(Ok(()))) {
+        sleep(PAUSE).await;
+    }
+}
+
+/// Waits until nothing is left of the shadow.
+pub(super) async fn end(machines: Arc<Vec<Arc<Machine>>>, deadline: Duration) -> Result<(), Violation> {
+    while machines[0].old_store.get().is_some() {
+        let left = machines[0].door.visit(async |node| query::shadows(&*node.cluster.consensus().read().await?.view));
+        if matches!(left.await, Ok(Ok(left)) if left.is_empty()) {
+            break;
+        }
+        if deadline < turmoil::elapsed() {
+            return Err(Violation("the shadow does not end though nothing fails any more".to_owned()));
+        }
+        sleep(PAUSE).await;
+    }
+    Ok(())
+}
