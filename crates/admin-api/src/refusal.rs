@@ -30,6 +30,8 @@ words! {
         NoSuchNode = "NoSuchNode",
         /// No bucket has this name.
         NoSuchBucket = "NoSuchBucket",
+        /// The bucket has no shadow.
+        NoSuchShadow = "NoSuchShadow",
         /// No account has this name.
         NoSuchAccount = "NoSuchAccount",
         /// It would lose data, or contradicts what is there. The message says what to do first.

@@ -31,6 +31,8 @@ pub(crate) struct Sealer(LessSafeKey);
 pub(crate) struct Seals {
     /// Secrets of access keys.
     pub(crate) keys: Sealer,
+    /// Secrets with which other servers are asked.
+    pub(crate) foreign: Sealer,
     /// Session tokens.
     pub(crate) sessions: Sealer,
     master: Zeroizing<[u8; KEY_SIZE]>,
@@ -47,7 +49,7 @@ impl Seals {
     fn of(master: Zeroizing<[u8; KEY_SIZE]>) -> Self {
         let derive = |purpose: &[u8]| Sealer::derive(master.as_slice(), b"", purpose);
         let (keys, sessions) = (derive(b"stonecrop access keys 1"), derive(b"stonecrop sessions 1"));
-        Self { keys, sessions, master }
+        Self { keys, foreign: derive(b"stonecrop foreign secrets 1"), sessions, master }
     }
 
     /// Seals them under the root secret.

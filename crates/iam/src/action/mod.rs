@@ -336,6 +336,13 @@ const WORDS: usize = Action::ALL.len().div_ceil(64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ActionSet([u64; WORDS]);
 
+impl Action {
+    /// The actions that `pattern` names in a policy.
+    pub fn matching(pattern: &str) -> Vec<Self> {
+        ActionSet::matching(pattern).iter().collect()
+    }
+}
+
 impl ActionSet {
     /// The actions whose names match `pattern`, in which `*` and `?` are wildcards and letter case means nothing.
     pub(crate) fn matching(pattern: &str) -> Self {
