@@ -4,7 +4,7 @@ use bytes::Bytes;
 use env::Env;
 use http::{HeaderMap, HeaderValue, Method, Request, Response};
 use http_body_util::{BodyExt, Full};
-use https::{Client, Reach};
+use https::Client;
 use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
 
@@ -44,7 +44,7 @@ impl Connection {
     ///
     /// [`Error::Connect`] when nobody listens there, or nobody trusted vouches for who does.
     pub async fn open(env: &Env, endpoint: &Endpoint) -> Result<Self> {
-        let client = Client::new(env, Reach::Everywhere, &endpoint.roots);
+        let client = Client::new(env, endpoint.reach, &endpoint.roots);
         let connect_error = |source| Error::Connect { authority: endpoint.authority().to_owned(), source };
         let sender = client.connect(&endpoint.server).await.map_err(connect_error)?;
         Ok(Self { env: env.clone(), endpoint: endpoint.clone(), sender })
@@ -96,7 +96,7 @@ impl Connection {
     /// Sends `call` and waits for the head of the answer, whatever its status is. The body is to be read to its end
     /// before the next request.
     pub(crate) async fn begin(&mut self, call: &Call) -> Result<Response<Incoming>> {
-        let request = self.signed(call, Cover::Head)?;
+        let request = self.signed(call, call.cover)?;
         self.begin_signed(request).await
     }
 

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use aws_credential_types::Credentials;
-use http::Uri;
-use https::Roots;
+use http::{HeaderMap, Uri};
+use https::{Reach, Roots};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::{Error, Result};
@@ -22,6 +22,10 @@ pub struct Endpoint {
     pub(crate) region: String,
     /// `None` asks as nobody in particular.
     pub(crate) credentials: Option<Credentials>,
+    /// Which addresses the name of the server may lead to.
+    pub(crate) reach: Reach,
+    /// What every request says besides, unsigned.
+    pub(crate) headers: HeaderMap,
 }
 
 impl Endpoint {
@@ -44,7 +48,9 @@ impl Endpoint {
     pub fn anonymous(url: &str, region: &str) -> Result<Self> {
         let server = url.trim_end_matches('/').parse().ok().filter(is_server);
         let server: Uri = server.ok_or_else(|| Error::Endpoint { endpoint: url.to_owned() })?;
-        let endpoint = Self { server, roots: Roots::none(), region: region.to_owned(), credentials: None };
+        let (reach, headers) = (Reach::Everywhere, HeaderMap::new());
+        let endpoint =
+            Self { server, reach, headers, roots: Roots::none(), region: region.to_owned(), credentials: None };
         Ok(if endpoint.is_encrypted() { Self { roots: Roots::of_system(), ..endpoint } } else { endpoint })
     }
 
@@ -55,6 +61,21 @@ impl Endpoint {
             Credentials::new(own.access_key_id(), own.secret_access_key(), token, None, "stonecrop")
         };
         Self { credentials: self.credentials.map(with_token), ..self }
+    }
+
+    /// The same endpoint, which is connected to only at an address within `reach`.
+    pub fn within(self, reach: Reach) -> Self {
+        Self { reach, ..self }
+    }
+
+    /// The same endpoint with one more header in every request.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Request`] for a value that no header can hold.
+    pub fn with_header(mut self, name: &'static str, value: &str) -> Result<Self> {
+        self.headers.insert(name, value.parse().map_err(http::Error::from)?);
+        Ok(self)
     }
 
     /// Whether requests travel by TLS.

@@ -86,6 +86,11 @@ impl Error {
         })
     }
 
+    /// Whether the server has refused with one of these codes.
+    pub fn has_code(&self, codes: &[&str]) -> bool {
+        self.refusal().is_some_and(|refusal| codes.contains(&refusal.code.as_str()))
+    }
+
     /// Whether nobody who is trusted vouches for the server.
     pub fn is_untrusted(&self) -> bool {
         matches!(self, Self::Connect { source, .. } if https::is_untrusted(source))

@@ -2,7 +2,8 @@
 //!
 //! [`Endpoint`] says where and as whom; a [`Connection`] sends one signed request at a time; [`load`] measures how an
 //! endpoint answers many of them. [`Service`] has a function an operation for those who want its result: it keeps as
-//! many connections as it needs (`pool`), and asks again what failed in passing.
+//! many connections as it needs (`pool`), and asks again what failed in passing. [`Histories`] lists keys with all
+//! their versions, and `replicas` has what it takes to write these elsewhere.
 //!
 //! Invariant: this crate speaks S3 only and knows nothing of the server's insides.
 
@@ -10,10 +11,12 @@ mod checksum;
 mod connection;
 mod endpoint;
 mod error;
+mod histories;
 mod listing;
 pub mod load;
 mod objects;
 mod pool;
+mod replicas;
 mod service;
 mod sign;
 mod uploads;
@@ -22,8 +25,10 @@ pub use checksum::{Checksum, ChecksumKind, Summing};
 pub use connection::{Answer, Connection, Keep};
 pub use endpoint::Endpoint;
 pub use error::{Error, Refusal, Result};
+pub use histories::{Histories, History, KeyRange};
 pub use listing::{Next, Object, Page, Scope, Version};
 pub use objects::{Description, ObjectName, Undeleted, hex_md5, is_md5};
 pub use pool::Download;
+pub use replicas::Details;
 pub use service::{BucketEntry, Service};
 pub use uploads::{Part, Upload};

@@ -35,6 +35,22 @@ pub struct Object {
     pub version: Option<Version>,
 }
 
+impl Object {
+    /// Whether it only says that the object was deleted.
+    pub fn is_marker(&self) -> bool {
+        self.version.as_ref().is_some_and(|version| version.is_marker)
+    }
+
+    /// Its id, in listings of versions.
+    pub fn version_id(&self) -> Option<&str> {
+        self.version.as_ref().map(|version| version.id.as_str())
+    }
+
+    pub(crate) fn is_latest(&self) -> bool {
+        self.version.as_ref().is_none_or(|version| version.is_latest)
+    }
+}
+
 /// What tells versions of an object apart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Version {
@@ -59,7 +75,7 @@ pub struct Page {
 
 /// Where the next page of a listing begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Next(String);
+pub struct Next(pub(crate) String);
 
 impl Service {
     /// The next objects of `bucket` after `from`, at most 1000.
@@ -87,18 +103,13 @@ impl Service {
         let page = document(&answer, "ListVersionsResult", "ListObjectVersions")?;
         let keys = Keys::of(&page);
         let mut objects = Vec::new();
-        for (name, is_marker) in [("Version", false), ("DeleteMarker", true)] {
-            for entry in page.children(name) {
-                let id = text(entry, "VersionId");
-                let version = Version { id, is_latest: text(entry, "IsLatest") == "true", is_marker };
-                objects.push(Object { version: Some(version), ..object(entry, &keys)? });
-            }
+        for entry in page.all_children().iter().filter(|entry| matches!(entry.name(), "Version" | "DeleteMarker")) {
+            let (id, is_marker) = (text(entry, "VersionId"), entry.name() == "DeleteMarker");
+            let version = Version { id, is_latest: text(entry, "IsLatest") == "true", is_marker };
+            objects.push(Object { version: Some(version), ..object(entry, &keys)? });
         }
-        // Versions and markers come apart. Sorted by their times they are in order again, with the newest first.
-        let order = |object: &Object| {
-            let is_latest = object.version.as_ref().is_some_and(|version| version.is_latest);
-            (object.key.clone(), !is_latest, std::cmp::Reverse(object.modified.0))
-        };
+        // Some stores list versions and markers apart. Sorted by their times they are in order again, the newest first.
+        let order = |object: &Object| (object.key.clone(), !object.is_latest(), std::cmp::Reverse(object.modified.0));
         objects.sort_by_cached_key(order);
         let next = (text(&page, "IsTruncated") == "true").then(|| {
             let [key, version] = ["NextKeyMarker", "NextVersionIdMarker"].map(|name| text(&page, name));

@@ -2,8 +2,6 @@
 
 use std::ops::Range;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use env::UnixMillis;
 use http::{HeaderMap, Method};
@@ -187,8 +185,7 @@ impl Service {
         }
         let body = request.finish();
         let call = Call::new(Method::POST, format!("{}?delete", bucket_path(bucket)));
-        // Every store asks for this header here.
-        let call = call.with_header("content-md5", &STANDARD.encode(Md5::digest(&body)))?.with_body(body);
+        let call = call.with_document(body)?;
         let answer = self.pool.ask(&call).await?;
         let result = document(answer.body(), "DeleteResult", "DeleteObjects")?;
         let errors = result.children("Error");

@@ -183,7 +183,11 @@ impl Download {
     }
 
     /// The rest of the body in one piece, with the headers.
-    async fn finish(mut self) -> Result<Response<Bytes>> {
+    ///
+    /// # Errors
+    ///
+    /// As [`Download::next`], and [`Error::Answer`] beyond 64 MiB.
+    pub async fn finish(mut self) -> Result<Response<Bytes>> {
         let mut body = Vec::new();
         while let Some(data) = self.next().await? {
             if ANSWER_SIZE_MAX < body.len() + data.len() {

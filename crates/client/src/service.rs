@@ -10,7 +10,7 @@ use s3_wire::uri::encode;
 use s3_wire::xml::{Element, Writer};
 
 use crate::pool::Pool;
-use crate::sign::Call;
+use crate::sign::{Call, Cover};
 use crate::{Endpoint, Error, Result};
 
 /// An S3 service: one function an operation. Clones share their connections.
@@ -123,7 +123,7 @@ impl Service {
     pub async fn set_bucket_document(&self, bucket: &str, name: &str, document: Option<Bytes>) -> Result<()> {
         let method = if document.is_some() { Method::PUT } else { Method::DELETE };
         let path = format!("{}?{name}", bucket_path(bucket));
-        self.pool.ask(&Call::new(method, path).with_body(document.unwrap_or_default())).await.map(drop)
+        self.pool.ask(&Call::new(method, path).with_document(document.unwrap_or_default())?).await.map(drop)
     }
 
     /// Sends one of the requests that Stonecrop adds to S3, such as `snapshots`, and returns the body of its answer.
@@ -141,6 +141,16 @@ impl Service {
         let mut path = format!("{}?stonecrop-{name}", bucket_path(bucket));
         path.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
         self.pool.ask(&Call::new(method, path)).await.map(Response::into_body)
+    }
+
+    /// Sends a request of an admin API, whose signature covers its body, and returns the body of its answer.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn administer(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Bytes> {
+        let call = Call { cover: Cover::Body, ..Call::new(method, path).with_body(body) };
+        self.pool.ask(&call).await.map(Response::into_body)
     }
 
     /// An address at which anybody may do `method` with an object, for so long from now on.

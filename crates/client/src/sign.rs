@@ -7,10 +7,13 @@ use aws_sigv4::http_request::{
     UriPathNormalizationMode, sign,
 };
 use aws_sigv4::sign::v4;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use env::UnixMillis;
 use http::{HeaderMap, Method, Request};
 use http_body_util::Full;
+use md5::{Digest, Md5};
 
 use crate::{Endpoint, Error, Result};
 
@@ -36,17 +39,25 @@ pub(crate) struct Call {
     pub(crate) headers: HeaderMap,
     /// The body, empty for none.
     pub(crate) body: Bytes,
+    /// What the signature covers when a pool sends it.
+    pub(crate) cover: Cover,
 }
 
 impl Call {
     /// A request without headers of its own and without a body.
     pub(crate) fn new(method: Method, path: impl Into<String>) -> Self {
-        Self { method, path: path.into(), headers: HeaderMap::new(), body: Bytes::new() }
+        Self { method, path: path.into(), headers: HeaderMap::new(), body: Bytes::new(), cover: Cover::Head }
     }
 
     /// The same with a body.
     pub(crate) fn with_body(self, body: impl Into<Bytes>) -> Self {
         Self { body: body.into(), ..self }
+    }
+
+    /// The same with a body and its `Content-MD5`, which stores demand of most documents.
+    pub(crate) fn with_document(self, body: impl Into<Bytes>) -> Result<Self> {
+        let body = body.into();
+        Ok(self.with_header("content-md5", &STANDARD.encode(Md5::digest(&body)))?.with_body(body))
     }
 
     /// The same with one more header.
@@ -67,6 +78,7 @@ impl Endpoint {
         let headers = request.headers_mut();
         if let Some(headers) = headers {
             headers.insert("host", self.authority().parse().map_err(http::Error::from)?);
+            headers.extend(self.headers.clone());
             headers.extend(call.headers.clone());
             // Servers want to be told that there is nothing, too.
             if call.method == Method::PUT || call.method == Method::POST {
@@ -122,7 +134,10 @@ impl Endpoint {
         let authority = self.authority();
         // Signed are path and host; the scheme only makes an address of them.
         let url = format!("http://{authority}{}", call.path);
-        let own = call.headers.iter().filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?)));
+        let own = call
+            .headers
+            .iter()
+            .filter_map(|(name, value)| Some((name.as_str(), str::from_utf8(value.as_bytes()).ok()?)));
         let headers = std::iter::once(("host", authority)).chain(own);
         let body = match cover {
             Cover::Head => SignableBody::UnsignedPayload,

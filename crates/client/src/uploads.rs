@@ -22,6 +22,8 @@ pub struct Upload {
     pub key: String,
     /// What the server calls the upload.
     pub id: String,
+    /// Headers of its completion, such as conditions.
+    pub completion: HeaderMap,
 }
 
 /// A part that the server has.
@@ -63,7 +65,7 @@ impl Service {
         if id.is_empty() {
             return Err(Error::Answer { operation: "CreateMultipartUpload", what: "UploadId" });
         }
-        Ok(Upload { bucket: name.bucket.to_owned(), key: name.key.to_owned(), id })
+        Ok(Upload { bucket: name.bucket.to_owned(), key: name.key.to_owned(), id, completion: HeaderMap::new() })
     }
 
     /// Sends a part.
@@ -139,6 +141,7 @@ impl Service {
         }
         body.push_str("</CompleteMultipartUpload>");
         let mut call = Call::new(Method::POST, upload.path()).with_body(body);
+        call.headers.clone_from(&upload.completion);
         if let Some(whole) = whole {
             assert_eq!(whole.kind, ChecksumKind::Crc64Nvme, "uploads begin with it");
             call = call.with_header(whole.kind.header(), &whole.encode())?;

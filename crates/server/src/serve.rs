@@ -16,7 +16,8 @@ use iam::{Account, Credential};
 use identity::Directory;
 use provision::Plan;
 use s3::{Frontend, Limits, Peer};
-use store::{Maintenance, StoreConfig};
+use shadow::OldStores;
+use store::{Maintenance, Store, StoreConfig};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_rustls::TlsAcceptor;
@@ -128,6 +129,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     };
     let Opened { env, stack, directories, pair, origin, token, directory } = opened;
     let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
+    let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities);
     let frontend = Frontend::new(
         env.clone(),
         stack.store.clone(),
@@ -135,7 +137,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
     );
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()));
-    let state = admin_state(&stack, directory.clone(), &frontend, address);
+    let state = admin_state(&stack, directory.clone(), &frontend, address, old_stores);
     let commands = operator_routes(&frontend, state.clone());
     let local = Local {
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
@@ -161,6 +163,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let (shutdown, answered) = (CancellationToken::new(), CancellationToken::new());
     tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resources");
     let uses = note_uses(&env, directory, &shutdown);
+    let shadows = sweep_shadows(&env, stack.store.clone(), &shutdown);
     let logs = deliver_logs(&env, frontend, &shutdown, &answered);
     if let Some(certificates) = certificates {
         let following = certificates.follow(env.clone(), directories, shutdown.clone());
@@ -191,6 +194,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     observers.stop().await?;
     logs.join().await?;
     uses.join().await?;
+    shadows.join().await?;
     let closed = stack.close().await;
     if let Some(failure) = failed {
         return Err(failure).context("this node can serve nobody any more: start it again");
@@ -204,10 +208,16 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     Ok(end)
 }
 
-fn admin_state(stack: &Stack, directory: Arc<Directory>, frontend: &Frontend, s3_address: SocketAddr) -> AdminState {
+fn admin_state(
+    stack: &Stack,
+    directory: Arc<Directory>,
+    frontend: &Frontend,
+    s3_address: SocketAddr,
+    old_stores: Arc<OldStores>,
+) -> AdminState {
     let (cluster, store) = (stack.cluster.clone(), stack.store.clone());
     let trace = trace::reader(cluster.node().0, frontend.trace());
-    AdminState { cluster, store, maintenance: stack.maintenance.clone(), directory, trace, s3_address }
+    AdminState { cluster, store, old_stores, maintenance: stack.maintenance.clone(), directory, trace, s3_address }
 }
 
 /// The admin API, what earlier releases ask instead of it, and IAM for `stonecrop admin user` and its like.
@@ -346,6 +356,13 @@ fn note_uses(env: &Env, directory: Arc<Directory>, shutdown: &CancellationToken)
         }
     };
     env.spawn.task("uses of access keys", Box::pin(uses))
+}
+
+/// Copies what shadows lack until the server shuts down.
+fn sweep_shadows(env: &Env, store: Store, shutdown: &CancellationToken) -> env::Task {
+    let shutdown = shutdown.clone();
+    let sweep = async move { shutdown.run_until_cancelled(store.shadows().sweep()).await.unwrap_or_default() };
+    env.spawn.task("shadows", Box::pin(sweep))
 }
 
 /// Delivers the logs of buckets until the server shuts down, and what is left of them once its last request is

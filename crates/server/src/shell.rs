@@ -18,7 +18,7 @@ use crate::cli::{
     RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
 use crate::credentials::ROOT;
-use crate::exit::WRONG_USE;
+use crate::exit::{self, WRONG_USE};
 
 /// Where storage directories usually are, for people who are on the server's machine, or in its container.
 const USUAL_DISKS: [&str; 4] = ["data", "/data/1", "/data", "/var/lib/stonecrop/data"];
@@ -56,7 +56,7 @@ pub(crate) fn with_shell(
 }
 
 /// A shell with what the arguments of a command and the environment say.
-fn open(service: &ServiceArguments) -> Shell {
+pub(crate) fn open(service: &ServiceArguments) -> Shell {
     let env = Env::real();
     let variables: BTreeMap<String, String> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
@@ -98,6 +98,9 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Re
         ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete, FolderNames::OfSeveral).await?,
         ShellCommand::Sync(With { own, .. }) => sync(shell, own).await?,
         ShellCommand::Mirror(With { own, .. }) => mirror(shell, own).await?,
+        ShellCommand::Import(With { own, .. }) => {
+            return Ok(exit::answer(shell.import(&own.from, own.options()).await? == 0));
+        }
         ShellCommand::Rm(With { own, .. }) => remove(shell, own).await?,
         ShellCommand::Cat(With { own, .. }) => shell.cat(&own.places, own.version_id.as_deref()).await?,
         ShellCommand::Head(With { own, .. }) => {

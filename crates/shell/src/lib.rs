@@ -2,7 +2,7 @@
 //!
 //! A [`Shell`] has one function a command. It reads names (`place`: `s3://BUCKET/KEY`, an alias, a path), finds out
 //! as whom to ask (`services`), and writes results (`output`). Whatever copies many things compares two trees
-//! (`tree`, `compare`) and has a `run` carry it out, whose `transfer` moves single files.
+//! (`tree`, `compare`) and has a `run` carry it out, whose `transfer` moves single files. `import` moves a whole store.
 //!
 //! Invariants: a name stands for all of the bytes or for nothing, whenever the command is killed. No key leads out of
 //! the folder that it is copied into. Any S3 service will do, but for snapshots, restores and forks (`past`).
@@ -17,6 +17,7 @@ mod diff;
 mod error;
 mod file_name;
 mod find;
+mod import;
 mod links;
 mod list;
 mod output;
@@ -48,6 +49,7 @@ pub use copy::{CopyOptions, FolderNames};
 pub use diff::Compared;
 pub use error::{Error, Result};
 pub use find::FindOptions;
+pub use import::ImportOptions;
 pub use links::Access;
 pub use list::ListOptions;
 pub use output::{Form, Output};
@@ -56,7 +58,7 @@ pub use pattern::Filter;
 pub use public::Openness;
 pub use remove::RemoveOptions;
 pub use run::{Afterwards, Mode};
-pub use services::{Keys, Surroundings};
+pub use services::{Keys, OldStore, Surroundings};
 pub use sync::{Existing, SyncOptions};
 pub use text::{printable, printable_json};
 pub use undo::UndoOptions;

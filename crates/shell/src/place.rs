@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use client::{ObjectName, Service};
+use client::{Object, ObjectName, Service};
 use env::UserFiles;
 
 use crate::services::Services;
@@ -25,6 +25,8 @@ pub(crate) struct Remote {
     pub(crate) bucket: String,
     /// Empty for the bucket itself.
     pub(crate) key: String,
+    /// One version of the object; `None` for the newest.
+    version: Option<String>,
 }
 
 impl Place {
@@ -59,9 +61,9 @@ impl Place {
 }
 
 impl Remote {
-    fn new(service: Service, start: String, rest: &str) -> Self {
+    pub(crate) fn new(service: Service, start: String, rest: &str) -> Self {
         let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
-        Self { service, start, bucket: bucket.to_owned(), key: key.to_owned() }
+        Self { service, start, bucket: bucket.to_owned(), key: key.to_owned(), version: None }
     }
 
     /// What `text` means if it is no path.
@@ -91,6 +93,11 @@ impl Remote {
         Self { key: key.into(), ..self.clone() }
     }
 
+    /// A version that was listed in its bucket.
+    pub(crate) fn at_version(&self, listed: &Object) -> Self {
+        Self { version: listed.version_id().map(str::to_owned), ..self.at(&listed.key) }
+    }
+
     /// A bucket of its service.
     pub(crate) fn with_bucket(&self, bucket: &str) -> Self {
         Self { bucket: bucket.to_owned(), key: String::new(), ..self.clone() }
@@ -98,7 +105,7 @@ impl Remote {
 
     /// Its object.
     pub(crate) fn name(&self) -> ObjectName<'_> {
-        ObjectName { bucket: &self.bucket, key: &self.key, version: None }
+        ObjectName { bucket: &self.bucket, key: &self.key, version: self.version.as_deref() }
     }
 
     /// The same, if it names a bucket.

@@ -120,7 +120,7 @@ struct Summary {
 impl Run {
     pub(crate) fn new(shell: &Shell, mode: Mode) -> Self {
         let progress = Arc::new(Progress::default());
-        let records = shell.services.surroundings().folder("XDG_STATE_HOME", ".local/state").join("uploads");
+        let records = shell.services.upload_records();
         let is_shown = mode == Mode::Act && shell.output.is_watched();
         let bar = is_shown.then(|| progress.clone().show(&shell.env, shell.output.clone()));
         Self {

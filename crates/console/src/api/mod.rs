@@ -7,8 +7,10 @@ pub(crate) mod accounts;
 pub(crate) mod buckets;
 pub(crate) mod cluster;
 pub(crate) mod disks;
+mod imports;
 pub(crate) mod nodes;
 mod sent;
+mod shadows;
 mod speed;
 pub(crate) mod trace;
 pub(crate) mod work;
@@ -40,6 +42,8 @@ pub struct AdminState {
     pub cluster: Arc<Cluster>,
     /// Buckets.
     pub store: Store,
+    /// Where shadows begin.
+    pub old_stores: Arc<shadow::OldStores>,
     /// Background work.
     pub maintenance: Maintenance,
     /// Accounts.
@@ -94,6 +98,8 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(accounts::remove_account))
         .routes(routes!(buckets::list_buckets))
         .routes(routes!(buckets::bucket_quota, buckets::set_bucket_quota))
+        .routes(routes!(shadows::shadow_status, shadows::begin_shadow, shadows::pace_shadow, shadows::abandon_shadow))
+        .routes(routes!(imports::import_identity))
         .routes(routes!(work::heal_status))
         .routes(routes!(work::start_heal))
         .routes(routes!(work::stop_heal))

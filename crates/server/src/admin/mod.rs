@@ -11,6 +11,7 @@ mod overview;
 mod quantity;
 mod request;
 mod session;
+mod shadow;
 mod speedtest;
 mod table;
 mod text;
@@ -51,6 +52,9 @@ pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
         }
         if let AdminCommand::Identity(command) = &arguments.command {
             return identities::run(&session, arguments, command).await.map(|()| ExitCode::SUCCESS);
+        }
+        if let AdminCommand::Bucket(BucketAction::Shadow(wanted)) = &arguments.command {
+            return shadow::run(&session, arguments, wanted).await;
         }
         match watch(&arguments.command).and_then(|watch| watch.watch) {
             Some(seconds) => follow(&session, arguments, Duration::from_secs(seconds)).await,

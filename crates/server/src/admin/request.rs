@@ -27,7 +27,7 @@ pub(super) struct Request {
 }
 
 impl Request {
-    fn new(method: Method, path: &str) -> Self {
+    pub(super) fn new(method: Method, path: &str) -> Self {
         Self { method, path: format!("/admin/v2/{}", utf8_percent_encode(path, PATH)), body: Bytes::new() }
     }
 
@@ -49,7 +49,7 @@ impl Request {
         Self { path: format!("{}?{query}", self.path), ..self }
     }
 
-    fn with(self, body: &impl Serialize) -> Self {
+    pub(super) fn with(self, body: &impl Serialize) -> Self {
         let body = serde_json::to_vec(body).expect("requests are plain values, which always encode");
         Self { body: body.into(), ..self }
     }

@@ -19,7 +19,10 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         AdminCommand::Info(_) => overview::of(&read(answer)?)?,
         AdminCommand::Token => format!("{}\n", read::<JoinToken>(answer)?.token),
         AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(answer)?.token),
-        AdminCommand::Trace(_) | AdminCommand::Speedtest(_) | AdminCommand::Identity(_) => {
+        AdminCommand::Trace(_)
+        | AdminCommand::Speedtest(_)
+        | AdminCommand::Identity(_)
+        | AdminCommand::Bucket(BucketAction::Shadow(_)) => {
             unreachable!("they print for themselves")
         }
         AdminCommand::Account(action) => account(action, answer)?,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{CONNECTION, IdentityCommand, Signing};
+use super::{CONNECTION, IdentityCommand, ShadowArguments, Signing};
 
 #[derive(Debug, Args)]
 pub(crate) struct AdminArguments {
@@ -285,6 +285,8 @@ pub(crate) enum UpgradeAction {
 pub(crate) enum BucketAction {
     /// All buckets with what they hold, exact at this moment.
     List(Watch),
+    /// Have it answer for a bucket of an old store at once, and take the objects over meanwhile.
+    Shadow(ShadowArguments),
     /// Show how much it may hold and holds, or set how much it may.
     Quota {
         /// Its name.

@@ -84,6 +84,14 @@ const EXAMPLES: &[(&str, &[&str])] = &[
         "admin bucket quota",
         &["admin bucket quota photos", "admin bucket quota photos --bytes 10GiB", "admin bucket quota photos --none"],
     ),
+    (
+        "admin bucket shadow",
+        &[
+            "admin bucket shadow photos --from http://old:9000/photos --paused",
+            "admin bucket shadow photos resume --wait",
+            "admin bucket shadow photos status",
+        ],
+    ),
     ("admin trace", &["admin trace --errors", "admin trace --bucket photos --slower 500ms"]),
     ("admin speedtest", &["admin speedtest", "admin speedtest --only disks,links", "admin speedtest --size 4KiB"]),
     ("admin table", &["admin table show"]),
@@ -101,6 +109,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("rm", &["rm s3://photos/holiday.jpg", "rm --recursive --dry-run s3://photos/2025/"]),
     ("sync", &["sync ./pictures s3://photos", "sync --delete s3://photos ./pictures"]),
     ("mirror", &["mirror --watch ./pictures s3://photos", "mirror --overwrite old new"]),
+    ("import", &["import http://old:9000 --verify", "import old --bucket photos --follow", "import old --dry-run"]),
     ("cat", &["cat s3://logs/today.log"]),
     ("put", &["put dump.sql s3://backups/dump.sql", "put s3://backups/stream"]),
     ("head", &["head -n 5 s3://logs/today.log"]),

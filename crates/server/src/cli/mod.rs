@@ -7,6 +7,7 @@ mod examples;
 mod identities;
 mod key;
 mod server;
+mod shadow;
 mod shell;
 
 use std::ffi::OsString;
@@ -26,6 +27,7 @@ pub(crate) use container::without_image;
 pub(crate) use identities::{AccessKeyAction, GroupAction, Holder, IdentityCommand, PolicyAction, UserAction};
 pub(crate) use key::{KeyAction, KeyArguments};
 pub(crate) use server::ServerArguments;
+pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
     AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
     RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,

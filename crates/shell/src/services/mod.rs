@@ -7,6 +7,7 @@
 mod alias_file;
 mod aws_profile;
 mod mc_config;
+mod source;
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -18,6 +19,7 @@ use parking_lot::Mutex;
 
 use crate::{Error, Result};
 use alias_file::AliasFile;
+pub use source::OldStore;
 
 /// Where the server on this machine is, unless it was told to be elsewhere.
 const OWN_SERVER: &str = "http://127.0.0.1:9000";
@@ -118,8 +120,9 @@ impl Services {
         Self { env: env.clone(), surroundings, open: Mutex::default() }
     }
 
-    pub(crate) fn surroundings(&self) -> &Surroundings {
-        &self.surroundings
+    /// Where it is kept which uploads are under way.
+    pub(crate) fn upload_records(&self) -> PathBuf {
+        self.surroundings.folder("XDG_STATE_HOME", ".local/state").join("uploads")
     }
 
     /// Our own file of aliases.

@@ -1,13 +1,12 @@
 //! Objects on their way to a file.
 
-use std::io;
 use std::ops::Range;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Description, Summing, hex_md5, is_md5};
+use client::{Checksum, ChecksumKind, Description, Download, Summing, hex_md5, is_md5};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::partial::Partial;
@@ -15,7 +14,10 @@ use super::{Mover, PART_SIZE, PARTS_AT_ONCE, part_size, ranges};
 use crate::place::Remote;
 use crate::{Error, Result};
 
-type Fetched<'a> = Pin<Box<dyn Future<Output = Result<Option<Checksum>>> + Send + 'a>>;
+type Fetched<'a> = Pin<Box<dyn Future<Output = Result<Checksum>> + Send + 'a>>;
+
+/// So many bytes of a part are written at a time: they are still in the cache of the processor then.
+const WRITE_SIZE: usize = 512 << 10;
 
 impl Mover {
     /// Writes an object of about this size to a file, which is there only once it has all bytes.
@@ -76,60 +78,89 @@ impl Mover {
         let size = found.size;
         let parts: Vec<Range<u64>> = ranges(size, part_size(size)).collect();
         let expected = Checksum::in_headers(&found.headers);
-        let kind = expected.as_ref().map(|(kind, _)| *kind);
+        let kind = expected.as_ref().map_or(ChecksumKind::Crc64Nvme, |(kind, _)| *kind);
         let identity = format!("{}\n{}", source.service.endpoint(), found.etag);
         let failed = || Error::file("write", source.shown());
         let there = partial.resume(&identity, size, parts.len()).map_err(failed())?;
         let fetch = |(number, range): (usize, Range<u64>)| -> Fetched<'_> {
-            let is_there = there[number];
+            let (is_there, length, partial) = (there[number], range.end - range.start, partial.clone());
             Box::pin(async move {
-                let length = range.end - range.start;
                 let _memory = self.reserve(length).await;
-                let pieces = if is_there { None } else { Some(fetch(source, range.clone(), &found.etag).await?) };
-                let partial = partial.clone();
-                let written = self.env.blocking(move || match pieces {
-                    Some(pieces) => {
-                        partial.write_part(&pieces, &range, number, size)?;
-                        Ok(kind.map(|kind| checksum(kind, &pieces)))
-                    }
-                    None => kind.map(|kind| Ok(Checksum::of(kind, &partial.read(&range)?))).transpose(),
-                });
-                let sum = written.await.map_err(|error: io::Error| failed()(error))?;
                 if is_there {
-                    self.progress.skip(length)
-                } else {
-                    self.progress.advance(length)
+                    self.progress.skip(length);
+                    return self
+                        .env
+                        .blocking(move || Ok(Checksum::of(kind, &partial.read(&range)?)))
+                        .await
+                        .map_err(failed());
                 }
+                let sum = self.receive(RangeReader::open(source, range, &found.etag).await?, &partial, kind).await?;
+                self.env.blocking(move || partial.note_part(number, size)).await.map_err(failed())?;
                 Ok(sum)
             })
         };
         let sums = stream::iter(parts.into_iter().enumerate().map(fetch)).buffered(PARTS_AT_ONCE);
-        let sums: Vec<Option<Checksum>> = sums.try_collect().await?;
-        let whole = sums.into_iter().flatten().reduce(Checksum::then);
+        let sums: Vec<Checksum> = sums.try_collect().await?;
+        let whole = sums.into_iter().reduce(Checksum::then);
         let is_whole = whole.is_none_or(|whole| expected.is_none_or(|(_, expected)| whole.encode() == expected));
         if is_whole { Ok(()) } else { Err(Error::Damaged { name: source.shown() }) }
     }
+
+    /// Writes a part as it arrives; returns its checksum.
+    async fn receive(
+        &self,
+        mut reader: RangeReader<'_>,
+        partial: &Arc<Partial>,
+        kind: ChecksumKind,
+    ) -> Result<Checksum> {
+        let mut summing = Summing::new(kind);
+        while !reader.left.is_empty() {
+            let (offset, partial) = (reader.left.start, partial.clone());
+            let pieces = reader.read(WRITE_SIZE).await?;
+            pieces.iter().for_each(|piece| summing.add(piece));
+            let written = self.env.blocking(move || partial.write(&pieces, offset)).await;
+            written.map_err(Error::file("write", reader.source.shown()))?;
+            self.progress.advance(reader.left.start - offset);
+        }
+        Ok(summing.sum())
+    }
 }
 
-/// Reads a range of an object, if it still has this entity tag.
-pub(super) async fn fetch(source: &Remote, range: Range<u64>, etag: &str) -> Result<Vec<Bytes>> {
-    let changed = || Error::Changed { name: source.shown() };
-    let wanted = range.end - range.start;
-    let begun = source.service.get(source.name(), Some(range), Some(etag)).await;
-    let (_, mut download) = begun.map_err(|error| {
-        let has_changed = error.refusal().is_some_and(|refusal| refusal.code == "PreconditionFailed");
-        if has_changed { changed() } else { source.error()(error) }
-    })?;
-    let (mut pieces, mut size) = (Vec::new(), 0);
-    while let Some(piece) = download.next().await.map_err(source.error())? {
-        size += piece.len() as u64;
-        // A server that knows no ranges sends everything.
-        if wanted < size {
-            return Err(Error::Damaged { name: source.shown() });
+/// A range of an object on its way.
+pub(super) struct RangeReader<'a> {
+    source: &'a Remote,
+    download: Download,
+    /// What has not arrived yet.
+    left: Range<u64>,
+}
+
+impl<'a> RangeReader<'a> {
+    /// Begins to read a range of an object, if it still has this entity tag.
+    pub(super) async fn open(source: &'a Remote, range: Range<u64>, etag: &str) -> Result<Self> {
+        match source.service.get(source.name(), Some(range.clone()), Some(etag)).await {
+            Ok((_, download)) => Ok(Self { source, download, left: range }),
+            Err(error) if error.has_code(&["PreconditionFailed"]) => Err(Error::Changed { name: source.shown() }),
+            Err(error) => Err(source.error()(error)),
         }
-        pieces.push(piece);
     }
-    if size == wanted { Ok(pieces) } else { Err(Error::Damaged { name: source.shown() }) }
+
+    /// At least `size_min` bytes, or all that are left.
+    pub(super) async fn read(&mut self, size_min: usize) -> Result<Vec<Bytes>> {
+        let (mut pieces, mut size) = (Vec::new(), 0);
+        while size < size_min || self.left.is_empty() {
+            match self.download.next().await.map_err(|error| self.source.error()(error))? {
+                Some(piece) if piece.len() as u64 <= self.left.end - self.left.start => {
+                    self.left.start += piece.len() as u64;
+                    size += piece.len();
+                    pieces.push(piece);
+                }
+                None if self.left.is_empty() => break,
+                // A server that knows no ranges sends everything.
+                _ => return Err(Error::Damaged { name: self.source.shown() }),
+            }
+        }
+        Ok(pieces)
+    }
 }
 
 fn checksum(kind: ChecksumKind, pieces: &[Bytes]) -> Checksum {

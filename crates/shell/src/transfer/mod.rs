@@ -7,6 +7,7 @@
 mod download;
 mod folder;
 mod partial;
+mod replica;
 mod source;
 mod stream;
 mod upload;
@@ -15,7 +16,7 @@ mod upload_record;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use env::Env;
+use env::{Env, Throttle};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::place::Place;
@@ -42,6 +43,7 @@ pub(crate) struct Mover {
     pub(crate) env: Env,
     pub(crate) progress: Arc<Progress>,
     memory: Arc<Semaphore>,
+    throttle: Option<Arc<Throttle>>,
     /// Where it is kept which uploads are under way.
     records: PathBuf,
 }
@@ -49,7 +51,19 @@ pub(crate) struct Mover {
 impl Mover {
     pub(crate) fn new(env: &Env, progress: Arc<Progress>, records: PathBuf) -> Self {
         let memory = Arc::new(Semaphore::new(MEMORY_MAX as usize));
-        Self { env: env.clone(), progress, memory, records }
+        Self { env: env.clone(), progress, memory, throttle: None, records }
+    }
+
+    /// The same, which reads at most so many bytes a second for replicas.
+    pub(crate) fn limited(self, rate: Option<u64>) -> Self {
+        Self { throttle: rate.map(|rate| Arc::new(Throttle::new(self.env.clock.clone(), rate))), ..self }
+    }
+
+    /// Waits until so many bytes may be read.
+    pub(crate) async fn pace(&self, size: u64) {
+        if let Some(throttle) = &self.throttle {
+            throttle.pass(size).await;
+        }
     }
 
     /// Waits until there is memory for so many bytes.

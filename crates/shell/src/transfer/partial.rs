@@ -78,10 +78,9 @@ impl Partial {
         self.file.set_len(0)
     }
 
-    /// Writes a part, and then that it is there. It is synced at once, while others are under way: in the end there
+    /// Notes that a part is written. It is synced at once, while others are under way: in the end there
     /// would be everything to wait for.
-    pub(super) fn write_part(&self, pieces: &[Bytes], range: &Range<u64>, number: usize, size: u64) -> io::Result<()> {
-        self.write(pieces, range.start)?;
+    pub(super) fn note_part(&self, number: usize, size: u64) -> io::Result<()> {
         self.file.sync_data()?;
         self.file.write_all_at(&[1], size + (IDENTITY_SIZE + number) as u64)
     }
@@ -104,7 +103,10 @@ impl Partial {
 
     /// Gives the file its name once its first `size` bytes are durable. It was changed when the object was.
     pub(super) fn finish(&self, env: &Env, size: u64, modified: UnixMillis) -> io::Result<()> {
-        self.file.set_len(size)?;
+        // Truncating costs a transaction of the file system, also where it changes nothing.
+        if self.file.metadata()?.len() != size {
+            self.file.set_len(size)?;
+        }
         self.file.set_modified(UNIX_EPOCH + Duration::from_millis(modified.0))?;
         self.file.sync_data()?;
         let renamed = env.files.rename(&self.path, &self.target);

@@ -13,6 +13,7 @@ use env::{Env, FileStat, UserFiles};
 use http::{HeaderMap, HeaderValue};
 
 use super::PART_SIZE;
+use super::download::RangeReader;
 use crate::place::Remote;
 use crate::{Error, Result};
 
@@ -23,7 +24,7 @@ pub(crate) enum Source {
     /// A large file.
     File { file: Arc<File>, path: PathBuf, stat: FileStat },
     /// A large object of another service.
-    Object { remote: Remote, description: Box<Description> },
+    Object { remote: Remote, description: Box<Description>, headers: HeaderMap },
 }
 
 impl Source {
@@ -62,7 +63,11 @@ impl Source {
             }
         }
         let description = remote.service.head(remote.name()).await.map_err(remote.error())?;
-        Ok(Self::Object { remote: remote.clone(), description: Box::new(description) })
+        Ok(Self::Object {
+            remote: remote.clone(),
+            headers: description.attributes(),
+            description: Box::new(description),
+        })
     }
 
     pub(super) fn size(&self) -> u64 {
@@ -76,9 +81,8 @@ impl Source {
     /// The headers that the object gets.
     pub(super) fn headers(&self) -> HeaderMap {
         match self {
-            Self::Whole { headers, .. } => headers.clone(),
+            Self::Whole { headers, .. } | Self::Object { headers, .. } => headers.clone(),
             Self::File { path, .. } => headers_of(path),
-            Self::Object { description, .. } => description.attributes(),
         }
     }
 
@@ -90,8 +94,9 @@ impl Source {
                 let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
                 format!("{}\n{}\n{}", path.display(), stat.size, stat.modified.0)
             }
-            Self::Object { remote, description } => {
-                format!("{}\n{}\n{}", remote.service.endpoint(), remote.shown(), description.etag)
+            Self::Object { remote, description, .. } => {
+                let version = remote.name().version.unwrap_or_default();
+                format!("{}\n{}\n{}{version}", remote.service.endpoint(), remote.shown(), description.etag)
             }
         }
     }
@@ -111,8 +116,8 @@ impl Source {
                 });
                 return read.await;
             }
-            Self::Object { remote, description } => {
-                super::download::fetch(remote, range, &description.etag).await?.concat().into()
+            Self::Object { remote, description, .. } => {
+                RangeReader::open(remote, range, &description.etag).await?.read(size).await?.concat().into()
             }
         };
         let sum = Checksum::of(ChecksumKind::Crc64Nvme, &body);
@@ -127,7 +132,7 @@ impl Source {
                 let now = FileStat::try_from(&**file).map_err(Error::file("read", path))?;
                 if now == *stat { Ok(()) } else { Err(Error::Changed { name: path.to_string_lossy().into_owned() }) }
             }
-            Self::Object { remote, description } => match Checksum::in_headers(&description.headers) {
+            Self::Object { remote, description, .. } => match Checksum::in_headers(&description.headers) {
                 Some((kind, expected)) if kind == sum.kind && expected != sum.encode() => {
                     Err(Error::Damaged { name: remote.shown() })
                 }

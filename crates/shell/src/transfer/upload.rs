@@ -5,6 +5,7 @@ use std::pin::Pin;
 
 use client::{Checksum, ChecksumKind, ObjectName, Part, Service, Upload};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use http::HeaderMap;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::source::Source;
@@ -44,7 +45,7 @@ impl Mover {
         let Source::Whole { body, headers } = source else {
             // Whoever waits for more must not keep others from it.
             drop(memory);
-            return self.send_large(&source, target).await;
+            return self.send_large(&source, target, HeaderMap::new()).await;
         };
         let (size, sum) = (body.len() as u64, Checksum::of(ChecksumKind::Crc64Nvme, &body));
         target.service.put(target.name(), body, headers, sum).await.map_err(target.error())?;
@@ -53,9 +54,10 @@ impl Mover {
     }
 
     /// Writes an object in parts, and goes on where an earlier run was stopped.
-    async fn send_large(&self, source: &Source, target: &Remote) -> Result<()> {
+    pub(super) async fn send_large(&self, source: &Source, target: &Remote, completion: HeaderMap) -> Result<()> {
         let record = UploadRecord::open(&self.env, &self.records, &source.identity(), target).await;
         let (upload, known) = self.begin_or_resume(source, target, record.as_ref()).await?;
+        let upload = Upload { completion, ..upload };
         let sent = self.send_parts(source, &upload, &known, target).await;
         let completed = match sent {
             Ok((parts, whole)) => complete(target, &upload, &parts, whole).await,
@@ -80,7 +82,8 @@ impl Mover {
         record: Option<&UploadRecord>,
     ) -> Result<(Upload, Vec<Part>)> {
         if let Some(id) = record.and_then(UploadRecord::id) {
-            let upload = Upload { bucket: target.bucket.clone(), key: target.key.clone(), id };
+            let upload =
+                Upload { bucket: target.bucket.clone(), key: target.key.clone(), id, completion: HeaderMap::new() };
             match target.service.parts(&upload).await {
                 Ok(parts) => return Ok((upload, parts)),
                 // It is over, or was ended by somebody.
@@ -108,6 +111,7 @@ impl Mover {
             Box::pin(async move {
                 let length = range.end - range.start;
                 let _memory = self.reserve(length).await;
+                self.pace(length).await;
                 let (body, sum) = source.read(&self.env, range).await?;
                 let is_same = |part: &&Part| {
                     let has_sum = part
@@ -183,7 +187,7 @@ fn is_hopeless(error: &Error) -> bool {
         return matches!(error, Error::Changed { .. } | Error::Damaged { .. });
     };
     let codes = ["InvalidPart", "InvalidPartOrder", "EntityTooSmall", "BadDigest", "InvalidRequest", "NoSuchUpload"];
-    source.refusal().is_some_and(|refusal| codes.contains(&refusal.code.as_str()))
+    source.has_code(&codes) || source.has_code(&["PreconditionFailed"])
 }
 
 /// Makes the object. A completion whose answer was lost is found done when it is asked for again.

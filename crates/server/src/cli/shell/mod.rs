@@ -1,6 +1,7 @@
 //! Flags of the commands for buckets and objects.
 
 mod copies;
+mod import;
 mod objects;
 mod past;
 mod span;
@@ -10,6 +11,7 @@ use std::ffi::OsString;
 use clap::{Args, Subcommand};
 
 pub(crate) use copies::{CopyArguments, FilterArguments, MirrorArguments, SyncArguments};
+use import::ImportArguments;
 pub(crate) use objects::{
     AliasAction, AliasArguments, CatArguments, DiffArguments, FindArguments, HeadArguments, ListArguments,
     MakeBucketArguments, Openness, PublicArguments, PutArguments, RemoveArguments, RemoveBucketArguments,
@@ -32,6 +34,8 @@ pub(crate) enum ShellCommand {
     Sync(With<SyncArguments>),
     /// Keep a copy, as `mc mirror` does: what differs is replaced only with --overwrite.
     Mirror(With<MirrorArguments>),
+    /// Bring buckets, versions, settings and users over from MinIO or any S3. Exit code 1: differences are left.
+    Import(With<ImportArguments>),
     /// Write objects to standard output.
     Cat(With<CatArguments>),
     /// Write a file or standard input to an object.
@@ -74,6 +78,7 @@ impl ShellCommand {
             | Self::Rm(With { service, .. })
             | Self::Sync(With { service, .. })
             | Self::Mirror(With { service, .. })
+            | Self::Import(With { service, .. })
             | Self::Cat(With { service, .. })
             | Self::Put(With { service, .. })
             | Self::Head(With { service, .. })
@@ -104,7 +109,7 @@ pub(crate) struct With<T: Args> {
 }
 
 /// Which service `s3://` is, and as whom it is asked. What is not said comes from the variables of AWS and `~/.aws`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Service")]
 pub(crate) struct ServiceArguments {
     /// The service behind `s3://` [default: $AWS_ENDPOINT_URL, else the server on this machine].

@@ -1,0 +1,47 @@
+//! Identities that come from another store.
+
+use admin_api::imports::{Identity, IdentityImport, Imported, Presence};
+use axum::Json;
+use axum::extract::State;
+use iam::SecretKey;
+use identity::{Error, ForeignIdentity};
+
+use super::{AdminState, Answer, Sent};
+use crate::refused::Refused;
+
+/// Makes a policy, group, user or access key as another store has it, unless there is one of its name.
+#[utoipa::path(
+    post,
+    path = "/admin/v2/imports",
+    tag = "accounts",
+    request_body = IdentityImport,
+    responses((status = 200, body = Imported))
+)]
+pub(crate) async fn import_identity(
+    State(state): State<AdminState>,
+    Sent(IdentityImport { name, identity, dry_run }): Sent<IdentityImport>,
+) -> Answer<Imported> {
+    let identity = match identity {
+        Identity::Policy { document } => ForeignIdentity::Policy(document),
+        Identity::Group { policies } => ForeignIdentity::Group(policies),
+        Identity::User { policies, groups, boundary } => ForeignIdentity::User { policies, groups, boundary },
+        Identity::Key { user, secret_key, active, expires } => {
+            let secret_key = SecretKey::parse(&secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
+            ForeignIdentity::Key { user, secret_key, active, expires }
+        }
+    };
+    let compared = match dry_run {
+        true => state.directory.compare_foreign(name, identity).await,
+        false => state.directory.import(name, identity).await,
+    };
+    let found = match compared {
+        Ok(None) => Presence::Missing,
+        Ok(Some(true)) => Presence::Same,
+        Ok(Some(false)) => Presence::Different,
+        Err(error @ (Error::MalformedPolicy(_) | Error::NoSuchEntity { .. })) => {
+            return Err(Refused::invalid(error.to_string()));
+        }
+        Err(error) => return Err(error.into()),
+    };
+    Ok(Json(Imported { found }))
+}

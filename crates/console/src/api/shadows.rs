@@ -1,0 +1,127 @@
+//! Shadows of buckets.
+
+use admin_api::refusal::Code;
+use admin_api::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowProblem, ShadowState};
+use axum::Json;
+use axum::extract::{Path, State};
+use http::StatusCode;
+use store::shadow::{Outcome, Pass, Source};
+
+use super::{AdminState, Answer, Sent};
+use crate::refused::Refused;
+
+/// How far the shadow of a bucket is, or how its last one has ended.
+#[utoipa::path(
+    get,
+    path = "/admin/v2/buckets/{bucket}/shadow",
+    tag = "buckets",
+    params(("bucket" = String, Path, description = "Its name")),
+    responses((status = 200, body = Shadow))
+)]
+pub(crate) async fn shadow_status(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<Shadow> {
+    let (bucket, shadows) = (state.store.buckets().find(&name).await?, state.store.shadows());
+    let source = shadows.source(&bucket).await?;
+    let progress = shadows.progress(&bucket).await?.ok_or_else(no_shadow)?;
+    let state = match progress.outcome {
+        Some(Outcome::Complete) => ShadowState::Complete,
+        Some(Outcome::Abandoned) => ShadowState::Abandoned,
+        None if source.as_ref().is_some_and(|source| source.is_paused) => ShadowState::Paused,
+        None => ShadowState::Copying,
+    };
+    let (current, previous) = (pass(progress.current), progress.previous.map(pass));
+    let (from, rate) = source.map_or((progress.from, None), |source| (source.address(), source.rate));
+    Ok(Json(Shadow { bucket: name, from, state, rate, current, previous, error: progress.error }))
+}
+
+/// Has a bucket, which is empty or is made now, answer for one in an old store and take its objects over.
+#[utoipa::path(
+    put,
+    path = "/admin/v2/buckets/{bucket}/shadow",
+    tag = "buckets",
+    params(("bucket" = String, Path, description = "Its name")),
+    request_body = NewShadow,
+    responses((status = 200, body = Shadow))
+)]
+pub(crate) async fn begin_shadow(
+    State(state): State<AdminState>,
+    Path(name): Path<String>,
+    Sent(new): Sent<NewShadow>,
+) -> Answer<Shadow> {
+    state.old_stores.begin(&state.store, &name, source(new)?).await.map_err(|error| match error {
+        shadow::Error::Store(store::Error::BucketNotEmpty) => conflict("only an empty bucket can begin a shadow"),
+        shadow::Error::OtherSource { .. } => conflict(&error.to_string()),
+        shadow::Error::Store(store::Error::OldStore(_)) | shadow::Error::BucketName { .. } => {
+            Refused::invalid(error.to_string())
+        }
+        shadow::Error::Store(error) => error.into(),
+        shadow::Error::Identity(error) => error.into(),
+    })?;
+    shadow_status(State(state), Path(name)).await
+}
+
+/// Pauses, resumes or limits the background copy of a shadow.
+#[utoipa::path(
+    post,
+    path = "/admin/v2/buckets/{bucket}/shadow",
+    tag = "buckets",
+    params(("bucket" = String, Path, description = "Its name")),
+    request_body = ShadowPace,
+    responses((status = 200, body = Shadow))
+)]
+pub(crate) async fn pace_shadow(
+    State(state): State<AdminState>,
+    Path(name): Path<String>,
+    Sent(pace): Sent<ShadowPace>,
+) -> Answer<Shadow> {
+    let (bucket, shadows) = (state.store.buckets().find(&name).await?, state.store.shadows());
+    let source = shadows.source(&bucket).await?.ok_or_else(no_shadow)?;
+    shadows.set(&bucket, &paced(source, pace)).await?;
+    shadow_status(State(state), Path(name)).await
+}
+
+/// Ends a shadow now. What is not copied yet stays in the old store alone.
+#[utoipa::path(
+    delete,
+    path = "/admin/v2/buckets/{bucket}/shadow",
+    tag = "buckets",
+    params(("bucket" = String, Path, description = "Its name")),
+    responses((status = 200, body = Shadow))
+)]
+pub(crate) async fn abandon_shadow(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<Shadow> {
+    state.store.shadows().abandon(&state.store.buckets().find(&name).await?).await?;
+    shadow_status(State(state), Path(name)).await
+}
+
+fn source(NewShadow { from, region, access_key, secret_key, pace }: NewShadow) -> Result<Source, Refused> {
+    // The address is not repeated: it may have a secret in it.
+    let parts =
+        from.trim_end_matches('/').rsplit_once('/').filter(|(start, _)| start.contains("://") && !from.contains('@'));
+    let (endpoint, bucket) = parts.ok_or_else(|| Refused::invalid("`from` takes http(s)://HOST:PORT/BUCKET"))?;
+    if access_key.is_some() != secret_key.is_some() {
+        return Err(Refused::invalid("`access_key` and `secret_key` go together"));
+    }
+    let (endpoint, bucket) = (endpoint.to_owned(), bucket.to_owned());
+    let (region, credentials) = (region.unwrap_or_else(|| "us-east-1".to_owned()), access_key.zip(secret_key));
+    Ok(paced(Source { endpoint, bucket, region, credentials, ..Source::default() }, pace))
+}
+
+fn paced(source: Source, ShadowPace { paused, rate }: ShadowPace) -> Source {
+    Source {
+        is_paused: paused.unwrap_or(source.is_paused),
+        rate: rate.or(source.rate).filter(|rate| 0 < *rate),
+        ..source
+    }
+}
+
+fn pass(Pass { keys, versions, bytes, copied, failed, conflicts, problems }: Pass) -> ShadowPass {
+    let problems = problems.into_iter().map(|(key, reason)| ShadowProblem { key, reason }).collect();
+    ShadowPass { keys, versions, bytes, copied, failed, conflicts, problems }
+}
+
+fn no_shadow() -> Refused {
+    Refused::new(StatusCode::NOT_FOUND, Code::NoSuchShadow, "the bucket has no shadow")
+}
+
+fn conflict(message: &str) -> Refused {
+    Refused::new(StatusCode::CONFLICT, Code::Conflict, message)
+}

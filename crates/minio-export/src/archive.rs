@@ -1,0 +1,87 @@
+//! [`Archive`]: the files of an export, in memory.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use miniz_oxide::inflate::decompress_to_vec_with_limit;
+use rawzip::{CompressionMethod, ZipArchive};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use crate::{Error, Result};
+
+/// The files of an export. None of them is ever written to a disk.
+pub struct Archive {
+    /// By folder and name.
+    files: BTreeMap<String, Vec<u8>>,
+}
+
+/// Newer releases say `size`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Quota {
+    quota: u64,
+    size: u64,
+}
+
+impl Archive {
+    /// Most bytes of an archive, and of all its files together.
+    pub const SIZE_MAX: usize = 256 << 20;
+
+    /// Unpacks a ZIP archive.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Zip`], [`Error::Unreadable`].
+    pub fn unpack(bytes: &[u8]) -> Result<Self> {
+        let zip = ZipArchive::from_slice(bytes)?;
+        let (mut files, mut left) = (BTreeMap::new(), Self::SIZE_MAX);
+        for entry in zip.entries() {
+            let entry = entry?;
+            // Who has edited an export packs it again with a folder around it, or on Windows.
+            let path = String::from_utf8_lossy(entry.file_path().as_ref()).replace('\\', "/");
+            let name = path.rmatch_indices('/').nth(1).map_or(path.as_str(), |(at, _)| &path[at + 1..]);
+            let file = zip.get_entry(entry.wayfinder())?;
+            let content = match entry.compression_method() {
+                CompressionMethod::DEFLATE => decompress_to_vec_with_limit(file.data(), left).ok(),
+                _ => (file.data().len() <= left).then(|| file.data().to_vec()),
+            };
+            let is_intact =
+                |content: &Vec<u8>| io::copy(&mut file.verifying_reader(&content[..]), &mut io::sink()).is_ok();
+            let content = content.filter(is_intact).ok_or_else(|| Error::Unreadable { file: name.to_owned() })?;
+            left -= content.len();
+            files.insert(name.to_owned(), content);
+        }
+        Ok(Self { files })
+    }
+
+    /// Whether it has any file of a bucket.
+    pub fn has_bucket(&self, bucket: &str) -> bool {
+        self.files.keys().any(|name| name.split('/').next() == Some(bucket))
+    }
+
+    /// A file of a bucket, such as `policy.json`, in UTF-8 if it is text.
+    pub fn bucket_file(&self, bucket: &str, file: &str) -> Option<Vec<u8>> {
+        self.file(&format!("{bucket}/{file}"))
+    }
+
+    /// How many bytes a bucket may hold, if that is limited.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Malformed`].
+    pub fn quota(&self, bucket: &str) -> Result<Option<u64>> {
+        let Quota { quota, size } = self.json(&format!("{bucket}/quota.json"))?.unwrap_or_default();
+        Ok([size, quota].into_iter().find(|limit| 0 < *limit))
+    }
+
+    pub(crate) fn json<T: DeserializeOwned>(&self, file: &str) -> Result<Option<T>> {
+        let parsed = self.file(file).map(|content| serde_json::from_slice(&content)).transpose();
+        parsed.map_err(|error| Error::Malformed { file: file.to_owned(), line: error.line(), column: error.column() })
+    }
+
+    fn file(&self, name: &str) -> Option<Vec<u8>> {
+        let content = self.files.get(name)?;
+        Some(s3_wire::read_text(content).map_or_else(|| content.clone(), |text| text.as_bytes().to_vec()))
+    }
+}

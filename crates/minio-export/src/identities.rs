@@ -1,0 +1,227 @@
+//! The export of MinIO's IAM as identities of this store.
+//!
+//! A user becomes a user with one key of the same name. A service account becomes a further key of its parent; one with
+//! a policy of its own, or of the root user, becomes a user with its parent's policies and its own as boundary.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use admin_api::imports::Identity;
+use s3_wire::timestamp;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::policy::{self, Translated};
+use crate::{Archive, Error, Result};
+
+/// The policy that stands for the rights of MinIO's root user.
+const ROOT_POLICY: &str = "minio-root";
+
+/// What an export comes to.
+#[derive(Default)]
+pub struct Identities {
+    /// What to make, by name, each behind what it needs. That may be missing: then it must not be made.
+    pub entries: Vec<(String, Identity)>,
+    /// What does not come along as it was.
+    pub remarks: Vec<Remark>,
+}
+
+/// Something that does not come along as it was.
+pub struct Remark {
+    /// What it is about, such as `policy readers`.
+    pub subject: String,
+    /// What is left out, and why.
+    pub text: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct User {
+    secret_key: String,
+    status: String,
+}
+
+#[derive(Deserialize)]
+struct Group {
+    status: String,
+    members: Option<BTreeSet<String>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ServiceAccount {
+    parent: String,
+    secret_key: String,
+    status: String,
+    #[serde(default)]
+    session_policy: Value,
+    expiration: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Mapping {
+    /// Names between commas.
+    policy: String,
+}
+
+/// The files of an export.
+struct Export {
+    policies: BTreeMap<String, Value>,
+    users: BTreeMap<String, User>,
+    groups: BTreeMap<String, Group>,
+    of_users: BTreeMap<String, Mapping>,
+    of_groups: BTreeMap<String, Mapping>,
+}
+
+impl Identities {
+    /// Reads an export of IAM. `asker` is an access key of that store: if it is no user's, it is taken for the root's.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Missing`], [`Error::Malformed`].
+    pub fn read(archive: &Archive, asker: Option<&str>) -> Result<Self> {
+        let export = Export {
+            policies: asset(archive, "policies")?,
+            users: asset(archive, "users")?,
+            groups: asset(archive, "groups")?,
+            of_users: asset(archive, "user_mappings")?,
+            of_groups: asset(archive, "group_mappings")?,
+        };
+        let mut own = Self::default();
+        export.policies.iter().for_each(|(name, policy)| own.add_policy(name, policy));
+        for name in export.groups.keys() {
+            own.entries.push((name.clone(), Identity::Group { policies: export.policies_of_group(name) }));
+        }
+        for (name, User { secret_key, status }) in &export.users {
+            let (policies, groups) = (export.mapped(export.of_users.get(name)), export.groups_of(name));
+            own.entries.push((name.clone(), Identity::User { policies, groups, boundary: None }));
+            let (user, secret_key, active) = (name.clone(), secret_key.clone(), is_on(status));
+            own.entries.push((name.clone(), Identity::Key { user, secret_key, active, expires: None }));
+        }
+        for (name, account) in asset(archive, "svcaccts")? {
+            if let Err(text) = own.add_service_account(&export, &name, account, asker) {
+                own.remark("key", &name, format!("left out: {text}"));
+            }
+        }
+        let foreign: Option<BTreeMap<String, Value>> = archive.json("iam-assets/stsuser_mappings.json")?;
+        for name in foreign.iter().flat_map(BTreeMap::keys).filter(|name| !export.users.contains_key(*name)) {
+            own.remark("user", name, "left out: it belongs to another identity provider".to_owned());
+        }
+        Ok(own)
+    }
+
+    fn remark(&mut self, kind: &str, name: &str, text: String) {
+        self.remarks.push(Remark { subject: format!("{kind} {name}"), text });
+    }
+
+    fn add_policy(&mut self, name: &str, policy: &Value) {
+        match policy::translate(policy) {
+            Ok(Translated { document, left_out }) => {
+                self.entries.push((name.to_owned(), Identity::Policy { document }));
+                for unknown in left_out {
+                    self.remark("policy", name, format!("allows less: {unknown} is not taken over"));
+                }
+            }
+            Err(reason) => self.remark("policy", name, format!("left out: {reason}")),
+        }
+    }
+
+    fn add_service_account(
+        &mut self,
+        export: &Export,
+        name: &str,
+        account: ServiceAccount,
+        root: Option<&str>,
+    ) -> std::result::Result<(), &'static str> {
+        let ServiceAccount { parent, secret_key, status, session_policy, expiration } = account;
+        let owner = export.users.get(&parent);
+        if owner.is_none() && root != Some(&parent) {
+            return Err("its parent is neither a user of the export nor the root user that asks");
+        }
+        // Two ways to say never.
+        let expiration = expiration.filter(|date| !date.starts_with("0001-") && !date.starts_with("1970-01-01"));
+        let expires = expiration.map(|date| timestamp::parse_rfc_3339(&date).ok_or("its expiration is no date"));
+        let expires = expires.transpose()?.map(|expires| expires.0);
+        let is_limited = !policy::list(&session_policy["Statement"]).is_empty()
+            || session_policy["Version"].as_str().is_some_and(|version| !version.is_empty());
+        let user = if is_limited || owner.is_none() {
+            self.add_deputy(export, name, &parent, is_limited.then_some(&session_policy))?;
+            name.to_owned()
+        } else {
+            parent
+        };
+        let active = is_on(&status) && owner.is_none_or(|owner| is_on(&owner.status));
+        self.entries.push((name.to_owned(), Identity::Key { user, secret_key, active, expires }));
+        Ok(())
+    }
+
+    /// Adds a user who may do what `parent` may, within `limit`.
+    fn add_deputy(
+        &mut self,
+        export: &Export,
+        name: &str,
+        parent: &str,
+        limit: Option<&Value>,
+    ) -> std::result::Result<(), &'static str> {
+        let mut add = |name: String, policy: &Value| {
+            if export.policies.contains_key(&name) {
+                return Err("the name for its policy is taken");
+            }
+            self.add_policy(&name, policy);
+            Ok(name)
+        };
+        let mut policies = BTreeSet::new();
+        if !export.users.contains_key(parent) {
+            let all = json!({"Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::*"}});
+            policies.insert(add(ROOT_POLICY.to_owned(), &all)?);
+        }
+        let of_groups = export.groups_of(parent).into_iter().flat_map(|group| export.policies_of_group(&group));
+        for inherited in of_groups.chain(export.mapped(export.of_users.get(parent))) {
+            let personal = for_user(&export.policies[&inherited], parent)?;
+            let is_same = personal == export.policies[&inherited];
+            policies.insert(if is_same { inherited } else { add(format!("{inherited}@{parent}"), &personal)? });
+        }
+        let boundary = limit.map(|limit| add(format!("boundary={name}"), &for_user(limit, parent)?)).transpose()?;
+        self.entries.push((name.to_owned(), Identity::User { policies, groups: BTreeSet::new(), boundary }));
+        Ok(())
+    }
+}
+
+impl Export {
+    /// Names of policies that were removed mean nothing.
+    fn mapped(&self, mapping: Option<&Mapping>) -> BTreeSet<String> {
+        let names = mapping.into_iter().flat_map(|mapping| mapping.policy.split(',')).map(str::trim);
+        names.filter(|name| self.policies.contains_key(*name)).map(str::to_owned).collect()
+    }
+
+    /// A group that is disabled gives nothing.
+    fn policies_of_group(&self, group: &str) -> BTreeSet<String> {
+        self.mapped(self.of_groups.get(group).filter(|_| is_on(&self.groups[group].status)))
+    }
+
+    fn groups_of(&self, user: &str) -> BTreeSet<String> {
+        let has_user = |group: &Group| group.members.as_ref().is_some_and(|members| members.contains(user));
+        self.groups.iter().filter(|(_, group)| has_user(group)).map(|(name, _)| name.clone()).collect()
+    }
+}
+
+/// A policy as it holds for `user`, for somebody of another name.
+fn for_user(policy: &Value, user: &str) -> std::result::Result<Value, &'static str> {
+    let mut text = policy.to_string();
+    if !user.contains(['"', '\\', '*', '?', '$']) {
+        text = text.replace("${aws:username}", user);
+    }
+    let personal = serde_json::from_str(&text).ok().filter(|_| !text.to_lowercase().contains("aws:username"));
+    personal.ok_or("it has a policy of its own, and a condition on the name of its parent")
+}
+
+/// No file may be missing: it might have what denies.
+fn asset<T: DeserializeOwned>(archive: &Archive, name: &str) -> Result<BTreeMap<String, T>> {
+    let file = format!("iam-assets/{name}.json");
+    let found: Option<Option<_>> = archive.json(&file)?;
+    found.map(Option::unwrap_or_default).ok_or(Error::Missing { file })
+}
+
+fn is_on(status: &str) -> bool {
+    matches!(status, "enabled" | "on")
+}

@@ -1,0 +1,147 @@
+//! One pass over a bucket in both stores, key by key.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use client::{Histories, History, KeyRange, Object};
+
+use super::Import;
+use super::plan::Plan;
+use super::report::Kind;
+use crate::crew::Crew;
+use crate::place::Remote;
+use crate::text::{count, moment};
+use crate::{Error, Result};
+
+/// A bucket in both stores.
+pub(super) struct Pair {
+    pub(super) source: Remote,
+    pub(super) target: Remote,
+    /// Whether the source has versions.
+    pub(super) is_versioned: bool,
+    /// Whether the target is there: a dry run makes none.
+    pub(super) exists: bool,
+}
+
+/// What a pass does about a difference.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pass {
+    /// Removes it where it may.
+    Copy,
+    /// Reports it.
+    Compare,
+}
+
+/// The listing of one side, with a look at its next key.
+struct Side<'a> {
+    bucket: &'a Remote,
+    listing: Histories,
+    next: Option<History>,
+}
+
+impl<'a> Side<'a> {
+    fn new(bucket: &'a Remote, range: KeyRange) -> Self {
+        Self { bucket, listing: Histories::new(&bucket.service, &bucket.bucket, range), next: None }
+    }
+
+    async fn advance(&mut self) -> Result<()> {
+        self.next = self.listing.next().await.map_err(|error| self.bucket.error()(error))?;
+        Ok(())
+    }
+
+    /// The versions of `key`, which is not behind the next one.
+    async fn take(&mut self, key: &str) -> Result<Vec<Object>> {
+        let Some(history) = self.next.take_if(|next| next.key == key) else { return Ok(Vec::new()) };
+        self.advance().await.map(|()| history.versions)
+    }
+}
+
+impl Import {
+    pub(super) async fn walk_all(self: &Arc<Self>, pairs: &[Arc<Pair>], pass: Pass) -> Result<()> {
+        let crew = Crew::new(&self.shell.env);
+        let walking = async {
+            for pair in pairs {
+                self.walk(pair, pass, &crew).await?;
+            }
+            Ok(())
+        };
+        let walked = walking.await;
+        self.mover.progress.plan_ends();
+        crew.finish().await;
+        walked
+    }
+
+    async fn walk(self: &Arc<Self>, pair: &Arc<Pair>, pass: Pass, crew: &Crew) -> Result<()> {
+        let range = KeyRange { with_versions: pair.is_versioned, ..KeyRange::default() };
+        let (mut there, mut here) = (Side::new(&pair.source, range.clone()), Side::new(&pair.target, range));
+        there.advance().await?;
+        if pair.exists {
+            here.advance().await?;
+        }
+        while let Some(key) = there.next.iter().chain(&here.next).map(|history| &history.key).min().cloned() {
+            let (theirs, ours) = (there.take(&key).await?, here.take(&key).await?);
+            let plan = Plan::new(&theirs, &ours);
+            let has_work = match pass {
+                Pass::Copy => plan.can_append() || self.options.is_exact && !plan.is_empty(),
+                Pass::Compare => {
+                    self.tell_differences(&pair.target.shown_key(&key), &plan)?;
+                    self.options.verifies
+                }
+            };
+            if has_work {
+                crew.begin(self.clone().work_on(pair.clone(), pass, theirs, ours)).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn work_on(self: Arc<Self>, pair: Arc<Pair>, pass: Pass, theirs: Vec<Object>, ours: Vec<Object>) {
+        let plan = Plan::new(&theirs, &ours);
+        let done = match pass {
+            Pass::Copy => self.copy(&pair, &plan, ours.last()).await,
+            Pass::Compare => self.verify(&pair, &plan).await,
+        };
+        match done {
+            Err(error) if pass == Pass::Copy && is_overtaken(&error) => self.report.was_overtaken.store(true, Relaxed),
+            Err(error) => self.shell.fail(&error),
+            Ok(()) => {}
+        }
+    }
+
+    /// Carries a plan out; `newest` is the newest version here.
+    async fn copy<'a>(&self, pair: &Pair, plan: &Plan<'a>, mut newest: Option<&'a Object>) -> Result<()> {
+        plan.missing.iter().for_each(|version| self.mover.progress.plan(version.size));
+        for version in plan.missing {
+            self.mover.replicate([&pair.source, &pair.target], version, newest).await?;
+            self.mover.progress.end_file();
+            self.report.copied.fetch_add(1, Relaxed);
+            newest = Some(version);
+        }
+        // Last, so that nothing is deleted for a copy that fails. Without versions the copy has replaced it.
+        let deletes = self.options.is_exact && (pair.is_versioned || plan.missing.is_empty());
+        for extra in if deletes { &plan.extra[..] } else { &[] } {
+            let (target, etag) = (pair.target.at_version(extra), (!extra.is_marker()).then_some(extra.etag.as_str()));
+            target.service.delete_same(target.name(), etag).await.map_err(target.error())?;
+            self.report.deleted.fetch_add(1, Relaxed);
+        }
+        Ok(())
+    }
+
+    fn tell_differences(&self, subject: &str, plan: &Plan<'_>) -> Result<()> {
+        self.report.same.fetch_add(plan.same.len() as u64, Relaxed);
+        for (kind, versions) in [(Kind::Missing, &plan.missing.iter().collect()), (Kind::Extra, &plan.extra)] {
+            let Some(newest) = Vec::as_slice(versions).last() else { continue };
+            let text = format!("{}, up to {}", count(versions.len() as u64, "version"), moment(newest.modified));
+            self.report.row(kind, subject, &text)?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether somebody has written the key, in either store, since it was listed.
+fn is_overtaken(error: &Error) -> bool {
+    match error {
+        Error::Service { source, .. } => source.has_code(&["PreconditionFailed", "NoSuchKey", "NoSuchVersion"]),
+        error => matches!(error, Error::Changed { .. }),
+    }
+}

@@ -1,0 +1,66 @@
+//! [`OldStore`]: the service that is moved away from, and as whom it is asked.
+
+use super::{Alias, Keys, Services};
+use crate::{Error, Result, Shell};
+
+/// The service that is moved away from.
+pub struct OldStore {
+    /// Scheme, host and port.
+    pub url: String,
+    /// The bucket, if one was named.
+    pub bucket: Option<String>,
+    /// `None` asks without credentials.
+    pub keys: Option<Keys>,
+    /// Region to sign for, if one is known.
+    pub region: Option<String>,
+}
+
+impl Shell {
+    /// What `text` means: an address or an alias, perhaps with a bucket behind it. The keys for an address are those in
+    /// `STONECROP_SOURCE_…`, or of an alias that leads there; never those of the new store.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Usage`], which does not repeat `text`; what is wrong with the files of aliases.
+    pub fn old_store(&self, text: &str) -> Result<OldStore> {
+        if text.contains('@') {
+            return Err(Error::Usage(
+                "others can read an address: put its keys into an alias, or into STONECROP_SOURCE_ACCESS_KEY and \
+                 STONECROP_SOURCE_SECRET_KEY",
+            ));
+        }
+        let text = text.trim_end_matches('/');
+        let host = text.find("://").map_or(0, |at| at + 3);
+        let (name, path) = text.split_at(text[host..].find('/').map_or(text.len(), |at| host + at));
+        let bucket = path.strip_prefix('/').map(str::to_owned);
+        let alias = match host {
+            0 => self.services.aliases()?.remove(name).map(|(alias, _)| alias),
+            _ => Some(self.services.at_address(name)?),
+        };
+        let alias = alias.filter(|_| bucket.as_ref().is_none_or(|bucket| !bucket.contains('/')));
+        let usage = Error::Usage("the old store is http(s)://HOST:PORT or an alias, perhaps with /BUCKET behind it");
+        let Alias { url, keys, region } = alias.ok_or(usage)?;
+        Ok(OldStore { url: url.trim_end_matches('/').to_owned(), bucket, keys, region })
+    }
+}
+
+impl Services {
+    fn at_address(&self, url: &str) -> Result<Alias> {
+        let variable = |name| self.surroundings.variable(&format!("STONECROP_SOURCE_{name}")).map(str::to_owned);
+        let keys = Keys::pair(variable("ACCESS_KEY"), variable("SECRET_KEY"), None)
+            .map_err(|_| Error::Usage("STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY go together"))?;
+        let own = Alias { url: url.to_owned(), keys, region: variable("REGION") };
+        if own.keys.is_some() {
+            return Ok(own);
+        }
+        let mut aliases = self.aliases()?.into_values().map(|(alias, _)| alias);
+        Ok(aliases.find(|alias| alias.url.trim_end_matches('/') == url).unwrap_or(own))
+    }
+
+    /// The admin address of the service behind `s3://`. It is guessed only for the server on this machine.
+    pub(crate) fn admin(&self, url: Option<&str>) -> Result<Option<client::Endpoint>> {
+        let main = self.main_alias()?;
+        let url = url.or((main.url == super::OWN_SERVER).then_some("http://127.0.0.1:9001"));
+        url.map(|url| self.endpoint(&Alias { url: url.to_owned(), ..main })).transpose()
+    }
+}

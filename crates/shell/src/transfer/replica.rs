@@ -1,0 +1,47 @@
+//! Versions on their way into another service, with all that belongs to them.
+
+use bytes::Bytes;
+use client::{Checksum, ChecksumKind, Object};
+
+use super::source::Source;
+use super::{Mover, PART_SIZE, download};
+use crate::place::Remote;
+use crate::{Error, Result};
+
+impl Mover {
+    /// Writes `version` of the bucket `from` into the bucket `to`, if the newest one there is still like `below`.
+    pub(crate) async fn replicate(
+        &self,
+        [from, to]: [&Remote; 2],
+        version: &Object,
+        below: Option<&Object>,
+    ) -> Result<()> {
+        let (source, target) = (from.at_version(version), to.at(&version.key));
+        let stamp = version.replica_headers(below).map_err(source.error())?;
+        if version.is_marker() {
+            return target.service.put_marker(target.name(), stamp).await.map_err(target.error());
+        }
+        let memory = self.reserve(version.size.min(PART_SIZE)).await;
+        self.pace(if version.size <= PART_SIZE { version.size } else { 0 }).await;
+        let got = source.service.get(source.name(), None, Some(&version.etag)).await;
+        let (description, download) = got.map_err(source.error())?;
+        if (description.size, &description.etag) != (version.size, &version.etag) {
+            return Err(Error::Changed { name: source.shown() });
+        }
+        let details = source.service.details(source.name(), &description).await;
+        let mut headers = details.and_then(|details| details.headers()).map_err(source.error())?;
+        if PART_SIZE < version.size {
+            // Only the head was wanted: not every store tells a HEAD whether there are tags.
+            drop((memory, download));
+            let source = Source::Object { remote: source, description: Box::new(description), headers };
+            return self.send_large(&source, &target, stamp).await;
+        }
+        let body: Bytes = download.finish().await.map_err(source.error())?.into_body();
+        download::verify(&description, std::slice::from_ref(&body), || source.shown())?;
+        headers.extend(stamp);
+        let sum = Checksum::of(ChecksumKind::Crc64Nvme, &body);
+        target.service.put(target.name(), body, headers, sum).await.map_err(target.error())?;
+        self.progress.advance(version.size);
+        Ok(())
+    }
+}
