@@ -9,6 +9,7 @@ import os
 
 import pytest
 
+import old_store
 from cluster import SDK_RETRIES, AllNodes, Cluster
 from mounts import CAN_MOUNT, MountedServer
 from stonecrop import Server
@@ -119,4 +120,28 @@ def bucket(s3):
     """A fresh, empty bucket."""
     name = f"bucket-{os.getpid()}-{next(_names)}"
     s3.create_bucket(Bucket=name)
+    return name
+
+
+@pytest.fixture(scope="module")
+def old(tmp_path_factory):
+    """The store that a module moves away from."""
+    started = old_store.start(tmp_path_factory.mktemp("old"))
+    yield started
+    started.kill()
+
+
+@pytest.fixture(scope="module")
+def new(tmp_path_factory):
+    """The store that it moves into."""
+    started = Server(tmp_path_factory.mktemp("new")).start()
+    yield started
+    started.stop()
+
+
+@pytest.fixture
+def old_bucket(old):
+    """A fresh, empty bucket of the old store."""
+    name = f"old-{next(_names)}"
+    old.client().create_bucket(Bucket=name)
     return name

@@ -1,0 +1,175 @@
+"""Buckets that shadow one of an old store. With MINIO=path that is a MinIO. Races are the simulator's: `sim --shadow`."""
+
+import http.server
+import json
+import random
+import threading
+
+import pytest
+from botocore import UNSIGNED
+from botocore.exceptions import ClientError
+
+from migration import imported, run, shadow, versions
+from old_store import HOSTILE, fill_with_everything, seen
+from stonecrop import SECRET_KEY, wait_until
+
+
+def begin(old, new, bucket, keys=()):
+    theirs = old.client()
+    for key in keys:
+        theirs.put_object(Bucket=bucket, Key=key, Body=f"old {key}")
+    assert shadow(new, bucket, "--from", f"{old.endpoint}/{bucket}", "--paused")["state"] == "paused"
+    return theirs, new.client()
+
+
+def contents(s3, bucket):
+    keys = [one["Key"] for one in s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
+    return {key: s3.get_object(Bucket=bucket, Key=key)["Body"].read().decode() for key in keys}
+
+
+def names(s3, operation, bucket, size, **asked):
+    found = []
+    for page in s3.get_paginator(operation).paginate(Bucket=bucket, PaginationConfig={"PageSize": size}, **asked):
+        entries = [one for kind in ("Contents", "Versions", "CommonPrefixes") for one in page.get(kind, [])]
+        assert len(entries) <= size
+        found += sorted(one.get("Key") or one["Prefix"] for one in entries)
+    return found
+
+
+def refused(code, call, **asked):
+    with pytest.raises(ClientError, match=code):
+        call(**asked)
+
+
+def test_everything_is_answered_at_once_and_kept(old, new):
+    bucket = "everything"
+    fill_with_everything(old.client(), bucket)
+    theirs, ours = begin(old, new, bucket)
+    assert seen(ours, bucket, "large", Range="bytes=7000000-7000100") == seen(theirs, bucket, "large", Range="bytes=7000000-7000100")
+    for key in ["detailed", "large", "encrypted", "many/versions", "many/empty", *HOSTILE]:
+        assert seen(ours, bucket, key) == seen(theirs, bucket, key)
+    for key in ("gone", "no//such/../key"):
+        refused("NoSuchKey", ours.get_object, Bucket=bucket, Key=key)
+    assert versions(ours, bucket, PaginationConfig={"PageSize": 3}) == versions(theirs, bucket)
+    refused("InvalidBucketState", ours.create_bucket, Bucket=f"{bucket}--at-now")
+    shadow(new, bucket, "resume", "--wait")
+    assert "nothing is missing" in run(new, "admin", "bucket", "shadow", bucket, "status")
+    assert set(imported(new, old, "--bucket", bucket, "--dry-run", "--verify", code=1)[0]) == {f"s3://{bucket}?object-lock"}
+
+
+def test_writes_see_the_old_objects_and_stay_here(old, new, old_bucket):
+    at = {"Bucket": old_bucket}
+    theirs, ours = begin(old, new, old_bucket, "deleted replaced created swapped copied renamed appended tagged".split())
+    before = versions(theirs, old_bucket)
+    refused("InvalidBucketState", ours.delete_bucket, **at)
+    ours.delete_objects(**at, Delete={"Objects": [{"Key": "deleted"}]})
+    ours.put_object(**at, Key="replaced", Body="new")
+    refused("PreconditionFailed", ours.put_object, **at, Key="created", IfNoneMatch="*")
+    ours.put_object(**at, Key="swapped", Body="new", IfMatch=before["swapped"][0][1])
+    ours.copy_object(**at, Key="copy", CopySource=f"{old_bucket}/copied")
+    ours.rename_object(**at, Key="name", RenameSource=f"{old_bucket}/renamed")
+    ours.put_object(**at, Key="appended", Body="!", WriteOffsetBytes=12)
+    ours.put_object_tagging(**at, Key="tagged", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    expected = {key: f"old {key}" for key in ("created", "copied", "tagged")}
+    expected |= {"replaced": "new", "swapped": "new", "copy": "old copied", "name": "old renamed", "appended": "old appended!"}
+    assert contents(ours, old_bucket) == expected
+    shadow(new, old_bucket, "resume", "--wait")
+    assert contents(ours, old_bucket) == expected and seen(ours, old_bucket, "tagged")["tags"] == {"a": "b"}
+    assert versions(theirs, old_bucket) == before
+
+
+def test_listings_show_both_stores_in_pages_of_any_size(old, new, old_bucket):
+    dice = random.Random(1)
+    everything = [f"{folder}{number:03}" for folder in ("a/", "a-", "b/", "c/d/", "e") for number in range(60)]
+    # `a0` is the first name behind the folder `a/`.
+    keys = set(dice.sample(everything, 260)) | {"a0", "c/d0", "c/"}
+    _, ours = begin(old, new, old_bucket, keys)
+    for key in dice.sample(everything, 30):
+        ours.put_object(Bucket=old_bucket, Key=key)
+        keys.add(key)
+    deleted = set(dice.sample(everything, 40)) | {key for key in everything if key.startswith("b/")}
+    ours.delete_objects(Bucket=old_bucket, Delete={"Objects": [{"Key": key} for key in deleted]})
+    for operation, size in [("list_objects", 13), ("list_objects_v2", 1000), ("list_objects_v2", 100), ("list_object_versions", 17)]:
+        folded = {"".join(key.partition("/")[:2]) for key in keys - deleted}
+        assert names(ours, operation, old_bucket, size, Delimiter="/") == sorted(folded), operation
+        assert names(ours, operation, old_bucket, size) == sorted(keys - deleted), operation
+
+
+def test_late_writes_to_the_old_store_are_copied_or_reported(old, new, old_bucket):
+    theirs, ours = begin(old, new, old_bucket, ["read", HOSTILE[0]])
+    contents(ours, old_bucket)
+    ours.put_object(Bucket=old_bucket, Key=HOSTILE[0], Body="here")
+    for key in ("read", "added", HOSTILE[0]):
+        theirs.put_object(Bucket=old_bucket, Key=key, Body="late")
+    printed = run(new, "admin", "bucket", "shadow", old_bucket, "resume", "--wait", code=1)
+    assert "written in both stores" in printed and "red\\u{1b}" in printed
+    assert contents(ours, old_bucket) == {"read": "late", "added": "late", HOSTILE[0]: "here"}
+
+
+def test_what_cannot_be_kept_is_answered_and_keeps_the_shadow_from_ending(old, new, old_bucket):
+    _, ours = begin(old, new, old_bucket, ["key"])
+    run(new, "admin", "bucket", "quota", old_bucket, "--bytes", "1")
+    assert contents(ours, old_bucket) == {"key": "old key"}
+    shadow(new, old_bucket, "resume")
+    assert "quota" in wait_until(lambda: shadow(new, old_bucket, code=1)["previous"])["problems"][0]["reason"]
+    assert shadow(new, old_bucket, "abandon")["state"] == "abandoned"
+    assert contents(ours, old_bucket) == {}
+
+
+def test_an_old_store_that_is_away_is_no_empty_one(make_server):
+    away, own = make_server().start(), make_server().start()
+    away.client().create_bucket(Bucket="photos")
+    _, ours = begin(away, own, "photos", ["kept", "deleted", "other"])
+    ours.get_object(Bucket="photos", Key="kept")["Body"].read()
+    ours.delete_object(Bucket="photos", Key="deleted")
+    away.kill()
+    own.kill()
+    assert not any(SECRET_KEY.encode() in path.read_bytes() for path in own.disks[0].glob("meta/**/*") if path.is_file())
+    ours = own.start().client()
+    assert ours.get_object(Bucket="photos", Key="kept")["Body"].read() == b"old kept"
+    refused("ServiceUnavailable", ours.get_object, Bucket="photos", Key="other")
+    refused("ServiceUnavailable", ours.list_objects_v2, Bucket="photos")
+    # Had the old store been asked, this would be unavailable, too.
+    refused("AccessDenied", own.client(signature_version=UNSIGNED).get_object, Bucket="photos", Key="other")
+    shadow(own, "photos", "resume")
+    assert "cannot connect" in wait_until(lambda: shadow(own, "photos", code=1)["error"])
+    away.start()
+    shadow(own, "photos", "--wait")
+    away.kill()
+    assert set(contents(ours, "photos")) == {"kept", "other"}
+
+
+def test_loops_filled_buckets_and_other_keys_than_the_root_s_are_refused(new):
+    def attempt(bucket, source, code=1, **variables):
+        return run(new, "admin", "bucket", "shadow", bucket, "--from", f"{new.endpoint}/{source}", "--paused", code=code, **variables)
+
+    for bucket in ("first", "filled"):
+        new.client().create_bucket(Bucket=bucket)
+    new.client().put_object(Bucket="filled", Key="key")
+    assert "loop" in attempt("first", "first")
+    attempt("second", "first", code=0)
+    assert "loop" in attempt("first", "second")
+    assert "another one already" in attempt("second", "filled")
+    assert "empty" in attempt("filled", "first")
+    assert "NoSuchBucket" in attempt("third", "nothing")
+    assert "SignatureDoesNotMatch" in attempt("third", "first", STONECROP_SOURCE_SECRET_KEY="another-secret")
+    other = json.loads(run(new, "admin", "account", "create", "other", "--json"))
+    assert "AccessDenied" in attempt("third", "first", AWS_ACCESS_KEY_ID=other["access_key"], AWS_SECRET_ACCESS_KEY=other["secret_key"])
+    assert "third" not in str(new.client().list_buckets())
+
+
+def test_no_redirection_is_followed(new):
+    asked = []
+
+    class Redirecting(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            asked.append(self.path)
+            self.send_response(307)
+            self.send_header("Location", "/elsewhere")
+            self.end_headers()
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Redirecting) as mock:
+        threading.Thread(target=mock.serve_forever, daemon=True).start()
+        printed = run(new, "admin", "bucket", "shadow", "moved", "--from", f"http://127.0.0.1:{mock.server_port}/moved", code=1)
+        mock.shutdown()
+    assert "307" in printed and asked == ["/moved?versioning"]
