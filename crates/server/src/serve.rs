@@ -17,7 +17,8 @@ use iam::{Account, Credential};
 use identity::Directory;
 use provision::Plan;
 use s3::{Frontend, Limits, Peer};
-use store::{Maintenance, StoreConfig};
+use shadow::OldStores;
+use store::{Maintenance, Store, StoreConfig};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_rustls::TlsAcceptor;
@@ -133,6 +134,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let Opened { env, stack, directories, pair, origin, token, directory } = opened;
     let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
+    let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities);
     let frontend = Frontend::new(
         env.clone(),
         stack.store.clone(),
@@ -140,7 +142,8 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
     );
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
-    let state = admin_state(&stack, directory.clone(), &frontend, address, &metrics, certificates.as_ref());
+    let state =
+        admin_state(&stack, (directory.clone(), old_stores), &frontend, address, &metrics, certificates.as_ref());
     let commands = operator_routes(&frontend, state.clone());
     let commands = browser::with_console(&env, &config, frontend.clone(), logins, commands, address);
     let history = keep_history(&env, &state);
@@ -169,6 +172,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let (shutdown, answered) = (CancellationToken::new(), CancellationToken::new());
     tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resources");
     let uses = note_uses(&env, directory, &shutdown);
+    let shadows = sweep_shadows(&env, stack.store.clone(), &shutdown);
     let logs = deliver_logs(&env, frontend, &shutdown, &answered);
     if let Some(certificates) = certificates {
         let following = certificates.follow(env.clone(), directories, shutdown.clone());
@@ -200,6 +204,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     observers.stop().await?;
     logs.join().await?;
     uses.join().await?;
+    shadows.join().await?;
     let closed = stack.close().await;
     if let Some(failure) = failed {
         return Err(failure).context("this node can serve nobody any more: start it again");
@@ -215,7 +220,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
 
 fn admin_state(
     stack: &Stack,
-    directory: Arc<Directory>,
+    (directory, old_stores): (Arc<Directory>, Arc<OldStores>),
     frontend: &Arc<Frontend>,
     s3_address: SocketAddr,
     metrics: &Metrics,
@@ -233,6 +238,7 @@ fn admin_state(
     AdminState {
         cluster,
         store,
+        old_stores,
         maintenance: stack.maintenance.clone(),
         directory,
         trace,
@@ -384,6 +390,13 @@ fn note_uses(env: &Env, directory: Arc<Directory>, shutdown: &CancellationToken)
         }
     };
     env.spawn.task("uses of access keys", Box::pin(uses))
+}
+
+/// Copies what shadows lack until the server shuts down.
+fn sweep_shadows(env: &Env, store: Store, shutdown: &CancellationToken) -> env::Task {
+    let shutdown = shutdown.clone();
+    let sweep = async move { shutdown.run_until_cancelled(store.shadows().sweep()).await.unwrap_or_default() };
+    env.spawn.task("shadows", Box::pin(sweep))
 }
 
 /// Delivers the logs of buckets until the server shuts down, and what is left of them once its last request is

@@ -33,9 +33,14 @@ impl Element {
         document.filter(|element| element.name == root).ok_or_else(|| ErrorCode::MalformedXml.into())
     }
 
-    /// All children with their names, in order.
-    pub fn entries(&self) -> impl Iterator<Item = (&str, &Element)> {
-        self.children.iter().map(|child| (child.name.as_str(), child))
+    /// Its name, without a namespace prefix.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// All children, in order.
+    pub fn all_children(&self) -> &[Element] {
+        &self.children
     }
 
     /// All children called `name`, in order.

@@ -21,7 +21,10 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         AdminCommand::Activity => activity::of(&read(answer)?),
         AdminCommand::Certificates => activity::certificates(&read(answer)?),
         AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(answer)?.token),
-        AdminCommand::Trace(_) | AdminCommand::Speedtest(_) | AdminCommand::Identity(_) => {
+        AdminCommand::Trace(_)
+        | AdminCommand::Speedtest(_)
+        | AdminCommand::Identity(_)
+        | AdminCommand::Bucket(BucketAction::Shadow(_)) => {
             unreachable!("they print for themselves")
         }
         AdminCommand::Account(action) => account(action, answer)?,

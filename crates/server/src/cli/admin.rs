@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{CONNECTION, IdentityCommand, Signing};
+use super::{CONNECTION, IdentityCommand, ShadowArguments, Signing};
 
 const ADMIN_URL: &str = "http://127.0.0.1:9001";
 
@@ -314,6 +314,8 @@ pub(crate) enum UpgradeAction {
 pub(crate) enum BucketAction {
     /// All buckets with what they hold, exact at this moment.
     List(Watch),
+    /// Have it answer for a bucket of an old store at once, and take the objects over meanwhile.
+    Shadow(ShadowArguments),
     /// Show how much it may hold and holds, or set how much it may.
     Quota {
         /// Its name.

@@ -8,6 +8,7 @@ mod identities;
 mod key;
 mod login;
 mod server;
+mod shadow;
 mod shell;
 
 use std::ffi::OsString;
@@ -28,6 +29,7 @@ pub(crate) use identities::{AccessKeyAction, GroupAction, Holder, IdentityComman
 pub(crate) use key::{KeyAction, KeyArguments};
 pub(crate) use login::LoginArguments;
 pub(crate) use server::ServerArguments;
+pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
     AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
     RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,

@@ -58,8 +58,8 @@ impl Listing {
     async fn read(call: Call<'_>, root: &str) -> Result<Self> {
         let page = call.with(&[("encoding-type", "url")]).xml(root).await?;
         let mut entries = Vec::new();
-        for (name, entry) in page.entries() {
-            let (kind, key) = match name {
+        for entry in page.all_children() {
+            let (kind, key) = match entry.name() {
                 "CommonPrefixes" => (Kind::Folder, entry.at("Prefix")),
                 "Contents" | "Version" => (Kind::Object, entry.at("Key")),
                 "DeleteMarker" => (Kind::DeleteMarker, entry.at("Key")),

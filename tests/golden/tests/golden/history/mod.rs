@@ -7,6 +7,7 @@
 mod buckets;
 mod objects;
 mod past;
+mod replicas;
 mod upkeep;
 mod uploads;
 mod writer;
