@@ -163,6 +163,7 @@ pub(crate) fn bucket() -> impl Strategy<Value = BucketRecord> {
                 lock,
                 quota,
                 lifecycle,
+                shadow: lifecycle.map(Hlc::next),
                 copied,
                 snapshot_of,
                 origin,

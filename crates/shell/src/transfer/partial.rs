@@ -135,14 +135,14 @@ mod tests {
         let part = |text: &'static str| [Bytes::from(text)];
         let partial = Partial::open(&target).unwrap();
         assert_eq!(partial.resume("etag", 6, 2).unwrap(), [false, false]);
-        partial.write_part(&part("abc"), &(0..3), 0, 6).unwrap();
+        partial.write(&part("abc"), 0).and_then(|()| partial.note_part(0, 6)).unwrap();
         assert_eq!(Partial::open(&target).err().unwrap().kind(), io::ErrorKind::ResourceBusy);
         drop(partial);
 
         let partial = Partial::open(&target).unwrap();
         assert_eq!(partial.resume("etag", 6, 2).unwrap(), [true, false]);
         assert_eq!(partial.read(&(0..3)).unwrap(), b"abc");
-        partial.write_part(&part("def"), &(3..6), 1, 6).unwrap();
+        partial.write(&part("def"), 3).and_then(|()| partial.note_part(1, 6)).unwrap();
         assert!(!env.files.exists(&target).unwrap(), "no name before the end");
         partial.finish(&env, 6, UnixMillis(1_000_000)).unwrap();
         let found = UserFiles.stat(&target).unwrap();
@@ -150,7 +150,7 @@ mod tests {
 
         let partial = Partial::open(&target).unwrap();
         partial.resume("etag", 6, 2).unwrap();
-        partial.write_part(&part("abc"), &(0..3), 0, 6).unwrap();
+        partial.write(&part("abc"), 0).and_then(|()| partial.note_part(0, 6)).unwrap();
         assert_eq!(partial.resume("other", 6, 2).unwrap(), [false, false]);
         assert_eq!(partial.read(&(0..3)).unwrap(), [0, 0, 0]);
     }
