@@ -83,7 +83,9 @@ impl Nemesis {
     /// Does what is due. Call it between any two steps.
     pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>) {
         let now = sim.elapsed();
-        self.power.act(sim, &mut self.network);
+        let bereft =
+            if let Harm::Done { machine, harm: Trouble::Replaced, .. } = self.harm { Some(machine) } else { None };
+        self.power.act(sim, &mut self.network, bereft);
         match self.harm {
             Harm::None { until, rotten }
                 if self.harms_disks && until <= now && self.bears_harm_since(until, rotten) =>
@@ -134,8 +136,12 @@ impl Nemesis {
             Trouble::Hung,
             Trouble::Full,
             Trouble::Missing,
-            // Without its only disk a machine has forgotten who it is.
-            if machine.has_other_disks() { Trouble::Replaced } else { Trouble::Rot },
+            // Without its only working disk a machine has forgotten who it is.
+            if machine.has_other_disks() && !self.power.fails_syncs_of(number) {
+                Trouble::Replaced
+            } else {
+                Trouble::Rot
+            },
         ]);
         let files = machine.files();
         let until = now + self.dice.millis(200, if harm == Trouble::Hung { HUNG_MILLIS } else { 6000 });

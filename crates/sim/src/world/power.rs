@@ -62,11 +62,17 @@ impl PowerNemesis {
         Self { machines, history, upgrading, dice, clocks: Clocks::new(!seed), state }
     }
 
-    /// Does what is due.
-    pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>, network: &mut NetworkNemesis) {
+    /// Whether all syncs of this machine fail now.
+    pub(super) fn fails_syncs_of(&self, number: usize) -> bool {
+        matches!(self.state, State::Going { machine, stop: Stop::FailedSyncs, .. } if machine == number)
+    }
+
+    /// Does what is due. The machine `bereft` has just lost a disk for good: if its others failed too, no copy of its
+    /// log would be known to be complete.
+    pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>, network: &mut NetworkNemesis, bereft: Option<usize>) {
         let now = sim.elapsed();
         match self.state {
-            State::Fine { until } if until <= now => self.state = self.plan_stop(now),
+            State::Fine { until } if until <= now => self.state = self.plan_stop(now, bereft),
             State::Going { machine, stop, until } if self.machines[machine].files().has_crashed() || until <= now => {
                 self.stop(sim, machine, stop);
                 let millis_max =
@@ -114,10 +120,11 @@ impl PowerNemesis {
         self.clocks.relent(&self.machines);
     }
 
-    fn plan_stop(&self, now: Duration) -> State {
+    fn plan_stop(&self, now: Duration, bereft: Option<usize>) -> State {
         let machine = self.pick_machine();
         let files = self.machines[machine].files();
-        let stop = self.dice.pick(&[Stop::Kill, Stop::PowerCut, Stop::PowerCut, Stop::FailedSyncs]);
+        let worst = if bereft == Some(machine) { Stop::Kill } else { Stop::FailedSyncs };
+        let stop = self.dice.pick(&[Stop::Kill, Stop::PowerCut, Stop::PowerCut, worst]);
         let span = if stop == Stop::FailedSyncs {
             files.fail_syncs();
             self.dice.millis(10, 150)
