@@ -3,7 +3,7 @@
 //! One node with one disk in the temporary directory (`TMPDIR`), called as the front door calls it. Buckets are filled by
 //! commands to the metadata, with empty objects: requests would take an hour. Prints Markdown tables.
 //!
-//! `cargo bench --package benches --bench past [-- 100000 10000000 put copy year]`
+//! `cargo bench --package benches --bench past [-- 100000 10000000 put copy year year-rewriting]`
 
 #![expect(clippy::unwrap_used, reason = "a benchmark that cannot run has nothing to say")]
 

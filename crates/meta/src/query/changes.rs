@@ -4,7 +4,7 @@
 //! Current objects are compared by what [`CopyKey`](crate::command::CopyKey) takes along: content, metadata, tags,
 //! encryption and annotations. Time, version id, access control list and lock make no difference.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::{annotations, object_without_body};
@@ -12,7 +12,7 @@ use crate::command::ObjectBase;
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::record::ObjectRecord;
-use crate::view::{BucketId, TreeId, View};
+use crate::view::{BucketId, Difference, TreeId, View, decode};
 
 /// Which keys to compare.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,17 +66,17 @@ pub fn differ(view: &dyn View, before: BucketId, after: BucketId) -> Result<bool
 ///
 /// [`crate::Error`] when the state cannot be read.
 pub fn changed_keys(view: &dyn View, sides: [BucketId; 2], selection: &KeySelection) -> Result<ChangePage> {
-    let (keys, next) = match selection {
-        KeySelection::Key(key) => (vec![key.clone()], None),
+    let (touched, next) = match selection {
+        KeySelection::Key(key) => (vec![(key.clone(), None)], None),
         KeySelection::Page { prefix, after, limit } => {
-            let keys = touched_keys(view, sides, prefix, after.as_deref(), *limit)?;
-            let next = keys.last().filter(|_| keys.len() == *limit).cloned();
-            (keys, next)
+            let touched = touched_keys(view, sides, prefix, after.as_deref(), *limit)?;
+            let next = touched.last().filter(|_| touched.len() == *limit).map(|(key, _)| key.clone());
+            (touched, next)
         }
     };
     let mut changes = Vec::new();
-    for key in keys {
-        changes.extend(compare(view, sides, key)?);
+    for (key, records) in touched {
+        changes.extend(compare(view, sides, key, records)?);
     }
     Ok(ChangePage { changes, next })
 }
@@ -87,29 +87,30 @@ pub fn changed_keys(view: &dyn View, sides: [BucketId; 2], selection: &KeySelect
 ///
 /// [`crate::Error`] when the state cannot be read.
 pub fn is_same_key(view: &dyn View, sides: [BucketId; 2], key: &str) -> Result<bool> {
-    Ok(compare(view, sides, key.to_owned())?.is_none())
+    Ok(compare(view, sides, key.to_owned(), None)?.is_none())
 }
 
-/// The first `limit` keys of which the current record or any annotation differs.
+/// The first `limit` keys of which the current record or any annotation differs; with the records if these do.
 fn touched_keys(
     view: &dyn View,
     sides: [BucketId; 2],
     prefix: &str,
     after: Option<&str>,
     limit: usize,
-) -> Result<Vec<String>> {
+) -> Result<Vec<(String, Option<Difference>)>> {
     let start = after.map(|after| format!("{after}\0")).filter(|start| prefix < start.as_str());
     let range = |tree_key: fn(&str) -> Vec<u8>| -> Range<Vec<u8>> {
         let end = keys::prefix_end(tree_key(prefix)).expect("the kind bytes of objects are not the last");
         tree_key(start.as_deref().unwrap_or(prefix))..end
     };
-    let mut touched = BTreeSet::new();
-    for range in [range(keys::object), range(keys::annotation_prefix)] {
-        let mut of_range = BTreeSet::new();
+    let mut touched = BTreeMap::new();
+    for range in [range(keys::annotation_prefix), range(keys::object)] {
+        let mut of_range = BTreeMap::new();
         for found in view.diff(TreeId::Objects(sides[0]), TreeId::Objects(sides[1]), range)? {
-            let tree_key = found?.key;
-            let key = keys::parse_object(&tree_key).or_else(|| Some(keys::parse_annotation(&tree_key)?.0));
-            of_range.insert(key.ok_or(Error::Inconsistent("malformed key of an object"))?);
+            let found = found?;
+            let key = keys::parse_object(&found.key).or_else(|| Some(keys::parse_annotation(&found.key)?.0));
+            let records = keys::is_object(&found.key).then_some(found);
+            of_range.insert(key.ok_or(Error::Inconsistent("malformed key of an object"))?, records);
             if limit <= of_range.len() {
                 break;
             }
@@ -119,8 +120,20 @@ fn touched_keys(
     Ok(touched.into_iter().take(limit).collect())
 }
 
-fn compare(view: &dyn View, [first, second]: [BucketId; 2], key: String) -> Result<Option<ChangedKey>> {
-    let (before, after) = (object_without_body(view, first, &key)?, object_without_body(view, second, &key)?);
+fn compare(
+    view: &dyn View,
+    [first, second]: [BucketId; 2],
+    key: String,
+    records: Option<Difference>,
+) -> Result<Option<ChangedKey>> {
+    let (before, after) = match records {
+        Some(Difference { key, before, after }) => {
+            let decoded =
+                |side, value: Option<_>| value.map(|value| decode(TreeId::Objects(side), &key, &value)).transpose();
+            (decoded(first, before)?, decoded(second, after)?)
+        }
+        None => (object_without_body(view, first, &key)?, object_without_body(view, second, &key)?),
+    };
     let is_same = match (&before, &after) {
         (None, None) => true,
         (Some(before), Some(after)) if is_alike(before, after) && before.annotations == 0 => true,
