@@ -42,7 +42,7 @@ impl Upgrading {
 
     /// That of a world that has the newest level from the beginning.
     pub(super) fn finished() -> Self {
-        Self { begins_older: false, ..Self::new(0) }
+        Self { first: HIGHEST, ..Self::new(0) }
     }
 
     /// Whether there is anything to upgrade.

@@ -21,8 +21,8 @@ pub(crate) trait Xml {
 impl Xml for Element {
     fn all(&self, path: &str) -> Vec<&Element> {
         path.split_terminator('/').fold(vec![self], |parents, step| {
-            let children = parents.into_iter().flat_map(Element::entries);
-            children.filter(|(name, _)| step == "*" || step == *name).map(|(_, child)| child).collect()
+            let children = parents.into_iter().flat_map(Element::all_children);
+            children.filter(|child| step == "*" || step == child.name()).collect()
         })
     }
 }
