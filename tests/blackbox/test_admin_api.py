@@ -6,7 +6,7 @@ import os
 import pytest
 
 from forgery import HTTP, SIGNERS, request
-from stonecrop import Server, admin
+from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin
 
 QUESTIONS = {
     "cluster": "info", "table": "table", "upgrade": "upgrade", "heal": "heal", "rebalance": "rebalance", "scrub": "scrub",
@@ -18,7 +18,10 @@ QUESTIONS = {
 def own(tmp_path_factory):
     """A server of its own: accounts and disks are made in it."""
     server = Server(tmp_path_factory.mktemp("admin-api"), disks=2).start()
-    server.client().create_bucket(Bucket="kept")
+    server.client().create_bucket(Bucket="former")
+    source = {"from": f"{server.endpoint}/former", "access_key": ACCESS_KEY, "secret_key": SECRET_KEY}
+    assert ask(server, "PUT", "/admin/v2/buckets/kept/shadow", source)[0] == 200
+    assert ask(server, "DELETE", "/admin/v2/buckets/kept/shadow")[0] == 200
     yield server
     server.stop()
 
