@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use env::Env;
-use foca::{Foca, Identity, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
+use foca::{Codec, Foca, Header, Identity, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -38,8 +38,7 @@ const ANNOUNCE_PERIOD: Duration = Duration::from_secs(2);
 const START_GRACE: Duration = Duration::from_secs(8);
 
 /// What a node adds to its generation when others hold it for dead: a day. A life's generation is the wall clock of its
-/// start in milliseconds, and a clock that has been set back must not make the next life look older than the one
-/// before.
+/// start in milliseconds, which may have been set back; by more than this, [`outlive`] makes up for.
 const GENERATION_STEP: u64 = 24 * 3600 * 1000;
 
 /// One life of a node's process.
@@ -65,6 +64,8 @@ impl Identity for Life {
         adversary.generation < self.generation
     }
 }
+
+type Swim = Foca<Life, PostcardCodec, ChaCha8Rng, NoCustomBroadcast>;
 
 /// What foca wants done after a step.
 #[derive(Default)]
@@ -112,7 +113,7 @@ pub(crate) struct Liveness {
     members: watch::Receiver<BTreeSet<NodeId>>,
     down: watch::Sender<BTreeSet<NodeId>>,
     received: mpsc::Receiver<Bytes>,
-    foca: Foca<Life, PostcardCodec, ChaCha8Rng, NoCustomBroadcast>,
+    foca: Swim,
     /// Ordered by when they are due, on the monotonic clock.
     timers: BTreeMap<(Duration, u64), Timer<Life>>,
     timer_count: u64,
@@ -199,7 +200,9 @@ impl Liveness {
 
     async fn receive(&mut self, data: &[u8]) {
         let mut effects = Effects::default();
-        if let Err(error) = self.foca.handle_data(data, &mut effects) {
+        let handled =
+            outlive(&mut self.foca, data, &mut effects).and_then(|()| self.foca.handle_data(data, &mut effects));
+        if let Err(error) = handled {
             tracing::debug!(%error, "a gossip message made no sense");
         }
         let now = self.env.clock.monotonic();
@@ -220,7 +223,7 @@ impl Liveness {
         let members = self.members.borrow().clone();
         for node in members {
             if node != self.node && !self.up.contains(&node) {
-                let greeted = self.foca.announce(Life { node: node.0, generation: 0 }, &mut *effects);
+                let greeted = self.foca.announce(last_life(&self.foca, node), &mut *effects);
                 if let Err(error) = greeted {
                     tracing::debug!(%error, "a node could not be greeted");
                 }
@@ -275,6 +278,24 @@ impl Liveness {
     }
 }
 
+/// The life of `node` that is known here, dead or alive. A greeting names it, so that the node can [`outlive`] it.
+fn last_life(foca: &Swim, node: NodeId) -> Life {
+    let known = foca.iter_membership_state().map(|member| member.id()).find(|life| life.node == node.0);
+    known.cloned().unwrap_or(Life { node: node.0, generation: 0 })
+}
+
+/// Takes a generation above that of an earlier life for which `message` is meant. After a start with a clock that is
+/// far behind, the others would otherwise take all that this node says for an echo of the past.
+fn outlive(foca: &mut Swim, message: &[u8], effects: &mut Effects) -> Result<(), foca::Error> {
+    let own = foca.identity();
+    match Codec::<Life>::decode_header(&mut PostcardCodec, message) {
+        Ok(Header { dst, .. }) if dst.node == own.node && own.generation < dst.generation => {
+            foca.change_identity(Life { generation: dst.generation.saturating_add(1), ..dst }, effects)
+        }
+        _ => Ok(()),
+    }
+}
+
 fn config() -> foca::Config {
     foca::Config {
         probe_period: Duration::from_secs(1),
@@ -290,7 +311,7 @@ fn config() -> foca::Config {
 
 #[cfg(test)]
 mod tests {
-    use foca::{Header, Member, Message, State};
+    use foca::{Member, Message, State};
 
     use super::*;
 
@@ -308,6 +329,19 @@ mod tests {
         one.announce(life(2), &mut asked).unwrap();
         other.handle_data(&asked.messages[0].1, &mut answered).unwrap();
         [asked, answered].into_iter().flat_map(|effects| effects.messages).map(|(_, message)| message).collect()
+    }
+
+    #[test]
+    fn a_node_that_starts_in_1970_is_up_after_the_next_greeting() {
+        let [mut one, mut other] = [life(1), Life { node: 2, generation: 5 }]
+            .map(|life| Foca::new(life, config(), ChaCha8Rng::from_seed([7; 32]), PostcardCodec));
+        one.apply_many([Member::new(life(2), 0, State::Down)].into_iter(), false, &mut Effects::default()).unwrap();
+        let [mut asked, mut answered, mut heard] = [(); 3].map(|()| Effects::default());
+        one.announce(last_life(&one, NodeId(2)), &mut asked).unwrap();
+        outlive(&mut other, &asked.messages[0].1, &mut answered).unwrap();
+        other.handle_data(&asked.messages[0].1, &mut answered).unwrap();
+        one.handle_data(&answered.messages[0].1, &mut heard).unwrap();
+        assert_eq!(heard.up, [NodeId(2)]);
     }
 
     #[test]
