@@ -376,7 +376,7 @@ def test_copied_parts_and_copies_of_multipart_objects_share_shards_too(make_serv
     s3.create_bucket(Bucket="one")
     s3.put_object(Bucket="one", Key="piece", Body=piece, ChecksumAlgorithm="CRC32")
     upload = {"Bucket": "one", "Key": "twice"}
-    upload["UploadId"] = s3.create_multipart_upload(**upload, ChecksumAlgorithm="CRC32")["UploadId"]
+    upload["UploadId"] = s3.create_multipart_upload(**upload, ChecksumAlgorithm="CRC32", ChecksumType="FULL_OBJECT")["UploadId"]
     parts = []
     for number, more in [(1, {}), (2, {"CopySourceRange": f"bytes=0-{len(piece) - 1}"})]:
         part = s3.upload_part_copy(**upload, PartNumber=number, CopySource="one/piece", **more)["CopyPartResult"]

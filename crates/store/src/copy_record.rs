@@ -114,10 +114,8 @@ fn is_stored_alike(source: &ObjectRecord, request: &CopyRequest) -> bool {
     let has_room = source.parts.len() < usize::from(PART_NUMBER_MAX);
     let is_plain = source.encryption.is_none() && request.protection.is_none();
     let keeps_checksum = source.checksum.as_ref().is_some_and(|checksum| {
-        // Who names an algorithm gets a checksum of the whole, also where the source has one of parts.
-        request
-            .checksum_algorithm
-            .is_none_or(|asked| (asked, ChecksumKind::FullObject) == (checksum.algorithm(), checksum.kind()))
+        checksum.kind() == ChecksumKind::FullObject
+            && request.checksum_algorithm.is_none_or(|asked| asked == checksum.algorithm())
     });
     let is_bare = source.annotations == 0 || matches!(request.annotations, AnnotationDirective::Exclude);
     let has_tags = request.expected_tags.as_ref().is_none_or(|expected| *expected == source.tags);
