@@ -1,7 +1,7 @@
 //! What snapshots, forks, restores, diffs and copies cost, in a small bucket and in a large one, and over a year.
 //!
-//! One node with one disk in the temporary directory (`TMPDIR`), called as the front door calls it. Buckets are filled by
-//! commands to the metadata, with empty objects: requests would take an hour. Prints Markdown tables.
+//! One node with one disk in the temporary directory (`TMPDIR`), called as the front door calls it. Buckets are filled
+//! by commands to the metadata, with empty objects: requests would take an hour. Prints Markdown tables.
 //!
 //! `cargo bench --package benches --bench past [-- 100000 10000000 put copy year year-rewriting]`
 

@@ -1,7 +1,7 @@
 //! The names of buckets that were deleted while they had snapshots (decision 0021).
 //!
-//! Such a bucket stays, empty and closed, until its last snapshot is gone. It is then called `deleted_NAME_ID`, which no
-//! bucket can be created as: S3 allows no underscore. Its own name is free at once.
+//! Such a bucket stays, empty and closed, until its last snapshot is gone. It is then called `deleted_NAME_ID`, which
+//! no bucket can be created as: S3 allows no underscore. Its own name is free at once.
 
 use crate::view::BucketId;
 

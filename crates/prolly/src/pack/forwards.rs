@@ -1,8 +1,8 @@
 //! Emptying packs without changing an address (decision 0020).
 //!
 //! A page that gets a new address has all pages above it rewritten, in every snapshot that shares it. So a pack that
-//! takes frames over lists the addresses that they had, and reads are forwarded. A frame keeps its first address however
-//! often it moves: there are no chains, and a list goes with its pack.
+//! takes frames over lists the addresses that they had, and reads are forwarded. A frame keeps its first address
+//! however often it moves: there are no chains, and a list goes with its pack.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

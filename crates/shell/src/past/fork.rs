@@ -24,7 +24,8 @@ impl Past {
         self.output.tell(&event, || format!("made {} as a fork of {}", fork.shown(), source.shown()))
     }
 
-    /// Gives `target` what has changed in a fork. `conflicts` is `source`, `target`, `newest`, or one of the two buckets.
+    /// Gives `target` what has changed in a fork. `conflicts` is `source`, `target`, `newest`, or one of the two
+    /// buckets.
     ///
     /// # Errors
     ///

@@ -49,7 +49,7 @@ impl Past<'_> {
     }
 
     /// As [`Past::held`], but rougher, not quite up to date, and cheap enough for every refused request.
-    pub async fn held_lately(self) -> Arc<[Held]> {
+    pub async fn held_cached(self) -> Arc<[Held]> {
         // Held while counting, so that one counts for all.
         let mut last = self.held.last.lock().await;
         let begun = self.held.clock.monotonic();

@@ -101,7 +101,8 @@ impl Schedule {
         (!rules.is_empty() && words.len() <= WORD_COUNT_MAX).then(|| Self { text: words.join(" "), rules, lock_millis })
     }
 
-    /// The schedule of a bucket: its own, or else the `default`. That is not for forks, which are to leave nothing behind.
+    /// The schedule of a bucket: its own, or else the `default`. That is not for forks, which are to leave nothing
+    /// behind.
     pub(crate) fn of(view: &dyn View, bucket: BucketId, default: Option<&Self>) -> meta::Result<Option<Self>> {
         let Some(record) = query::bucket_by_id(view, bucket)? else { return Ok(None) };
         let Some(stored) = query::bucket_configuration(view, bucket, Self::KIND)? else {
