@@ -11,6 +11,7 @@
 //! | 2 | 0.2 | the command `RaiseLevel`; field 6 of the state record; what has certainly passed, in entries of the log |
 //! | 3 | 0.3 | manifests in the index by write; snapshots, restores and forks of buckets; copies of records |
 //! | 4 | 0.4 | lasting addresses of pages; snapshots of deleted buckets; parts that share a write; replicas and shadows |
+//! | 5 | 0.5 | change feeds |
 //!
 //! The first change after a release adds a level: a row here, and [`HIGHEST`]. Further ones join its row until that
 //! release is published; then the row never changes. How each kind of change is made, `docs/formats/compatibility.md`
@@ -35,7 +36,7 @@ pub type Level = u16;
 pub const FIRST: Level = 1;
 
 /// The highest level that this release reaches.
-pub const HIGHEST: Level = 4;
+pub const HIGHEST: Level = 5;
 
 /// From this level on, a manifest belongs to its write and is kept in the index by write: any number of records may
 /// name it, in trees that are copies of each other. What these records say of it themselves is how it was when it was
