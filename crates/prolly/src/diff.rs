@@ -130,6 +130,7 @@ impl Diff {
 
     fn step(&mut self) -> Result<Option<Change>> {
         loop {
+            self.skip_equal();
             match (self.before.next(), self.after.next()) {
                 (Next::End, Next::End) => return Ok(None),
                 (Next::Page(left, _), Next::Page(right, _)) if left.hash == right.hash => {
@@ -160,6 +161,18 @@ impl Diff {
                     }
                 }
             }
+        }
+    }
+
+    /// Passes over equal records or children of the two pages at hand: most of them, where few keys have changed.
+    fn skip_equal(&mut self) {
+        while let (Some((left, i)), Some((right, j))) = (self.before.steps.last_mut(), self.after.steps.last_mut())
+            && let count @ 1.. = left.count_equal(*i, right, *j)
+        {
+            // The last of them may end a page.
+            (*i, *j) = (*i + count - 1, *j + count - 1);
+            self.before.skip();
+            self.after.skip();
         }
     }
 

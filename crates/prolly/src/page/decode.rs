@@ -102,21 +102,18 @@ fn check_payload(level: u8, spilled: bool, payload: &[u8]) -> std::result::Resul
 
 /// Checks that keys ascend, that the prefix is as long as it can be, and the page's weight.
 fn check_keys(page: &Page) -> std::result::Result<(), &'static str> {
-    let (mut previous, mut key) = (page.key(0), Vec::new());
-    let first_suffix = previous[page.prefix().len()..].to_vec();
-    let mut weight = previous.len() + page.payload(0).len();
-    for index in 1..page.count() {
-        key.clear();
-        page.push_key(index, &mut key);
-        if key <= previous {
+    let first = page.suffix_order(0);
+    let (mut last, mut weight) = (first, 0);
+    for index in 0..page.count() {
+        let suffix @ (.., suffix_length) = page.suffix_order(index);
+        if 0 < index && suffix <= last {
             return Err("keys do not ascend");
         }
-        weight += key.len() + page.payload(index).len();
-        std::mem::swap(&mut previous, &mut key);
+        weight += page.prefix().len() + suffix_length + page.payload(index).len();
+        last = suffix;
     }
-    let last_suffix = &previous[page.prefix().len()..];
-    let prefix_is_longest =
-        if page.count == 1 { first_suffix.is_empty() } else { first_suffix.first() != last_suffix.first() };
+    let [first_byte, last_byte] = [first, last].map(|(head, _, length)| (0 < length).then_some(head[0]));
+    let prefix_is_longest = if page.count == 1 { first_byte.is_none() } else { first_byte != last_byte };
     if !prefix_is_longest {
         return Err("the prefix could be longer");
     }

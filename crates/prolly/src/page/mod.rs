@@ -182,6 +182,23 @@ impl Page {
         record.split_at(suffix_length.saturating_sub(HEAD_SIZE))
     }
 
+    /// The key of record `index` without the prefix, as something that sorts like it. Heads are padded with zeroes, so
+    /// where heads and what follows them are equal the shorter key comes first.
+    fn suffix_order(&self, index: usize) -> (&[u8; HEAD_SIZE], &[u8], usize) {
+        let (suffix_length, _, record) = self.record(index);
+        (&self.heads()[index], Self::split_record(suffix_length, record).0, suffix_length)
+    }
+
+    /// How many records from `start` on are known to equal those of `other` from `other_start` on, without putting
+    /// their keys together: none if the prefixes differ.
+    pub(crate) fn count_equal(&self, start: usize, other: &Page, other_start: usize) -> usize {
+        if self.level != other.level || self.prefix() != other.prefix() {
+            return 0;
+        }
+        let pairs = (start..self.count()).zip(other_start..other.count());
+        pairs.take_while(|&(i, j)| self.heads()[i] == other.heads()[j] && self.record(i) == other.record(j)).count()
+    }
+
     /// Appends the whole key of record `index`.
     pub(crate) fn push_key(&self, index: usize, out: &mut Vec<u8>) {
         out.extend_from_slice(self.prefix());
