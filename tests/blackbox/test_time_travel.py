@@ -233,6 +233,17 @@ def test_a_diff_shows_renames(run, s3, bucket):
     assert run("diff", "--renames", f"{bucket}--at-good/a/", f"{bucket}/a/", code=1) == "renamed   a/large -> a/new\nreplaced  a/small\n"
 
 
+def test_own_usage_of_a_fork_leaves_out_what_it_has_inherited(run, s3, bucket):
+    fork = f"{bucket}-fork"
+    write(s3, bucket, {"kept": b"1", "tagged": b"22", "a/replaced": b"333", "a/deleted": b"4444"})
+    run("fork", bucket, fork)
+    write(s3, fork, {"a/replaced": bytes(10), "a/deleted": None, "new": bytes(100)})
+    s3.put_object_tagging(Bucket=fork, Key="tagged", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    assert [(row["size"], row["objects"]) for row in run.json("du", "--own", "--depth", "1", fork)] == [(10, 1), (110, 2)]
+    assert [row["size"] for row in run.json("du", "--own", f"{fork}/a")] == [10]
+    run("du", "--own", bucket, code=1)
+
+
 def test_a_schedule_takes_and_deletes_snapshots_and_others_expire(run, s3, bucket):
     def held():
         """What each snapshot has; `None` if one is deleted meanwhile."""

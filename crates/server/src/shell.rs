@@ -107,6 +107,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Re
             shell.head(&own.places, own.lines, own.version_id.as_deref()).await?;
         }
         ShellCommand::Stat(With { own, .. }) => shell.stat(&own.places, own.version_id.as_deref()).await?,
+        ShellCommand::Du(With { own, .. }) if own.is_own => shell.past().own_usage(&own.places, own.depth).await?,
         ShellCommand::Du(With { own, .. }) => shell.usage(&own.places, own.depth).await?,
         ShellCommand::Put(With { own, .. }) => {
             let (target, source) = own.places.split_last().ok_or(shell::Error::Usage("name the object to write"))?;

@@ -9,7 +9,7 @@ use crate::place::Place;
 use crate::sync::bucket_or_folder;
 use crate::text::{count, printable, size};
 use crate::tree::Leaves;
-use crate::{Result, Shell};
+use crate::{Output, Result, Shell};
 
 #[derive(Default, Serialize)]
 struct Usage<'a> {
@@ -28,28 +28,48 @@ impl Shell {
     pub async fn usage(&self, places: &[String], depth: usize) -> Result<()> {
         for place in places {
             let place = bucket_or_folder(Place::parse(&self.services, place)?)?;
-            let mut folders: BTreeMap<String, (u64, u64)> = BTreeMap::from([(String::new(), (0, 0))]);
+            let mut folders = FolderSizes::new(depth);
             let mut leaves = Leaves::of(&self.env, &place);
             while let Some(found) = leaves.next().await {
                 match found {
-                    Ok(leaf) => {
-                        for folder in above(&leaf.name, depth) {
-                            let (bytes, objects) = folders.entry(folder.to_owned()).or_default();
-                            (*bytes, *objects) = (*bytes + leaf.size, *objects + 1);
-                        }
-                    }
+                    Ok(leaf) => folders.add(&leaf.name, leaf.size),
                     Err(error) if error.is_of_one_file() => self.output.fail(&error),
                     Err(error) => return Err(error),
                 }
             }
-            // The whole comes last, as it does with `du`.
-            for (folder, (bytes, objects)) in folders.into_iter().rev() {
-                let shown = if folder.is_empty() { place.shown() } else { inside(&place, &folder).shown() };
-                let usage = Usage { status: "success", prefix: &shown, size: bytes, objects };
-                self.output.tell(&usage, || {
-                    format!("{:>10}  {:>15}  {}", size(bytes), count(objects, "object"), printable(&shown))
-                })?;
-            }
+            folders.tell(&self.output, &place)?;
+        }
+        Ok(())
+    }
+}
+
+/// Bytes and objects of a folder, and of those in it.
+pub(crate) struct FolderSizes {
+    depth: usize,
+    folders: BTreeMap<String, (u64, u64)>,
+}
+
+impl FolderSizes {
+    pub(crate) fn new(depth: usize) -> Self {
+        Self { depth, folders: BTreeMap::from([(String::new(), (0, 0))]) }
+    }
+
+    /// Counts an object by its name within the folder.
+    pub(crate) fn add(&mut self, name: &str, size: u64) {
+        for folder in above(name, self.depth) {
+            let (bytes, objects) = self.folders.entry(folder.to_owned()).or_default();
+            (*bytes, *objects) = (*bytes + size, *objects + 1);
+        }
+    }
+
+    pub(crate) fn tell(self, output: &Output, place: &Place) -> Result<()> {
+        // The whole comes last, as it does with `du`.
+        for (folder, (bytes, objects)) in self.folders.into_iter().rev() {
+            let shown = if folder.is_empty() { place.shown() } else { inside(place, &folder).shown() };
+            let usage = Usage { status: "success", prefix: &shown, size: bytes, objects };
+            output.tell(&usage, || {
+                format!("{:>10}  {:>15}  {}", size(bytes), count(objects, "object"), printable(&shown))
+            })?;
         }
         Ok(())
     }

@@ -1,11 +1,13 @@
-//! `fork`, `merge`, and `rb --with-objects`.
+//! `fork`, `merge`, `du --own` and `rb --with-objects`.
 
 use http::Method;
 use serde_json::json;
 
 use super::changes::{Pages, is_left};
 use super::{Consent, Past, ask};
+use crate::place::Place;
 use crate::text::{count, number};
+use crate::usage::FolderSizes;
 use crate::{Error, Mode, Result};
 
 impl Past {
@@ -22,6 +24,28 @@ impl Past {
         ask::<()>(&source, Method::POST, "fork", &[("to", fork.bucket.clone())]).await?;
         let event = json!({ "status": "success", "action": "fork", "source": source.bucket, "bucket": fork.bucket });
         self.output.tell(&event, || format!("made {} as a fork of {}", fork.shown(), source.shown()))
+    }
+
+    /// As `du`, of the current objects that forks have not inherited.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with a name, and what the service says: also that there is no snapshot `forked`.
+    pub async fn own_usage(&self, forks: &[String], depth: usize) -> Result<()> {
+        for fork in forks {
+            let (fork, mut folders) = (self.keys_named(fork)?.as_folder(), FolderSizes::new(depth));
+            let mut pages = Pages::diff(&format!("{}--at-forked", fork.bucket), &fork);
+            while let Some(changes) = pages.next().await? {
+                // Sides are equal where only tags, or the like, have changed.
+                for change in changes.iter().filter(|change| change.before != change.after) {
+                    if let (Some(object), Some(name)) = (&change.after, change.key.strip_prefix(&fork.key)) {
+                        folders.add(name, object.size);
+                    }
+                }
+            }
+            folders.tell(&self.output, &Place::Remote(fork))?;
+        }
+        Ok(())
     }
 
     /// Gives `target` what has changed in a fork. `conflicts` is `source`, `target`, `newest`, or one of the two

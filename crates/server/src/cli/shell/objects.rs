@@ -138,6 +138,10 @@ pub(crate) struct UsageArguments {
     /// Tell of the folders in it, too, so many levels deep.
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub(crate) depth: usize,
+
+    /// Of a fork, count only the objects that were written since it was made.
+    #[arg(long = "own")]
+    pub(crate) is_own: bool,
 }
 
 #[derive(Debug, Args)]
