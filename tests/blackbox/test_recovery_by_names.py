@@ -1,10 +1,14 @@
 """Clients that know nothing of snapshots recover from ransomware through bucket names alone: on one node, and on four whose leaders
-are killed. `object_store` does the same in tests/sdk."""
+are killed."""
 
 import os
 import subprocess
 import sys
+import urllib.error
+import urllib.request
+from datetime import timedelta
 
+import obstore
 import pytest
 from botocore.exceptions import ClientError
 
@@ -37,6 +41,34 @@ class Boto:
         self.s3.delete_bucket(Bucket=snapshot)
 
 
+class ObjectStore:
+    """The crate `object_store`, by its Python binding. It has no calls for buckets, but signs their URLs."""
+
+    def __init__(self, s3):
+        settings = {"endpoint": s3.meta.endpoint_url, "region": REGION, "access_key_id": ACCESS_KEY, "secret_access_key": SECRET_KEY}
+        self.open = lambda bucket: obstore.store.S3Store(bucket, **settings, client_options={"allow_http": True})
+
+    def ask(self, method, bucket):
+        url = obstore.sign(self.open(bucket), method, "", timedelta(minutes=5))
+        urllib.request.urlopen(urllib.request.Request(url, method=method), timeout=60).close()
+
+    def take(self, snapshot):
+        self.ask("PUT", snapshot)
+
+    def list(self, snapshot):
+        return "\n".join(found["path"] for found in self.open(snapshot).list().collect())
+
+    def restore(self, snapshot, bucket):
+        source, target, wanted = self.open(snapshot), self.open(bucket), self.list(snapshot).splitlines()
+        for key in wanted:
+            target.put(key, source.get(key).bytes())
+        for key in set(self.list(bucket).splitlines()) - set(wanted):
+            target.delete(key)
+
+    def delete(self, snapshot):
+        self.ask("DELETE", snapshot)
+
+
 class Program:
     """A client whose commands for the same steps are `WORDS`."""
 
@@ -64,7 +96,7 @@ class Rclone(Program):
     WORDS = {"take": "mkdir", "list": "ls", "restore": "sync --checksum", "delete": "rmdir"}
 
 
-@pytest.fixture(params=[Boto, Aws, Rclone])
+@pytest.fixture(params=[Boto, Aws, Rclone, ObjectStore])
 def tool(request):
     if request.param is Rclone:
         need("rclone")
@@ -81,7 +113,7 @@ def recover(tool, bucket, connect):
                 if not has_effect():
                     step(*arguments)
                 return has_effect()
-            except (ClientError, subprocess.CalledProcessError):
+            except (ClientError, subprocess.CalledProcessError, urllib.error.HTTPError, obstore.exceptions.BaseError):
                 return False
 
         wait_until(attempt, what=f"the effect of a step with {arguments}")
