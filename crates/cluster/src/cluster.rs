@@ -143,7 +143,7 @@ impl Cluster {
 
     /// The clock that clients see: this machine's, unless most nodes have another time.
     pub fn clock(&self) -> Arc<dyn Clock> {
-        Arc::new(MovedClock { clock: self.env.clock.clone(), consensus: self.consensus.clone() })
+        Arc::new(MovedClock::new(self.env.clock.clone(), self.consensus.clone()))
     }
 
     /// Tells of every new topology: disks that fail, return or are replaced, and slots that begin or end to move.

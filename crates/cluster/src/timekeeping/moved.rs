@@ -6,19 +6,35 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Clock, UnixMillis};
+use parking_lot::Mutex;
 
 use crate::raft::RaftConsensus;
 
 /// The clock of this machine, moved to where those of most nodes allow it to be: whether a signature, a key or a
 /// session is valid must not depend on which node is asked.
 pub(crate) struct MovedClock {
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) consensus: Arc<RaftConsensus>,
+    clock: Arc<dyn Clock>,
+    consensus: Arc<RaftConsensus>,
+    /// The last millisecond of `clock` that was moved, and where to. Moving takes a system call under a lock, and a
+    /// request asks for the time several times.
+    last: Mutex<Option<(UnixMillis, UnixMillis)>>,
+}
+
+impl MovedClock {
+    pub(crate) fn new(clock: Arc<dyn Clock>, consensus: Arc<RaftConsensus>) -> Self {
+        Self { clock, consensus, last: Mutex::default() }
+    }
 }
 
 impl Clock for MovedClock {
     fn now(&self) -> UnixMillis {
-        self.consensus.times().nearest(self.clock.now())
+        let own = self.clock.now();
+        if let Some((_, moved)) = self.last.lock().filter(|(last, _)| *last == own) {
+            return moved;
+        }
+        let moved = self.consensus.times().nearest(own);
+        *self.last.lock() = Some((own, moved));
+        moved
     }
 
     fn monotonic(&self) -> Duration {
