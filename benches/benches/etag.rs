@@ -30,11 +30,11 @@ async fn upload(hasher: &EtagHasher, bodies: &[Vec<Bytes>]) {
     for chunks in bodies {
         let mut stream = hasher.stream();
         for chunk in chunks {
-            stream.update(chunk.clone()).await;
+            drop(stream.push(chunk.clone()));
             // As if the next chunk came from a socket: other uploads get their turn.
             tokio::task::yield_now().await;
         }
-        black_box(stream.finish().await);
+        black_box(stream.digest().await);
     }
 }
 

@@ -21,6 +21,7 @@ use crate::digests::{BodyDigests, Digests};
 use crate::encrypt::{ObjectEncryptor, SegmentEncryptor};
 use crate::error::{Error, Result};
 use crate::etag::Etag;
+use crate::etag_hasher::EtagStream;
 use crate::layout;
 use crate::put::ExpectedBody;
 use crate::retarget::WrittenTargets;
@@ -86,7 +87,7 @@ pub(crate) async fn store_body(
     let mut writer = BodyWriter::new(store, write, plan);
     let inline = writer.write(&mut reader).await?;
     let trailer = reader.finish().await?;
-    let digests = writer.digests.take().expect("all stripes are hashed").finish().await;
+    let digests = writer.digests.take().expect("all stripes are hashed").finish(writer.md5.digest().await);
     digests.check(plan.expected, trailer)?;
     let content = match inline {
         Some(bytes) => Content::Inline(bytes),
@@ -112,6 +113,7 @@ struct BodyWriter<'a> {
     plain_unit: usize,
     /// Bytes that these take there.
     unit: usize,
+    md5: EtagStream,
     /// `None` while a stripe is being hashed.
     digests: Option<BodyDigests>,
     steps: FuturesUnordered<BoxFuture<'a, Result<Step>>>,
@@ -138,7 +140,8 @@ impl<'a> BodyWriter<'a> {
             ticket: store.shards.ticket(write),
             plain_unit,
             unit,
-            digests: Some(BodyDigests::new(store.etags.stream(), plan.algorithms)),
+            md5: store.etags.stream(),
+            digests: Some(BodyDigests::new(plan.algorithms)),
             steps: FuturesUnordered::new(),
             writing: 0,
             written: BTreeMap::new(),
@@ -178,7 +181,7 @@ impl<'a> BodyWriter<'a> {
             if number == 0 && whole && size <= self.plan.inline_size_max {
                 // It may stay for long, and the buffer is larger.
                 let bytes = Bytes::copy_from_slice(&buffer.as_ref()[..size]);
-                self.hash(bytes.clone());
+                drop(self.hash(bytes.clone()));
                 self.finish_steps().await?;
                 return Ok(Some(
                     self.plan.segment_encryptor.as_ref().map_or(bytes.clone(), |it| it.encrypt_small(&bytes)),
@@ -192,24 +195,27 @@ impl<'a> BodyWriter<'a> {
                     let padded = layout::shard_size(size, data_count) * data_count;
                     buffer.as_mut()[size..padded].fill(0);
                     let stripe = buffer.into_bytes(0..padded);
-                    self.hash(stripe.slice(..size));
-                    self.write_stripe(number, move || stripe, reservation);
+                    let hashed = self.hash(stripe.slice(..size));
+                    self.write_stripe(number, move || stripe, hashed, reservation);
                 }
                 Some(encryptor) => {
                     let is_last = ended || self.meanwhile(reader.is_at_end(self.plan.expected.size)).await??;
                     let ending = if is_last { Ending::Final } else { Ending::More };
                     let stripe = buffer.into_bytes(0..size);
-                    self.hash(stripe.clone());
+                    let hashed = self.hash(stripe.clone());
                     let start = u64::from(number) * stripe_size as u64;
                     let (encryptor, buffers) = (encryptor.clone(), self.store.env().buffers.clone());
                     let encrypt = move || encryptor.encrypt_stripe(&buffers, start, (&stripe, ending), data_count);
-                    self.write_stripe(number, encrypt, reservation);
+                    self.write_stripe(number, encrypt, hashed, reservation);
                 }
             }
             if ended {
                 break;
             }
         }
+        // Nothing follows, so MD5 must not wait for the disks.
+        let hashed = self.md5.push(Bytes::new());
+        self.meanwhile(hashed).await?;
         self.finish_steps().await?;
         // An empty body that must not be inline is a segment without stripes.
         let empty_inline = reader.size() == 0 && 0 < self.plan.inline_size_max;
@@ -228,16 +234,20 @@ impl<'a> BodyWriter<'a> {
         }
     }
 
-    fn hash(&mut self, bytes: Bytes) {
+    /// Adds `bytes` to all digests. The future is that of [`EtagStream::push`].
+    fn hash(&mut self, bytes: Bytes) -> impl Future<Output = ()> + Send + use<> {
+        let hashed = self.md5.push(bytes.clone());
         let digests = self.digests.take().expect("the caller waited for the stripe before");
         let env = self.store.env();
         self.steps.push(Box::pin(async move { Ok(Step::Hashed(digests.update(env, bytes).await)) }));
+        hashed
     }
 
     fn write_stripe(
         &mut self,
         number: u32,
         stripe: impl FnOnce() -> Bytes + Send + 'static,
+        hashed: impl Future<Output = ()> + Send + 'static,
         reservation: crate::budget::Reservation,
     ) {
         let (store, ticket) = (self.store, self.ticket.clone());
@@ -245,6 +255,7 @@ impl<'a> BodyWriter<'a> {
         self.writing += 1;
         self.steps.push(Box::pin(async move {
             let written = write_stripe(&store.shards, &ticket, number, stripe).await?;
+            hashed.await;
             drop(reservation);
             Ok(Step::Written(number, written))
         }));

@@ -6,7 +6,6 @@ use env::Env;
 use crate::body::BodyError;
 use crate::checksum::{Checksum, ChecksumAlgorithm, ChecksumKind, ChecksumRequest, Hasher};
 use crate::error::{Error, Result};
-use crate::etag_hasher::EtagStream;
 use crate::put::ExpectedBody;
 
 /// Larger chunks are summed off the reactor: SHA-256 takes 100 µs for 128 KiB, a CRC for 2 MiB.
@@ -15,7 +14,6 @@ const INLINE_CRC_SIZE_MAX: usize = 2 * 1024 * 1024;
 
 /// Digests in the making.
 pub(crate) struct BodyDigests {
-    md5: EtagStream,
     /// All but MD5, which is computed in any case.
     checksums: Vec<(ChecksumAlgorithm, Hasher)>,
 }
@@ -28,19 +26,18 @@ pub(crate) struct Digests {
 }
 
 impl BodyDigests {
-    /// Starts to compute MD5 by `md5` and the checksums of `algorithms`, each once.
-    pub(crate) fn new(md5: EtagStream, algorithms: &[ChecksumAlgorithm]) -> Self {
+    /// Starts to compute the checksums of `algorithms`, each once.
+    pub(crate) fn new(algorithms: &[ChecksumAlgorithm]) -> Self {
         let mut algorithms = algorithms.to_vec();
         algorithms.sort_unstable();
         algorithms.dedup();
         algorithms.retain(|algorithm| *algorithm != ChecksumAlgorithm::Md5);
         let checksums = algorithms.into_iter().map(|algorithm| (algorithm, Hasher::new(algorithm))).collect();
-        Self { md5, checksums }
+        Self { checksums }
     }
 
     /// Adds the body's next bytes, off the reactor if they are many.
     pub(crate) async fn update(mut self, env: &Env, bytes: Bytes) -> Self {
-        self.md5.update(bytes.clone()).await;
         let all_crcs = self.checksums.iter().all(|(_, hasher)| hasher.is_crc());
         let few = bytes.len() <= if all_crcs { INLINE_CRC_SIZE_MAX } else { INLINE_SIZE_MAX };
         let mut checksums = std::mem::take(&mut self.checksums);
@@ -52,14 +49,14 @@ impl BodyDigests {
         self
     }
 
-    /// The digests of all bytes added.
-    pub(crate) async fn finish(self) -> Digests {
+    /// The digests of all bytes added, whose MD5 is `md5`.
+    pub(crate) fn finish(self, md5: [u8; 16]) -> Digests {
         let checksum = |(algorithm, hasher): (ChecksumAlgorithm, Hasher)| {
             Checksum::new(algorithm, ChecksumKind::FullObject, hasher.finish())
                 .expect("a hasher's value has its length")
         };
         let checksums = self.checksums.into_iter().map(checksum).collect();
-        Digests { md5: self.md5.finish().await, checksums }
+        Digests { md5, checksums }
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) const LANES_MAX: usize = 16;
 /// `md5-many` on one core of an Intel Xeon of the Sapphire Rapids family, GB/s of all streams: 1 stream 0.76, 8 streams
 /// 3.7, 16 streams 8.2; but 4 streams 1.0, 7 streams 0.3 and 15 streams 3.0, for want of a kernel of that width. Filled
 /// up, N streams run at N/8 or N/16 of the full width's speed: 2 streams 0.9, 4 streams 1.7 (`docs/performance.md`).
-const LANES_STEP: usize = 8;
+pub(super) const LANES_STEP: usize = 8;
 
 /// Bytes of each lane that are hashed before the worker looks who else has come: streams that ride along from then on
 /// cost nearly nothing, streams that wait for the end of a long body would be hashed alone after it. A multiple of a
@@ -96,12 +96,11 @@ impl Lane {
         }
     }
 
-    /// Hashes what is left, alone, and returns the digest.
-    pub(super) fn finish(&mut self) -> [u8; 16] {
+    /// Hashes what is left, alone.
+    pub(super) fn hash_alone(&mut self) {
         for chunk in self.chunks.drain(..) {
             self.state.update(&chunk);
         }
-        self.state.finalize()
     }
 }
 
@@ -138,6 +137,11 @@ mod tests {
         }
     }
 
+    fn finish(lane: &mut Lane) -> [u8; 16] {
+        lane.hash_alone();
+        lane.state.finalize()
+    }
+
     fn digest_of_all(lane: &Lane) -> [u8; 16] {
         lane.chunks.iter().fold(Md5::new(), |hasher, chunk| hasher.chain_update(chunk)).finalize().into()
     }
@@ -150,7 +154,7 @@ mod tests {
             let expected: Vec<_> = lanes.iter().map(digest_of_all).collect();
             hash_slices(&mut lanes);
             assert!(lanes.iter().all(|lane| lane.chunks.is_empty()));
-            let found: Vec<_> = lanes.iter_mut().map(Lane::finish).collect();
+            let found: Vec<_> = lanes.iter_mut().map(finish).collect();
             assert_eq!(found, expected, "{lane_count} lanes");
         }
     }
@@ -162,7 +166,7 @@ mod tests {
         hash(Md5Many::new(), &mut lanes);
         let left: Vec<usize> = lanes.iter().map(|lane| lane.chunks.iter().map(Bytes::len).sum()).collect();
         assert_eq!(left, [0, 64_000 - 6400, 0]);
-        assert_eq!(lanes.iter_mut().map(Lane::finish).collect::<Vec<_>>(), expected);
+        assert_eq!(lanes.iter_mut().map(finish).collect::<Vec<_>>(), expected);
     }
 
     #[test]
@@ -172,7 +176,7 @@ mod tests {
         hash(Md5Many::new(), &mut lanes);
         let left: Vec<usize> = lanes.iter().map(|lane| lane.chunks[0].len()).collect();
         assert_eq!(left, [2 * SLICE_SIZE, 700]);
-        assert_eq!(lanes.iter_mut().map(Lane::finish).collect::<Vec<_>>(), expected);
+        assert_eq!(lanes.iter_mut().map(finish).collect::<Vec<_>>(), expected);
     }
 
     #[test]

@@ -2,10 +2,10 @@
 //!
 //! MD5 is a chain: one message keeps one lane busy however wide the registers are. Concurrent uploads therefore hand
 //! their chunks to a few workers (`queue`), and a worker hashes up to 16 uploads in lockstep (`batch`). Lanes are only
-//! worth their registers when they are filled, so a chunk may wait until enough of them are there, until its upload has
-//! a good deal waiting, or until its upload ends.
+//! worth their registers when they are filled, so a chunk waits until enough others are there, or until its upload
+//! cannot go on without it. A stripe is in memory until the disks have it, so that time costs nothing.
 //!
-//! Invariant: no stream has more than half a MiB and one chunk in flight, whatever its client sends.
+//! Nothing here bounds the chunks that wait: an upload keeps its share of the memory until they are hashed.
 
 mod batch;
 mod queue;
@@ -17,12 +17,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use env::{Spawn, Worker};
-use md5_many::Md5Many;
+use md5_many::{Md5Many, Md5State};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use batch::Lane;
-use queue::{Ending, Queue, StreamId};
+use queue::{Progress, Queue, StreamId};
 
 /// Hashes the bodies of concurrent uploads in workers of its own.
 pub struct EtagHasher {
@@ -58,7 +58,7 @@ impl EtagHasher {
     pub fn stream(&self) -> EtagStream {
         let changed = Arc::new(Notify::new());
         let id = self.shared.queue.lock().open(Arc::clone(&changed));
-        EtagStream { shared: Arc::clone(&self.shared), id, changed }
+        EtagStream { open: Arc::new(OpenStream { shared: Arc::clone(&self.shared), id, changed }), size: 0 }
     }
 
     /// Waits until all streams have ended, then for the workers.
@@ -129,29 +129,33 @@ impl Drop for FailureAlarm<'_> {
 
 /// The MD5 of one body in the making. Dropped early, it leaves nothing behind.
 pub struct EtagStream {
+    open: Arc<OpenStream>,
+    size: u64,
+}
+
+/// A stream's place in the queue.
+struct OpenStream {
     shared: Arc<Shared>,
     id: StreamId,
     changed: Arc<Notify>,
 }
 
 impl EtagStream {
-    /// Adds the body's next bytes, of any length.
+    /// Adds the body's next bytes, of any length. They are hashed when that is cheapest.
     ///
-    /// Returns as soon as they are queued, and waits only while half a MiB of this body is in flight. Cancel
-    /// safe: dropped before it resolves, the bytes are not part of the body.
+    /// The returned future, if it is awaited, has them hashed at once and resolves when they are no longer held.
     ///
     /// # Panics
     ///
     /// Panics if a worker panicked.
-    pub async fn update(&mut self, chunk: Bytes) {
-        if chunk.is_empty() {
-            return;
+    pub fn push(&mut self, chunk: Bytes) -> impl Future<Output = ()> + Send + use<> {
+        self.size += chunk.len() as u64;
+        let (open, position) = (self.open.clone(), self.size);
+        if !chunk.is_empty() && open.shared.queue.lock().push(open.id, chunk) {
+            open.shared.work.notify_one();
         }
-        while self.shared.queue.lock().is_full(self.id) {
-            self.changed.notified().await;
-        }
-        if self.shared.queue.lock().push(self.id, chunk) {
-            self.shared.work.notify_one();
+        async move {
+            open.reach(position).await;
         }
     }
 
@@ -160,19 +164,34 @@ impl EtagStream {
     /// # Panics
     ///
     /// Panics if a worker panicked.
-    pub async fn finish(self) -> [u8; 16] {
+    pub async fn digest(&self) -> [u8; 16] {
+        self.open.reach(self.size).await.finalize()
+    }
+}
+
+impl OpenStream {
+    /// Waits until at least `position` bytes are hashed.
+    async fn reach(&self, position: u64) -> Md5State {
         loop {
-            let ending = self.shared.queue.lock().end(self.id);
-            match ending {
-                Ending::Short(mut lane) => return lane.finish(),
-                Ending::Wanted => self.shared.work.notify_one(),
-            };
-            self.changed.notified().await;
+            // Made before the look, so that what comes in between is not missed.
+            let changed = self.changed.notified();
+            let progress = self.shared.queue.lock().demand(self.id, position);
+            match progress {
+                Progress::Reached(state) => return state,
+                Progress::Short(mut lane) => {
+                    lane.hash_alone();
+                    self.shared.queue.lock().give_back([lane]);
+                }
+                Progress::Pending => {
+                    self.shared.work.notify_one();
+                    changed.await;
+                }
+            }
         }
     }
 }
 
-impl Drop for EtagStream {
+impl Drop for OpenStream {
     fn drop(&mut self) {
         let mut queue = self.shared.queue.lock();
         let removed = queue.remove(self.id);

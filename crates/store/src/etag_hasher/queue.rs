@@ -1,6 +1,5 @@
 //! Which streams have chunks waiting, and when a batch of them is worth hashing.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -8,19 +7,10 @@ use bytes::Bytes;
 use md5_many::Md5State;
 use tokio::sync::Notify;
 
-use super::batch::{LANES_MAX, Lane};
+use super::batch::{LANES_MAX, LANES_STEP, Lane};
 
-/// Bytes of one stream in flight, from which on its producer waits.
-pub(super) const WINDOW_SIZE: usize = 512 * 1024;
-
-/// Waiting bytes that make a stream urgent: half the window, so that its producer goes on while they are hashed.
-const URGENT_SIZE: usize = WINDOW_SIZE / 2;
-
-/// Waiting bytes of all streams from which on a batch is worth hashing though no stream is urgent.
-const BATCH_SIZE: usize = LANES_MAX * 64 * 1024;
-
-/// A stream that ends with fewer bytes left is hashed by its own task: 40 µs, no more than waking a worker and
-/// being woken costs in the end.
+/// A stream with no more bytes left is hashed by its own task: 40 µs, no more than waking a worker and being woken
+/// costs in the end.
 const SHORT_SIZE: usize = 32 * 1024;
 
 /// Names a stream; never used twice.
@@ -32,8 +22,7 @@ pub(super) struct StreamId(u64);
 pub(super) struct Queue {
     streams: BTreeMap<StreamId, Stream>,
     opened_count: u64,
-    /// Bytes of all streams that no worker has taken.
-    waiting_size: usize,
+    demand_count: u64,
     is_closed: bool,
     has_failed: bool,
 }
@@ -42,99 +31,89 @@ pub(super) struct Queue {
 pub(super) struct Stream {
     state: Md5State,
     chunks: VecDeque<Bytes>,
-    waiting_size: usize,
-    /// Bytes that a worker has taken; while there are any, the state is the worker's.
-    taken_size: usize,
-    is_ending: bool,
-    /// Told when a worker has hashed so much that the stream's task can go on.
+    /// While it is, `state` is that from before.
+    is_taken: bool,
+    demand: Option<Demand>,
+    /// Told when the demand is met.
     changed: Arc<Notify>,
 }
 
-/// How a stream ends.
-pub(super) enum Ending {
-    /// So little is left that the caller hashes it itself.
+/// Somebody waits until a stream is hashed up to a position.
+#[derive(Clone, Copy)]
+struct Demand {
+    /// Demands are served in the order of these numbers.
+    turn: u64,
+    position: u64,
+}
+
+/// The answer to a demand.
+pub(super) enum Progress {
+    /// The stream is hashed that far, at least.
+    Reached(Md5State),
+    /// So little is left that the caller hashes it itself, and gives it back.
     Short(Lane),
     /// A worker hashes it; ask again when told of a change.
-    Wanted,
+    Pending,
 }
 
 impl Queue {
     pub(super) fn open(&mut self, changed: Arc<Notify>) -> StreamId {
         self.opened_count += 1;
         let id = StreamId(self.opened_count);
-        let stream = Stream {
-            state: Md5State::new(),
-            chunks: VecDeque::new(),
-            waiting_size: 0,
-            taken_size: 0,
-            is_ending: false,
-            changed,
-        };
+        let stream = Stream { state: Md5State::new(), chunks: VecDeque::new(), is_taken: false, demand: None, changed };
         self.streams.insert(id, stream);
         id
     }
 
-    /// Says whether the stream's producer has to wait.
-    pub(super) fn is_full(&mut self, id: StreamId) -> bool {
-        let stream = self.stream(id);
-        stream.is_full()
-    }
-
     /// Adds a chunk; says whether a worker should look.
     pub(super) fn push(&mut self, id: StreamId, chunk: Bytes) -> bool {
-        self.waiting_size += chunk.len();
-        let is_batch = BATCH_SIZE <= self.waiting_size;
         let stream = self.stream(id);
-        stream.waiting_size += chunk.len();
         stream.chunks.push_back(chunk);
-        is_batch || stream.is_urgent()
+        stream.is_long() && self.are_lanes_full()
     }
 
-    /// Ends a stream. The caller removes it when it has the digest.
-    pub(super) fn end(&mut self, id: StreamId) -> Ending {
+    /// Asks for a stream to be hashed up to `position`, which it has.
+    pub(super) fn demand(&mut self, id: StreamId, position: u64) -> Progress {
+        self.demand_count += 1;
+        let turn = self.demand_count;
         let stream = self.stream(id);
-        stream.is_ending = true;
-        if !stream.is_short() {
-            return Ending::Wanted;
+        if position <= stream.state.bytes_hashed() {
+            return Progress::Reached(stream.state);
         }
-        let lane = stream.take(id);
-        self.waiting_size -= self.stream(id).taken_size;
-        Ending::Short(lane)
+        if !stream.is_taken && !stream.is_long() {
+            return Progress::Short(Lane { is_urgent: false, ..stream.take(id) });
+        }
+        let demand = stream.demand.get_or_insert(Demand { turn, position });
+        demand.position = demand.position.min(position);
+        Progress::Pending
     }
 
     /// Forgets a stream, ended or not.
     pub(super) fn remove(&mut self, id: StreamId) -> Option<Stream> {
-        let stream = self.streams.remove(&id)?;
-        self.waiting_size -= stream.waiting_size;
-        Some(stream)
+        self.streams.remove(&id)
     }
 
-    /// Takes the streams that are worth hashing now, the neediest first; none if it is better to wait.
+    /// Takes the streams that are worth hashing now, the oldest demand first; none if it is better to wait.
     pub(super) fn take_batch(&mut self) -> Vec<Lane> {
-        let mut waiting: Vec<(StreamId, &mut Stream)> = self
-            .streams
-            .iter_mut()
-            .map(|(id, stream)| (*id, stream))
-            .filter(|(_, stream)| stream.taken_size == 0 && 0 < stream.waiting_size)
-            .collect();
-        waiting.sort_by_key(|(_, stream)| Reverse((stream.is_ending, stream.waiting_size)));
-        let is_due = BATCH_SIZE <= self.waiting_size || waiting.first().is_some_and(|(_, stream)| stream.is_urgent());
+        let are_lanes_full = self.are_lanes_full();
+        let mut waiting: Vec<_> =
+            self.streams.iter_mut().filter(|(_, stream)| !stream.is_taken && !stream.chunks.is_empty()).collect();
+        waiting.sort_by_key(|(_, stream)| stream.demand.map_or(u64::MAX, |demand| demand.turn));
+        let is_due = waiting.first().is_some_and(|(_, stream)| are_lanes_full || stream.demand.is_some());
         if !is_due {
             return Vec::new();
         }
-        let mut lanes: Vec<Lane> = waiting.into_iter().take(LANES_MAX).map(|(id, stream)| stream.take(id)).collect();
-        if let Some(neediest) = lanes.first_mut() {
-            neediest.is_urgent = true;
-        }
-        self.waiting_size -= lanes.iter().map(|lane| lane.chunks.iter().map(Bytes::len).sum::<usize>()).sum::<usize>();
+        let mut lanes: Vec<Lane> = waiting.into_iter().take(LANES_MAX).map(|(id, stream)| stream.take(*id)).collect();
+        // Without a demand, too, the batch must get on.
+        lanes[0].is_urgent = true;
         lanes
     }
 
-    /// Takes back what `take_batch` gave. Streams that were dropped meanwhile are forgotten.
-    pub(super) fn give_back(&mut self, lanes: Vec<Lane>) {
+    /// Takes lanes back. Streams that were dropped meanwhile are forgotten.
+    pub(super) fn give_back(&mut self, lanes: impl IntoIterator<Item = Lane>) {
         for lane in lanes {
             if let Some(stream) = self.streams.get_mut(&lane.stream) {
-                self.waiting_size += stream.give_back(lane);
+                stream.give_back(lane);
             }
         }
     }
@@ -149,16 +128,16 @@ impl Queue {
         self.is_closed && self.streams.is_empty()
     }
 
-    /// Says whether no stream is open and no byte waits.
-    #[cfg(test)]
-    pub(super) fn is_empty(&self) -> bool {
-        self.streams.is_empty() && self.waiting_size == 0
-    }
-
     /// A worker has panicked: all streams shall.
     pub(super) fn fail(&mut self) {
         self.has_failed = true;
-        self.streams.values().for_each(|stream| stream.changed.notify_one());
+        self.streams.values().for_each(|stream| stream.changed.notify_waiters());
+    }
+
+    /// Whether waiting would not make a batch cheaper: it fills a register, or has all streams that there are.
+    fn are_lanes_full(&self) -> bool {
+        let wanted = LANES_STEP.min(self.streams.len());
+        self.streams.values().filter(|stream| !stream.is_taken && stream.is_long()).take(wanted).count() == wanted
     }
 
     fn stream(&mut self, id: StreamId) -> &mut Stream {
@@ -168,52 +147,41 @@ impl Queue {
 }
 
 impl Stream {
-    /// Whether its producer has to wait.
-    fn is_full(&self) -> bool {
-        WINDOW_SIZE <= self.waiting_size + self.taken_size
+    /// Whether what waits is worth a worker's time.
+    fn is_long(&self) -> bool {
+        SHORT_SIZE < self.chunks.iter().map(Bytes::len).sum()
     }
 
-    /// Whether it is not worth a worker's time any more.
-    fn is_short(&self) -> bool {
-        self.taken_size == 0 && self.waiting_size <= SHORT_SIZE
-    }
-
-    /// Whether somebody waits for this stream, or soon will.
-    fn is_urgent(&self) -> bool {
-        self.is_ending || URGENT_SIZE <= self.waiting_size
-    }
-
-    /// Hands all waiting chunks to a worker.
+    /// Hands all waiting chunks over.
     fn take(&mut self, id: StreamId) -> Lane {
-        let lane = Lane {
+        self.is_taken = true;
+        Lane {
             stream: id,
             state: self.state,
-            is_urgent: self.is_urgent(),
+            is_urgent: self.demand.is_some(),
             chunks: std::mem::take(&mut self.chunks),
-        };
-        self.taken_size = std::mem::take(&mut self.waiting_size);
-        lane
+        }
     }
 
-    /// Puts back what the worker left, before what came meanwhile; returns the size of the former.
-    fn give_back(&mut self, lane: Lane) -> usize {
-        let left_size = lane.chunks.iter().map(Bytes::len).sum();
-        self.state = lane.state;
+    /// Puts back what is left of `lane`, before what came meanwhile.
+    fn give_back(&mut self, lane: Lane) {
+        (self.state, self.is_taken) = (lane.state, false);
         let newer = std::mem::replace(&mut self.chunks, lane.chunks);
         self.chunks.extend(newer);
-        self.waiting_size += left_size;
-        self.taken_size = 0;
-        let can_go_on = if self.is_ending { self.is_short() } else { !self.is_full() };
-        if can_go_on {
-            self.changed.notify_one();
+        // Who waits for a later position demands it anew. So does who came while the lane was away and not urgent: no
+        // worker may know of that demand.
+        let is_met = |demand: &mut Demand| demand.position <= lane.state.bytes_hashed() || !lane.is_urgent;
+        if self.demand.take_if(is_met).is_some() {
+            self.changed.notify_waiters();
         }
-        left_size
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const LONG_SIZE: usize = SHORT_SIZE + 1;
 
     /// A queue with one stream for each size, which is what it has waiting.
     fn queue(sizes: &[usize]) -> (Queue, Vec<StreamId>) {
@@ -225,69 +193,50 @@ mod tests {
         (queue, ids)
     }
 
-    fn taken(queue: &mut Queue) -> Vec<(StreamId, bool)> {
-        queue.take_batch().iter().map(|lane| (lane.stream, lane.is_urgent)).collect()
+    fn taken(queue: &mut Queue) -> Vec<StreamId> {
+        queue.take_batch().iter().map(|lane| lane.stream).collect()
     }
 
     #[test]
-    fn streams_wait_until_one_has_half_its_window() {
-        let (mut queue, ids) = queue(&[1000, URGENT_SIZE - 1]);
+    fn streams_wait_for_each_other() {
+        let (mut queue, ids) = queue(&[LONG_SIZE, SHORT_SIZE]);
         assert_eq!(taken(&mut queue), []);
         assert!(queue.push(ids[1], Bytes::from_static(b"x")), "worth a look");
-        assert_eq!(taken(&mut queue), [(ids[1], true), (ids[0], false)]);
+        assert_eq!(taken(&mut queue), ids);
         assert_eq!(taken(&mut queue), [], "both are taken");
     }
 
     #[test]
-    fn an_ending_stream_goes_first() {
-        let (mut queue, ids) = queue(&[SHORT_SIZE + 1, SHORT_SIZE + 2]);
-        assert!(matches!(queue.end(ids[0]), Ending::Wanted));
-        assert_eq!(taken(&mut queue), [(ids[0], true), (ids[1], false)]);
+    fn streams_that_fill_a_register_wait_for_no_others() {
+        let (mut queue, ids) = queue(&[[LONG_SIZE; LANES_STEP], [1; LANES_STEP], [1; LANES_STEP]].concat());
+        assert_eq!(taken(&mut queue), ids[..LANES_MAX]);
     }
 
     #[test]
-    fn a_short_stream_needs_no_worker() {
-        let (mut queue, ids) = queue(&[SHORT_SIZE]);
-        assert!(matches!(queue.end(ids[0]), Ending::Short(lane) if lane.chunks[0].len() == SHORT_SIZE));
-        queue.remove(ids[0]);
-        assert!(queue.is_empty());
+    fn demands_wait_for_nobody_and_are_served_in_order() {
+        let (mut queue, ids) = queue(&[1, LONG_SIZE, LONG_SIZE]);
+        for id in [ids[2], ids[1]] {
+            assert!(matches!(queue.demand(id, 1), Progress::Pending));
+        }
+        assert_eq!(taken(&mut queue), [ids[2], ids[1], ids[0]]);
     }
 
     #[test]
-    fn many_small_streams_make_a_batch_of_the_fullest() {
-        let sizes: Vec<usize> = (0..20).map(|number| BATCH_SIZE / 20 + number).collect();
-        let (mut queue, ids) = queue(&sizes);
-        let expected: Vec<_> = ids[4..].iter().rev().map(|&id| (id, id == ids[19])).collect();
-        assert_eq!(taken(&mut queue), expected, "the neediest is urgent, so that the batch gets on");
-    }
-
-    #[test]
-    fn what_a_worker_leaves_comes_before_newer_chunks() {
-        let (mut queue, ids) = queue(&[URGENT_SIZE]);
+    fn what_a_worker_leaves_comes_before_newer_chunks_and_needs_no_worker_if_it_is_short() {
+        let (mut queue, ids) = queue(&[LONG_SIZE]);
         let mut lanes = queue.take_batch();
         queue.push(ids[0], Bytes::from_static(b"new"));
         lanes[0].chunks = [Bytes::from_static(b"left")].into();
         queue.give_back(lanes);
-        assert!(matches!(queue.end(ids[0]), Ending::Short(lane) if lane.chunks == ["left", "new"]));
+        assert!(matches!(queue.demand(ids[0], 7), Progress::Short(lane) if lane.chunks == ["left", "new"]));
     }
 
     #[test]
     fn a_stream_dropped_while_a_worker_has_it_is_forgotten() {
-        let (mut queue, ids) = queue(&[URGENT_SIZE]);
+        let (mut queue, ids) = queue(&[LONG_SIZE]);
         let lanes = queue.take_batch();
         assert!(queue.remove(ids[0]).is_some());
         queue.give_back(lanes);
-        assert!(queue.is_empty());
-    }
-
-    #[test]
-    fn a_stream_is_full_until_a_worker_gives_it_back() {
-        let (mut queue, ids) = queue(&[WINDOW_SIZE]);
-        assert!(queue.is_full(ids[0]));
-        let mut lanes = queue.take_batch();
-        assert!(queue.is_full(ids[0]));
-        lanes[0].chunks.clear();
-        queue.give_back(lanes);
-        assert!(!queue.is_full(ids[0]));
+        assert!(queue.streams.is_empty());
     }
 }

@@ -8,7 +8,6 @@ use futures_util::future::join_all;
 use md5::{Digest, Md5};
 use proptest::prelude::*;
 
-use super::queue::WINDOW_SIZE;
 use super::*;
 
 fn hasher(worker_count: usize) -> EtagHasher {
@@ -29,14 +28,16 @@ fn expected(chunks: &[Bytes]) -> [u8; 16] {
     Md5::digest(chunks.concat()).into()
 }
 
+/// Waits for chunks as a body's writer does: for three at a time, in any order.
 async fn upload(hasher: &EtagHasher, chunks: &[Bytes]) -> [u8; 16] {
     let mut stream = hasher.stream();
-    for chunk in chunks {
-        stream.update(chunk.clone()).await;
+    for some in chunks.chunks(3) {
+        let hashed: Vec<_> = some.iter().map(|chunk| stream.push(chunk.clone())).collect();
         // Lets the other uploads of this thread go on, so that chunks of many streams interleave.
         tokio::task::yield_now().await;
+        join_all(hashed.into_iter().rev()).await;
     }
-    stream.finish().await
+    stream.digest().await
 }
 
 /// Uploads all bodies at once and compares each digest with the oracle's.
@@ -64,8 +65,13 @@ fn every_number_of_streams_is_hashed_right() {
 }
 
 #[test]
-fn a_chunk_may_be_longer_than_the_window() {
-    check(2, &[body(0, &[3 * WINDOW_SIZE + 5, 1, WINDOW_SIZE]), body(1, &[2 * WINDOW_SIZE])]);
+fn a_chunk_that_was_waited_for_is_no_longer_held_though_other_streams_are_idle() {
+    let hasher = hasher(2);
+    let (_idle, mut stream) = (hasher.stream(), hasher.stream());
+    for chunk in body(0, &[1_500_005, 1, 40_000]) {
+        run(stream.push(chunk.clone()));
+        assert!(chunk.is_unique());
+    }
 }
 
 #[test]
@@ -75,31 +81,25 @@ fn a_dropped_stream_leaves_nothing_and_holds_up_no_other() {
     run(async {
         let streams: Vec<_> = (0..20).map(|_| hasher.stream()).collect();
         for mut stream in streams {
-            stream.update(chunk.clone()).await;
-            stream.update(chunk.clone()).await;
+            drop(stream.push(chunk.clone()));
+            drop(stream.push(chunk.clone()));
         }
         assert_eq!(upload(&hasher, &body(3, &[700_000, 9])).await, expected(&body(3, &[700_000, 9])));
     });
     let shared = Arc::clone(&hasher.shared);
     run(hasher.close());
-    assert!(shared.queue.lock().is_empty());
+    assert!(shared.queue.lock().is_done());
     assert!(chunk.is_unique(), "no worker and no queue holds the bytes");
 }
 
 #[test]
-fn a_cancelled_update_adds_nothing() {
+fn a_cancelled_wait_loses_nothing() {
     let hasher = hasher(1);
-    let chunks = body(5, &[WINDOW_SIZE, 1000]);
-    let digest = run(async {
-        let mut stream = hasher.stream();
-        stream.update(chunks[0].clone()).await;
-        // Polled once: if the window is still full it waits, and is dropped waiting.
-        let was_added = stream.update(Bytes::from_static(b"perhaps")).now_or_never().is_some();
-        stream.update(chunks[1].clone()).await;
-        (was_added, stream.finish().await)
-    });
-    let parts = if digest.0 { vec![chunks[0].clone(), "perhaps".into(), chunks[1].clone()] } else { chunks };
-    assert_eq!(digest.1, expected(&parts));
+    let (mut stream, chunks) = (hasher.stream(), body(5, &[500_000, 1000, 70_000]));
+    for chunk in &chunks {
+        stream.push(chunk.clone()).now_or_never();
+    }
+    assert_eq!(run(stream.digest()), expected(&chunks));
 }
 
 #[test]
@@ -107,12 +107,12 @@ fn streams_outlive_the_hasher() {
     let hasher = hasher(1);
     let mut stream = hasher.stream();
     drop(hasher);
-    let chunks = body(1, &[WINDOW_SIZE, WINDOW_SIZE]);
+    let chunks = body(1, &[500_000, 500_000]);
     run(async {
         for chunk in &chunks {
-            stream.update(chunk.clone()).await;
+            drop(stream.push(chunk.clone()));
         }
-        assert_eq!(stream.finish().await, expected(&chunks));
+        assert_eq!(stream.digest().await, expected(&chunks));
     });
 }
 
@@ -122,7 +122,7 @@ fn a_panic_of_a_worker_reaches_the_streams() {
     let hasher = hasher(1);
     let stream = hasher.stream();
     hasher.shared.queue.lock().fail();
-    run(stream.finish());
+    run(stream.digest());
 }
 
 proptest! {
