@@ -11,6 +11,7 @@
 //! answered anything but who is there and the request to join; what is held in memory for calls is bounded. What
 //! methods mean is their handlers'.
 
+mod assembly;
 mod call;
 mod levels;
 mod peers;

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use env::{Clock, Env};
+use env::Env;
 use futures_util::future::join_all;
 use futures_util::{Stream, StreamExt};
 use http::StatusCode;
@@ -226,7 +226,7 @@ impl Peers {
             StatusCode::FORBIDDEN => return Err(CallError::Forbidden { node }),
             status => return Err(broken(format!("it answered {status}"))),
         }
-        let answer = wire::read_answer(self.env.clock.as_ref(), response).await.map_err(broken)?;
+        let answer = wire::read_answer(&self.env, response).await.map_err(broken)?;
         connection.used_at = self.env.clock.monotonic();
         pool.keep(connection);
         Ok(answer)
@@ -293,7 +293,7 @@ pub(crate) async fn ask_stranger(
         let (stream, fingerprint) = connect_as_stranger(env, expected, stream)
             .await
             .map_err(|error| if is_of_another_cluster(&error) { DoorFault::AnotherCluster } else { failed(&error) })?;
-        Ok((exchange(env.clock.as_ref(), stream, address, levels, call).await?, fingerprint))
+        Ok((exchange(env, stream, address, levels, call).await?, fingerprint))
     };
     tokio::select! {
         biased;
@@ -338,7 +338,7 @@ impl Tls {
             };
             let stream = env.net.connect(address.to_owned()).await.map_err(failed)?;
             let stream = self.introduce(stream).await.map_err(failed)?;
-            exchange(env.clock.as_ref(), stream, address, levels, call).await
+            exchange(env, stream, address, levels, call).await
         };
         tokio::select! {
             biased;
@@ -350,7 +350,7 @@ impl Tls {
 
 /// Makes one call over a connection of its own.
 async fn exchange<S: env::Stream>(
-    clock: &dyn Clock,
+    env: &Env,
     stream: S,
     address: &str,
     levels: &Levels,
@@ -362,7 +362,7 @@ async fn exchange<S: env::Stream>(
         let (request, _) = wire::request(address, levels, call);
         let response = sender.send_request(request).await.map_err(failed)?;
         match response.status() {
-            StatusCode::OK => wire::read_answer(clock, response).await.map_err(DoorFault::Failed),
+            StatusCode::OK => wire::read_answer(env, response).await.map_err(DoorFault::Failed),
             StatusCode::BAD_REQUEST => Err(DoorFault::NotUnderstood),
             status => Err(DoorFault::Failed(format!("it answered {status}"))),
         }

@@ -215,7 +215,7 @@ impl Server {
         };
         let call = tokio::select! {
             biased;
-            call = wire::read_call(self.env.clock.as_ref(), method, request) => call?,
+            call = wire::read_call(&self.env, method, request) => call?,
             () = self.env.clock.sleep(wire::DEADLINE_MAX) => return Err(StatusCode::REQUEST_TIMEOUT),
         };
         self.hand_over(handler.as_ref(), from.unwrap_or(NodeId(0)), call).await

@@ -12,12 +12,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use env::Clock;
+use bytes::Bytes;
+use env::{Buffers, Clock, Env};
 use http::{HeaderMap, HeaderName, Request, Response, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 
+use super::assembly::Assembly;
 use super::call::{Answer, Call, Method};
 use super::levels::{self, Levels};
 
@@ -118,16 +119,12 @@ pub(crate) fn request(host: &str, levels: &Levels, call: Call) -> (Request<Piece
 }
 
 /// The call of `method` that a request carries; `Err` is what to answer.
-pub(crate) async fn read_call(
-    clock: &dyn Clock,
-    method: Method,
-    request: Request<Incoming>,
-) -> Result<Call, StatusCode> {
+pub(crate) async fn read_call(env: &Env, method: Method, request: Request<Incoming>) -> Result<Call, StatusCode> {
     let reaches = levels::highest_of(request.headers());
     let deadline = number(request.headers(), &DEADLINE).ok_or(StatusCode::BAD_REQUEST)?;
     let deadline = Duration::from_millis(deadline).min(DEADLINE_MAX);
     let head_size = number(request.headers(), &HEAD).ok_or(StatusCode::BAD_REQUEST)?;
-    let pieces = read_pieces(clock, head_size, request.into_body()).await;
+    let pieces = read_pieces(env.clock.as_ref(), &env.buffers, head_size, request.into_body()).await;
     let (head, body) = pieces.map_err(|_| StatusCode::BAD_REQUEST)?;
     Ok(Call { method, head, body, deadline, reaches })
 }
@@ -148,9 +145,9 @@ pub(crate) fn refusal(status: StatusCode) -> Response<Pieces> {
 }
 
 /// The answer in the body of a response.
-pub(crate) async fn read_answer(clock: &dyn Clock, response: Response<Incoming>) -> Result<Answer, String> {
+pub(crate) async fn read_answer(env: &Env, response: Response<Incoming>) -> Result<Answer, String> {
     let head_size = number(response.headers(), &HEAD).ok_or("the answer has no head")?;
-    let (head, body) = read_pieces(clock, head_size, response.into_body()).await?;
+    let (head, body) = read_pieces(env.clock.as_ref(), &env.buffers, head_size, response.into_body()).await?;
     Ok(Answer { head, body, is_refusal: false })
 }
 
@@ -159,13 +156,18 @@ fn number(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
 }
 
 /// Reads head and body, as long as something comes.
-async fn read_pieces<B>(clock: &dyn Clock, head_size: u64, body: B) -> Result<(Bytes, Vec<Bytes>), String>
+async fn read_pieces<B>(
+    clock: &dyn Clock,
+    buffers: &Buffers,
+    head_size: u64,
+    body: B,
+) -> Result<(Bytes, Vec<Bytes>), String>
 where
     B: Body<Data = Bytes>,
     B::Error: std::fmt::Display,
 {
     let mut body = pin!(body);
-    let mut frames = VecDeque::new();
+    let mut message = Assembly::new(buffers, body.size_hint().exact());
     let (mut size, mut size_before) = (0, 0);
     let mut expired = clock.sleep(PROGRESS_DEADLINE);
     loop {
@@ -185,33 +187,15 @@ where
         let Ok(data) = frame.map_err(|error| error.to_string())?.into_data() else { continue };
         size += data.len();
         metrics::counter!("stonecrop_node_received_bytes_total").increment(data.len() as u64);
-        if SIZE_MAX < size {
+        if SIZE_MAX < size || message.push(&data).is_none() {
             return Err("the message is too long".to_owned());
         }
-        frames.push_back(data);
     }
     let head_size = usize::try_from(head_size).ok().filter(|head_size| *head_size <= size);
     let head_size = head_size.ok_or("the head is longer than the message")?;
-    let head = take(&mut frames, head_size);
-    let rest = take(&mut frames, size - head_size);
+    let mut head = message.finish();
+    let rest = head.split_off(head_size);
     Ok((head, if rest.is_empty() { Vec::new() } else { vec![rest] }))
-}
-
-/// Takes the first `size` bytes, which are there, off `frames`; copies them only if they came in several.
-fn take(frames: &mut VecDeque<Bytes>, size: usize) -> Bytes {
-    if let Some(first) = frames.front_mut().filter(|first| size <= first.len()) {
-        return first.split_to(size);
-    }
-    let mut taken = BytesMut::with_capacity(size);
-    while taken.len() < size {
-        let Some(mut frame) = frames.pop_front() else { break };
-        let lacking = size - taken.len();
-        if lacking < frame.len() {
-            frames.push_front(frame.split_off(lacking));
-        }
-        taken.extend_from_slice(&frame);
-    }
-    taken.freeze()
 }
 
 #[cfg(test)]
@@ -237,12 +221,12 @@ mod tests {
             let whole: Vec<u8> = frames(sizes).flat_map(|frame| frame.unwrap().into_data().unwrap()).collect();
             for head_size in 0..=9 {
                 let body = StreamBody::new(stream::iter(frames(sizes)));
-                let (head, rest) = read_pieces(&clock(), head_size as u64, body).await.unwrap();
+                let (head, rest) = read_pieces(&clock(), &Buffers::default(), head_size as u64, body).await.unwrap();
                 assert_eq!([head, rest.concat().into()].concat(), whole, "{sizes:?}, a head of {head_size}");
                 assert_eq!(rest.len(), usize::from(head_size < 9));
             }
             let body = StreamBody::new(stream::iter(frames(sizes)));
-            assert!(read_pieces(&clock(), 10, body).await.is_err());
+            assert!(read_pieces(&clock(), &Buffers::default(), 10, body).await.is_err());
         }
     }
 
@@ -250,7 +234,7 @@ mod tests {
     async fn a_message_that_stops_coming_is_given_up() {
         let clock = clock();
         let stalls = StreamBody::new(stream::iter(frames(&[5, 5])).chain(stream::pending()));
-        let given_up = read_pieces(&clock, 3, stalls).await;
+        let given_up = read_pieces(&clock, &Buffers::default(), 3, stalls).await;
         assert!(given_up.is_err_and(|reason| reason.contains("nothing came")));
         assert!(clock.monotonic() <= 3 * PROGRESS_DEADLINE, "{:?}", clock.monotonic());
     }

@@ -1,0 +1,67 @@
+//! [`Assembly`]: makes one piece of the frames of a message.
+//!
+//! Each frame is copied as it arrives and dropped, so that the connection reads the next one into the same memory,
+//! which the processor still has in its cache.
+
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
+use env::{Buffer, Buffers};
+
+/// Messages of these sizes, shards above all, take a buffer that was used before: fresh memory costs page faults.
+/// Larger ones get memory for what has arrived, not for what the sender has declared.
+const POOLED_SIZES: RangeInclusive<usize> = 256 << 10..=2 << 20;
+
+/// What has arrived of a message.
+pub(super) enum Assembly {
+    Growing(Vec<u8>),
+    Pooled { buffer: Buffer, size: usize },
+}
+
+impl Assembly {
+    /// For a message of the size that the sender has `declared`, if any.
+    pub(super) fn new(buffers: &Buffers, declared: Option<u64>) -> Self {
+        let declared = declared.and_then(|size| usize::try_from(size).ok()).unwrap_or(0);
+        if POOLED_SIZES.contains(&declared) {
+            Self::Pooled { buffer: buffers.take(declared), size: 0 }
+        } else {
+            Self::Growing(Vec::with_capacity(declared.min(*POOLED_SIZES.end())))
+        }
+    }
+
+    /// Adds the next frame; `None` if there is no space, as it goes beyond what was declared.
+    pub(super) fn push(&mut self, frame: &[u8]) -> Option<()> {
+        match self {
+            Self::Growing(bytes) => bytes.extend_from_slice(frame),
+            Self::Pooled { buffer, size } => {
+                buffer.as_mut().get_mut(*size..*size + frame.len())?.copy_from_slice(frame);
+                *size += frame.len();
+            }
+        }
+        Some(())
+    }
+
+    pub(super) fn finish(self) -> Bytes {
+        match self {
+            Self::Growing(bytes) => bytes.into(),
+            Self::Pooled { buffer, size } => buffer.into_bytes(0..size),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_has_what_arrived_whatever_was_declared() {
+        let buffers = Buffers::default();
+        for declared in [None, Some(5), Some(1 << 20), Some(u64::MAX)] {
+            let mut message = Assembly::new(&buffers, declared);
+            message.push(b"ab").unwrap();
+            message.push(b"cde").unwrap();
+            assert_eq!(message.finish(), "abcde");
+        }
+        assert_eq!(Assembly::new(&buffers, Some(1 << 20)).push(&vec![0; (1 << 20) + 1]), None);
+    }
+}
