@@ -154,6 +154,12 @@ impl MemoryBudget {
         large.free.available_permits() < large.grains / 4
     }
 
+    /// Whether most of the memory is free: whoever is faster with more may take more.
+    pub(crate) fn is_plentiful(&self) -> bool {
+        let large = &self.shares.large;
+        large.grains / 2 < large.free.available_permits()
+    }
+
     /// Takes `bytes` for what has arrived of a body, if they are there.
     pub(crate) fn try_hold(&self, bytes: usize) -> Option<Reservation> {
         self.shares.held.try_take(bytes)

@@ -1,7 +1,9 @@
 //! Reads a body as fast as its client takes it.
 //!
-//! A client that keeps up is sent whole stripes, the next of them read meanwhile. For a slow one no more is read at
-//! once than it takes in a moment. What waits for a client that takes nothing is given up as soon as others need the
+//! A client that keeps up is sent whole stripes, the next of them read meanwhile: one more each time that it has to
+//! wait, while memory is plentiful. For a slow one no more is read at once than it takes in a moment.
+//!
+//! What waits for a client that takes nothing is given up as soon as others need the
 //! memory, and read again when the client goes on: a download that pauses holds next to nothing, for as long as it
 //! likes.
 
@@ -13,8 +15,8 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
-use futures_util::stream::{FuturesOrdered, Stream, StreamExt};
+use futures_util::future::{BoxFuture, MaybeDone};
+use futures_util::stream::Stream;
 use parking_lot::Mutex;
 
 use crate::active::ActiveRead;
@@ -24,8 +26,9 @@ use crate::decrypt::{Portion, Sources};
 use crate::error::Result;
 use crate::stripe_reader::read_stripe;
 
-/// Portions that are being read, or have been, for one client.
-const PORTIONS_MAX: usize = 2;
+/// Portions that are being read, or have been, for one client: at first, and at most.
+const WINDOW_MIN: usize = 2;
+const WINDOW_MAX: usize = 8;
 
 /// A slow client is given what it takes in this time.
 const PORTION_TIME: Duration = Duration::from_millis(250);
@@ -61,7 +64,9 @@ struct Reader {
     portion_size_max: usize,
     current: Option<Pieces>,
     current_since: Duration,
-    ahead: FuturesOrdered<BoxFuture<'static, Result<Pieces>>>,
+    ahead: VecDeque<MaybeDone<BoxFuture<'static, Result<Pieces>>>>,
+    /// How long `ahead` may be.
+    window: usize,
     /// When the client last asked for more.
     asked_at: Duration,
     /// Whether the client waits at present.
@@ -92,7 +97,8 @@ impl Download {
             portion_size_max: usize::MAX,
             current: None,
             current_since: now,
-            ahead: FuturesOrdered::new(),
+            ahead: VecDeque::new(),
+            window: WINDOW_MIN,
             asked_at: now,
             is_awaited: false,
             has_begun: false,
@@ -115,7 +121,7 @@ impl Stream for Download {
         if let Err(error) = ready!(reader.poll_ready(context)) {
             // Nothing follows an error.
             reader.left.start = reader.left.end;
-            reader.ahead = FuturesOrdered::new();
+            reader.ahead.clear();
             return Poll::Ready(Some(Err(error)));
         }
         Poll::Ready(reader.take().map(Ok))
@@ -136,14 +142,31 @@ impl Reader {
     /// Waits until there is something to give to the client, or nothing left.
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<()>> {
         self.asked_at = self.store.env().clock.monotonic();
-        while self.current.is_none() && !self.left.is_empty() {
-            while self.ahead.len() < PORTIONS_MAX && self.next < self.left.end && self.read_next() {}
-            self.is_awaited = true;
-            let pieces = ready!(self.ahead.poll_next_unpin(context)).expect("something is left to be read");
-            self.is_awaited = false;
-            self.current = Some(pieces?);
-            self.current_since = self.store.env().clock.monotonic();
+        let needs_more = self.current.is_none() && !self.left.is_empty();
+        if needs_more {
+            if self.portion_size_max < usize::MAX || !self.store.budget.is_plentiful() {
+                self.window = WINDOW_MIN;
+            }
+            while self.ahead.len() < self.window && self.next < self.left.end && self.read_next() {}
         }
+        // All of them and always: a read that is not polled neither begins nor takes what another node sends.
+        for portion in &mut self.ahead {
+            let _ = Pin::new(portion).poll(context);
+        }
+        if !needs_more {
+            return Poll::Ready(Ok(()));
+        }
+        let first = self.ahead.front_mut().expect("something is left to be read");
+        let Some(pieces) = Pin::new(first).take_output() else {
+            self.is_awaited = true;
+            return Poll::Pending;
+        };
+        self.ahead.pop_front();
+        if std::mem::take(&mut self.is_awaited) {
+            self.window = WINDOW_MAX.min(self.window + 1);
+        }
+        self.current = Some(pieces?);
+        self.current_since = self.store.env().clock.monotonic();
         Poll::Ready(Ok(()))
     }
 
@@ -164,14 +187,14 @@ impl Reader {
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         let goes_on = reserved.is_some() && self.portion_size_max == usize::MAX;
         let store = self.store.clone();
-        self.ahead.push_back(Box::pin(async move {
+        self.ahead.push_back(MaybeDone::Future(Box::pin(async move {
             let reservation = match reserved {
                 Some(reservation) => reservation,
                 None if is_first => budget.reserve(needed).await?,
                 None => budget.reserve_more(needed).await?,
             };
             read(&store, portion, reservation).await
-        }));
+        })));
         goes_on
     }
 
@@ -211,7 +234,7 @@ impl Reader {
     fn give_up(&mut self) {
         if self.current.is_some() || !self.ahead.is_empty() {
             self.current = None;
-            self.ahead = FuturesOrdered::new();
+            self.ahead.clear();
             self.next = self.left.start;
             self.portion_size_max = PORTION_SIZE_MIN;
             metrics::counter!("stonecrop_downloads_reread_total").increment(1);
