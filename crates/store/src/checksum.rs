@@ -56,7 +56,7 @@ pub fn checksum_of(algorithm: ChecksumAlgorithm, bytes: &[u8]) -> Checksum {
 pub(crate) enum Hasher {
     Crc(ChecksumAlgorithm, Digest),
     Sha1(sha1::Sha1),
-    Sha256(sha2::Sha256),
+    Sha256(ring::digest::Context),
     Md5(md5::Md5),
     Sha512(Box<sha2::Sha512>),
     Xxhash64(Box<XxHash64>),
@@ -74,7 +74,7 @@ impl Hasher {
                 unreachable!("CRCs were told apart above")
             }
             ChecksumAlgorithm::Sha1 => Self::Sha1(sha1::Sha1::new()),
-            ChecksumAlgorithm::Sha256 => Self::Sha256(sha2::Sha256::new()),
+            ChecksumAlgorithm::Sha256 => Self::Sha256(ring::digest::Context::new(&ring::digest::SHA256)),
             ChecksumAlgorithm::Md5 => Self::Md5(md5::Md5::new()),
             ChecksumAlgorithm::Sha512 => Self::Sha512(Box::new(sha2::Sha512::new())),
             ChecksumAlgorithm::Xxhash64 => Self::Xxhash64(Box::new(XxHash64::with_seed(0))),
@@ -105,7 +105,7 @@ impl Hasher {
         match self {
             Self::Crc(algorithm, digest) => crc_bytes(algorithm, digest.finalize()),
             Self::Sha1(hasher) => Bytes::copy_from_slice(&hasher.finalize()),
-            Self::Sha256(hasher) => Bytes::copy_from_slice(&hasher.finalize()),
+            Self::Sha256(hasher) => Bytes::copy_from_slice(hasher.finish().as_ref()),
             Self::Md5(hasher) => Bytes::copy_from_slice(&hasher.finalize()),
             Self::Sha512(hasher) => Bytes::copy_from_slice(&hasher.finalize()),
             Self::Xxhash64(hasher) => Bytes::copy_from_slice(&hasher.finish().to_be_bytes()),

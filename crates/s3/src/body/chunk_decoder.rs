@@ -5,6 +5,7 @@
 //! so whoever consumes the data must not make it visible before the decoder says that the body is complete.
 
 use bytes::{Buf, Bytes};
+use ring::digest::{Context, SHA256};
 use sha2::{Digest, Sha256};
 use store::BodyError;
 
@@ -49,7 +50,7 @@ enum State {
 
 /// A chunk whose signature is checked at its end.
 struct SignedChunk {
-    hasher: Sha256,
+    hasher: Box<Context>,
     signature: String,
 }
 
@@ -145,7 +146,7 @@ impl ChunkDecoder {
             .ok_or(BodyError::Malformed("the chunks hold more bytes than x-amz-decoded-content-length says"))?;
         let signed = if self.signer.is_some() {
             let signature = extension.strip_prefix("chunk-signature=").ok_or(BodyError::ChunkSignature)?;
-            Some(SignedChunk { hasher: Sha256::new(), signature: signature.to_owned() })
+            Some(SignedChunk { hasher: Box::new(Context::new(&SHA256)), signature: signature.to_owned() })
         } else {
             None
         };
@@ -160,7 +161,7 @@ impl ChunkDecoder {
 
     fn check_chunk(&mut self, signed: Option<SignedChunk>) -> Result<(), BodyError> {
         let (Some(signed), Some(signer)) = (signed, &mut self.signer) else { return Ok(()) };
-        let content: [u8; 32] = signed.hasher.finalize().into();
+        let content: [u8; 32] = signed.hasher.finish().as_ref().try_into().expect("SHA-256 has 32 bytes");
         if signer.verify_chunk(&content, &signed.signature) { Ok(()) } else { Err(BodyError::ChunkSignature) }
     }
 

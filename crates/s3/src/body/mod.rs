@@ -16,7 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::Clock;
 use futures_util::stream::{self, Stream};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context as Digest, SHA256};
 use store::{Body, BodyError, Checksum, ChecksumAlgorithm};
 use subtle::ConstantTimeEq;
 
@@ -46,7 +46,11 @@ pub(crate) struct RequestBody {
 
 enum Decoding {
     Plain,
-    Sha256 { hasher: Sha256, expected: [u8; 32] },
+    /// By `ring`, which has vector code for processors without the SHA extension; `sha2` has not.
+    Sha256 {
+        hasher: Digest,
+        expected: [u8; 32],
+    },
     Chunked(ChunkDecoder),
 }
 
@@ -97,7 +101,7 @@ impl RequestBody {
         let BodyFraming { payload, content_length, checksum_trailer, patience } = framing;
         let (decoding, remaining_size) = match payload {
             Payload::Unsigned => (Decoding::Plain, content_length),
-            Payload::Sha256(expected) => (Decoding::Sha256 { hasher: Sha256::new(), expected }, content_length),
+            Payload::Sha256(expected) => (Decoding::Sha256 { hasher: Digest::new(&SHA256), expected }, content_length),
             Payload::Chunked { signer, trailers, decoded_size } => {
                 (Decoding::Chunked(ChunkDecoder::new(signer, trailers, decoded_size)), Some(decoded_size))
             }
@@ -168,8 +172,8 @@ impl RequestBody {
         match &mut self.decoding {
             Decoding::Plain => {}
             Decoding::Sha256 { hasher, expected } => {
-                let computed = std::mem::take(hasher).finalize();
-                if !bool::from(computed.as_slice().ct_eq(expected)) {
+                let computed = hasher.clone().finish();
+                if !bool::from(computed.as_ref().ct_eq(expected)) {
                     return Err(BodyError::ContentSha256Mismatch);
                 }
             }
