@@ -202,6 +202,19 @@ def fill(server, name):
     return keys | {f"{name}lab": [other.access_key, other.secret_key]}
 
 
+def past(s3, bucket):
+    """A snapshot, a fork and a copy, each the last to have some shards. Release 0.1 has none of them."""
+    s3.create_bucket(Bucket=bucket)
+    for key, size in {"small": 100, "large": 70_000}.items():
+        s3.put_object(Bucket=bucket, Key=key, Body=content(key, size))
+    s3.create_bucket(Bucket=f"{bucket}--at-first")
+    s3.put_object(Bucket=bucket, Key="large", Body=content("forked", 70_000))
+    s3.create_bucket(Bucket=f"{bucket}-fork", CreateBucketConfiguration={"Tags": [{"Key": "stonecrop:fork-of", "Value": bucket}]})
+    s3.put_object(Bucket=bucket, Key="large", Body=content("copied", 70_000))
+    s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/large")
+    s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "small"}, {"Key": "large"}]})
+
+
 def write_last(server):
     """The last writes before a kill, each acknowledged: what must be found of them."""
     root = Identity(server, ACCESS_KEY, SECRET_KEY)

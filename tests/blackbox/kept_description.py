@@ -66,6 +66,12 @@ def describe_bucket(server, s3, entry):
     described["markers"] = [marker for page in pages for marker in page.get("DeleteMarkers", [])]
     versions = [version for page in pages for version in page.get("Versions", []) if not version["Key"].startswith(ENDING)]
     described["versions"] = [{"entry": version, **describe_version(s3, name, version)} for version in versions]
+    if "-past" in name:
+        snapshots = [snapshot["Name"] for snapshot in s3.list_buckets(Prefix=f"{name}--at-")["Buckets"]]
+        described["snapshots"] = {
+            snapshot: [describe_version(s3, snapshot, version) for version in s3.list_object_versions(Bucket=snapshot)["Versions"]]
+            for snapshot in snapshots
+        }
     return described
 
 
