@@ -15,6 +15,7 @@ pub mod buckets;
 pub mod cluster;
 pub mod disks;
 pub mod imports;
+pub mod notify;
 pub mod refusal;
 pub mod shadows;
 pub mod speed;

@@ -32,6 +32,8 @@ words! {
         NoSuchBucket = "NoSuchBucket",
         /// The bucket has no shadow.
         NoSuchShadow = "NoSuchShadow",
+        /// No target of notifications, or more than one, has this name.
+        NoSuchTarget = "NoSuchTarget",
         /// No account has this name.
         NoSuchAccount = "NoSuchAccount",
         /// It would lose data, or contradicts what is there. The message says what to do first.

@@ -7,7 +7,8 @@ use iam::{ObjectOwnership, PublicAccessBlock};
 
 use crate::document::check_round_trip;
 use crate::{
-    Abac, Acceleration, BucketEncryption, Cors, Document, Lifecycle, LoggingStatus, Payer, Tags, Website, tags,
+    Abac, Acceleration, BucketEncryption, Cors, Document, Lifecycle, LoggingStatus, Notifications, Payer, Tags,
+    Website, tags,
 };
 
 /// A body, read as each configuration: what is understood means the same after it was written and read back, and is
@@ -19,6 +20,7 @@ pub fn configuration(input: &[u8]) {
     document::<Cors>(input);
     document::<Lifecycle>(input);
     document::<LoggingStatus>(input);
+    document::<Notifications>(input);
     document::<ObjectOwnership>(input);
     document::<Payer>(input);
     document::<PublicAccessBlock>(input);

@@ -1,6 +1,7 @@
 //! Finding a server and connecting to it, if it may be asked.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -15,29 +16,51 @@ use crate::Reach;
 
 /// Connects to the first address of `server` that is within `reach` and answers.
 pub(crate) async fn connect(net: Arc<dyn Net>, reach: Reach, server: Uri) -> io::Result<Socket> {
-    let refused = |reason| io::Error::new(io::ErrorKind::PermissionDenied, reason);
     let is_encrypted = server.scheme_str() == Some("https");
     if reach == Reach::Public && !is_encrypted {
         return Err(refused("only https is allowed"));
     }
     let (host, port) = host_and_port(&server, if is_encrypted { 443 } else { 80 })
         .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address names no server"))?;
-    let mut outcome = Err(refused(match reach {
-        Reach::Private => "link-local and metadata addresses are refused",
-        Reach::Public | Reach::Everywhere => "its addresses are not of the public internet",
-    }));
-    for address in net.resolve(host, port).await? {
-        if !reach.includes(address.ip()) {
-            continue;
-        }
-        // What was checked is what is connected to: a name that means something else a moment later cannot lead
-        // elsewhere.
-        outcome = net.connect(address.to_string()).await;
-        if outcome.is_ok() {
-            break;
+    Ok(Socket(TokioIo::new(reach.connect(net.as_ref(), &host, port).await?)))
+}
+
+impl Reach {
+    /// The addresses of `host` that are within reach.
+    ///
+    /// # Errors
+    ///
+    /// [`io::ErrorKind::PermissionDenied`] if there is none, and what the resolver says.
+    pub async fn resolve(self, net: &dyn Net, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        let mut addresses = net.resolve(host.to_owned(), port).await?;
+        addresses.retain(|address| self.includes(address.ip()));
+        match self {
+            _ if !addresses.is_empty() => Ok(addresses),
+            Self::Private => Err(refused("link-local and metadata addresses are refused")),
+            Self::Public | Self::Everywhere => Err(refused("its addresses are not of the public internet")),
         }
     }
-    outcome.map(|stream| Socket(TokioIo::new(stream)))
+
+    /// Connects to the first of these addresses that answers. What was checked is what is connected to: a name that
+    /// means something else a moment later cannot lead elsewhere.
+    ///
+    /// # Errors
+    ///
+    /// As [`Reach::resolve`], and what the network says.
+    pub async fn connect(self, net: &dyn Net, host: &str, port: u16) -> io::Result<Box<dyn Stream>> {
+        let mut outcome = Err(io::ErrorKind::NotConnected.into());
+        for address in self.resolve(net, host, port).await? {
+            outcome = net.connect(address.to_string()).await;
+            if outcome.is_ok() {
+                break;
+            }
+        }
+        outcome
+    }
+}
+
+fn refused(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::PermissionDenied, reason)
 }
 
 /// Host of `server` without the brackets of IPv6, and its port, which is `default` if the address has none.

@@ -55,6 +55,9 @@ pub const SHARED_PARTS: Level = 4;
 /// From this level on there are replicas of versions, and shadows.
 pub const REPLICAS: Level = 4;
 
+/// From this level on there are notifications and change feeds.
+pub const EVENTS: Level = 5;
+
 /// Tree and key of the record that says the level of a state.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 

@@ -26,6 +26,8 @@ pub enum TreeId {
     Uploads(BucketId),
     /// What the system keeps for itself: repair index, retire list, placement table, documents.
     Internal,
+    /// The queues of notification targets and the change feeds of buckets.
+    Events,
 }
 
 impl TreeId {
@@ -39,6 +41,7 @@ impl TreeId {
             Self::Objects(BucketId(bucket)) => (2, bucket),
             Self::Uploads(BucketId(bucket)) => (3, bucket),
             Self::Internal => (4, 0),
+            Self::Events => (5, 0),
         };
         let mut encoded = [0; Self::ENCODED_SIZE];
         encoded[0] = kind;
@@ -54,6 +57,7 @@ impl TreeId {
             (2, bucket) => Some(Self::Objects(BucketId(bucket))),
             (3, bucket) => Some(Self::Uploads(BucketId(bucket))),
             (4, 0) => Some(Self::Internal),
+            (5, 0) => Some(Self::Events),
             _ => None,
         }
     }

@@ -46,6 +46,7 @@ error_codes! {
     EncryptionTypeMismatch, "EncryptionTypeMismatch", BAD_REQUEST, "The existing object was created with a different encryption type. Subsequent write requests must include the appropriate encryption parameters in the request or while creating the session.";
     EntityTooLarge, "EntityTooLarge", BAD_REQUEST, "Your proposed upload exceeds the maximum allowed size";
     EntityTooSmall, "EntityTooSmall", BAD_REQUEST, "Your proposed upload is smaller than the minimum allowed size";
+    ExpiredCursor, "ExpiredCursor", GONE, "The feed does not have all changes since this cursor. Take a new cursor, then list the bucket.";
     ExpiredToken, "ExpiredToken", BAD_REQUEST, "The provided token has expired.";
     IdempotencyParameterMismatch, "IdempotencyParameterMismatch", BAD_REQUEST, "Parameters on this idempotent request are inconsistent with parameters used in previous request(s).";
     IllegalLocationConstraint, "IllegalLocationConstraintException", BAD_REQUEST, "The specified location constraint is incompatible for the region specific endpoint this request was sent to.";

@@ -10,6 +10,7 @@ mod bucket_name;
 mod encoding;
 mod error;
 mod error_code;
+pub mod events;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 pub mod past;

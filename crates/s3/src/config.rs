@@ -27,6 +27,8 @@ pub struct Config {
     pub lifecycle_day: Duration,
     /// How old the lines of a bucket's log become before they are delivered.
     pub bucket_log_delivery: Duration,
+    /// The targets that notification rules may name, each `NAME:kind`.
+    pub notification_targets: Vec<String>,
     /// Limits of time and size.
     pub limits: Limits,
 }
@@ -44,6 +46,7 @@ impl Default for Config {
             authorities: Vec::new(),
             lifecycle_day: Duration::from_secs(24 * 3600),
             bucket_log_delivery: Duration::from_secs(300),
+            notification_targets: Vec::new(),
             limits: Limits::default(),
         }
     }

@@ -220,7 +220,8 @@ impl Frontend {
         log.set_operation(operation.name(), &caller);
         tracing::Span::current().record("operation", operation.name());
         let body = self.body(body, payload, &headers, log.received())?;
-        self.perform(Request { query, headers, ..Request::new(operation, target, body, caller, origin) }).await
+        let request = Request { query, headers, ..Request::new(operation, target, body, caller, origin) };
+        self.perform(request, Some(log)).await
     }
 
     /// Answers an upload by a form as the PutObject that it stands for.
@@ -250,15 +251,18 @@ impl Frontend {
         let body = self.body(put.body, Payload::Unsigned, &put.headers, Arc::default())?;
         log.set_target(Some(&put.target));
         let request = Request::new(Operation::PutObject, put.target, body, caller, origin);
-        sent.answer(self.perform(Request { headers: put.headers, ..request }).await)
+        sent.answer(self.perform(Request { headers: put.headers, ..request }, Some(log)).await)
     }
 
-    /// Decides about `request`, and does what it asks for.
-    pub(crate) async fn perform(&self, mut request: Request) -> Result<Response> {
+    /// Decides about `request`, and does what it asks for. Events tell what `log` knows of it.
+    pub(crate) async fn perform(&self, mut request: Request, log: Option<&AccessLog>) -> Result<Response> {
         let operation = request.operation;
         request.context.operation(operation);
         let Authorization { may_list, charged } = self.authorize(&mut request).await?;
         request.may_list = may_list;
+        if let Some(access) = request.access.as_mut().filter(|access| access.bucket.has_consumers) {
+            access.bucket.cause = log.map(|log| Arc::new(log.cause(operation)));
+        }
         let insight = Insight::of(&request);
         let mut answer = match operation.run(self, request).await {
             Err(error) if error.code() == ErrorCode::StorageFull => return Err(insight.storage_full(self).await),

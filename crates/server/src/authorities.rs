@@ -41,6 +41,16 @@ pub(crate) fn read(files: &dyn Files, config: Option<&CertificateSource>) -> any
     Ok(all)
 }
 
+/// Those that the machine trusts, and what [`read`] has found.
+pub(crate) async fn roots(env: &env::Env, authorities: &[u8]) -> anyhow::Result<https::Roots> {
+    let roots = env.blocking(https::Roots::of_system).await;
+    if authorities.is_empty() {
+        Ok(roots)
+    } else {
+        roots.with(authorities).context("cannot use the authorities of --certs-dir")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use env::{Env, OpenMode};

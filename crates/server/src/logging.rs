@@ -14,6 +14,9 @@ pub(crate) fn start(format: Option<LogFormat>, filter: &str) -> anyhow::Result<(
     let filter = EnvFilter::try_new(filter)
         .map_err(|error| anyhow!("--log takes a filter such as `info` or `warn,s3=debug`; got {filter:?}: {error}"))?;
     let filter = if is_tls_wanted { filter } else { filter.add_directive("rustls=off".parse()?) };
+    // These libraries may log what they send, passwords too. `notify` tells why they fail.
+    let silent = ["async_nats=off", "lapin=off", "rskafka=off", "tokio_postgres=off"];
+    let filter = silent.into_iter().flat_map(str::parse).fold(filter, EnvFilter::add_directive);
     let is_terminal = std::io::stderr().is_terminal();
     let format = format.unwrap_or(if is_terminal { LogFormat::Text } else { LogFormat::Json });
     let has_colours = anstream::AutoStream::choice(&std::io::stderr()) != anstream::ColorChoice::Never;

@@ -26,6 +26,7 @@ mod login;
 mod manual;
 mod mc;
 mod memory;
+mod notifications;
 mod observers;
 mod recover;
 mod serve;

@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use anyhow::Context;
 use cluster::Cluster;
 use env::{Env, Task};
-use https::{Client, Reach, Roots};
+use https::{Client, Reach};
 use s3::Observer;
 use telemetry::{Audit, Origin, Traces};
 use tokio_util::sync::CancellationToken;
@@ -34,10 +33,7 @@ impl Observers {
         if config.audit.is_none() && config.traces.is_none() {
             return Ok(observers);
         }
-        let mut roots = env.blocking(Roots::of_system).await;
-        if !authorities.is_empty() {
-            roots = roots.with(authorities).context("cannot use the authorities of --certs-dir")?;
-        }
+        let roots = crate::authorities::roots(env, authorities).await?;
         let client = Client::new(env, Reach::Everywhere, &roots);
         let origin = Origin { cluster: cluster.id(), node: cluster.node().0 };
         if let Some(config) = config.audit.clone() {

@@ -37,6 +37,7 @@ use crate::kept_secret::Origin;
 use crate::keys;
 use crate::logging;
 use crate::memory::{Memory, System};
+use crate::notifications;
 use crate::observers::Observers;
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
@@ -135,6 +136,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
     let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities);
+    let (notifier, deliveries) = notifications::start(&env, &config, &stack.store, &authorities).await?;
     let frontend = Frontend::new(
         env.clone(),
         stack.store.clone(),
@@ -142,8 +144,8 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
     );
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
-    let state =
-        admin_state(&stack, (directory.clone(), old_stores), &frontend, address, &metrics, certificates.as_ref());
+    let services = (directory.clone(), old_stores, notifier);
+    let state = admin_state(&stack, services, &frontend, address, &metrics, certificates.as_ref());
     let commands = operator_routes(&frontend, state.clone());
     let commands = browser::with_console(&env, &config, frontend.clone(), logins, commands, address);
     let history = keep_history(&env, &state);
@@ -205,6 +207,8 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     logs.join().await?;
     uses.join().await?;
     shadows.join().await?;
+    deliveries.abort();
+    drop(deliveries.join().await);
     let closed = stack.close().await;
     if let Some(failure) = failed {
         return Err(failure).context("this node can serve nobody any more: start it again");
@@ -220,7 +224,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
 
 fn admin_state(
     stack: &Stack,
-    (directory, old_stores): (Arc<Directory>, Arc<OldStores>),
+    (directory, old_stores, notifier): (Arc<Directory>, Arc<OldStores>, Arc<notify::Notifier>),
     frontend: &Arc<Frontend>,
     s3_address: SocketAddr,
     metrics: &Metrics,
@@ -239,6 +243,7 @@ fn admin_state(
         cluster,
         store,
         old_stores,
+        notifier,
         maintenance: stack.maintenance.clone(),
         directory,
         trace,

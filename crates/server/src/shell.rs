@@ -183,6 +183,8 @@ async fn travel(past: &Past, command: PastCommand) -> shell::Result<()> {
             past.fork_deleted(&own.bucket, &own.fork, own.at.as_deref()).await
         }
         PastCommand::Fork(With { own, .. }) => past.fork(&own.bucket, &own.fork, own.at.as_deref()).await,
+        PastCommand::Changes(With { own, .. }) if own.follow => past.follow_changes(&own.bucket, own.after).await,
+        PastCommand::Changes(With { own, .. }) => past.list_changes(&own.bucket, own.after).await,
         PastCommand::Merge(With { own, .. }) => {
             past.merge(&own.source, &own.target, own.conflicts, mode(own.dry_run)).await
         }

@@ -85,7 +85,7 @@ impl Store {
         {
             self.stripe_body(bucket.id, key, (&record, bytes), encryptor.as_ref()).await?;
         }
-        self.append_part(bucket.id, key, (&record, encryptor.as_ref()), &request, body).await
+        self.append_part(bucket, key, (&record, encryptor.as_ref()), &request, body).await
     }
 
     /// Creates the object that others may have created meanwhile.
@@ -135,7 +135,7 @@ impl Store {
 
     async fn append_part(
         &self,
-        bucket: BucketId,
+        bucket: &Bucket,
         key: &str,
         (record, encryptor): (&ObjectRecord, Option<&ObjectEncryptor>),
         request: &PutRequest,
@@ -155,7 +155,7 @@ impl Store {
         };
         let StoredPart { part, targets, .. } = store_part(self.bodies(), &write, plan, body).await?;
         let command = AppendObject {
-            bucket,
+            bucket: bucket.id,
             key: key.to_owned(),
             base: ObjectBase::of(record),
             etag: appended_etag(record, &part.etag),
@@ -165,7 +165,8 @@ impl Store {
             precondition: request.condition.clone(),
             intent_epoch: write.intent_epoch(),
         };
-        let reply = self.bodies().commit(write, Command::AppendObject(Box::new(command)), &targets).await;
+        let command = Command::AppendObject(Box::new(command)).caused_by(bucket.cause());
+        let reply = self.bodies().commit(write, command, &targets).await;
         let reply = reply.map_err(|error| match error {
             ProposeError::Refused(Refusal::BaseChanged { .. }) => error.of_append(record.size),
             error => error.under(&request.condition),

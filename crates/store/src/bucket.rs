@@ -1,6 +1,7 @@
 //! Buckets.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::{Capacity, Cluster};
@@ -16,6 +17,7 @@ pub use meta::{BucketId, deleted};
 use meta::{Command, Reading, query};
 
 use crate::error::{Error, Result};
+use crate::events::Cause;
 use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
 
@@ -45,6 +47,10 @@ pub struct Bucket {
     pub quota: Option<Quota>,
     /// Since when it shadows a bucket of another store; `None` if it does not.
     pub shadow: Option<Hlc>,
+    /// Whether it has notification rules or a change feed.
+    pub has_consumers: bool,
+    /// What these are told of the request for which it was found. The caller sets it, and only if there are any.
+    pub cause: Option<Arc<Cause>>,
     /// The bucket that this is a snapshot of: then nothing in it changes.
     pub snapshot_of: Option<BucketId>,
     /// The bucket that it descends from by snapshots and forks, or itself. The keys of its objects are bound to that.
@@ -97,6 +103,10 @@ impl Bucket {
         format!("{}-{}", self.id.0, self.created.0)
     }
 
+    pub(crate) fn cause(&self) -> Option<&Cause> {
+        self.cause.as_deref()
+    }
+
     pub(crate) fn of(bucket: query::Bucket, found_at: u64) -> Self {
         let BucketRecord {
             name, created, owner, region, configured, versioning, lock, quota, snapshot_of, origin, ..
@@ -112,6 +122,8 @@ impl Bucket {
             lock,
             quota,
             shadow: bucket.record.shadow,
+            has_consumers: bucket.record.has_consumers,
+            cause: None,
             snapshot_of,
             origin: origin.unwrap_or(bucket.id),
             found_at,

@@ -56,7 +56,7 @@ impl BodyStore {
 
 /// The manifests that a commit names.
 fn segments_mut(command: &mut Command) -> Vec<&mut Segment> {
-    match command {
+    match command.uncaused_mut() {
         Command::PutObject(put) => segments_of(&mut put.object),
         Command::PutReplica(put) => match &mut put.write {
             ReplicaWrite::Put(put) => segments_of(&mut put.object),

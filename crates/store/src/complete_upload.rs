@@ -56,7 +56,7 @@ impl Uploads<'_> {
     /// `ChecksumMismatch`, `InvalidRequest`, `Key`, `PreconditionFailed`, `NoSuchKey`.
     pub async fn complete(self, bucket: &Bucket, upload: &UploadId, request: CompleteRequest) -> Result<PutResult> {
         self.store.shadows().before_write(bucket, &upload.key, &request.condition).await?;
-        let origin = bucket.origin;
+        let (origin, cause) = (bucket.origin, bucket.cause());
         let (bucket, reading) = (bucket.id, self.store.metadata().read_since(bucket.found_at).await?);
         let id = meta::record::UploadId::parse(&upload.token).ok_or(Error::NoSuchUpload)?;
         let key = upload.key.clone();
@@ -90,7 +90,7 @@ impl Uploads<'_> {
             parts,
             precondition: request.condition.clone(),
         };
-        let command = ReplicaWrite::Complete(Box::new(command)).command(request.replica);
+        let command = ReplicaWrite::Complete(Box::new(command)).command(request.replica).caused_by(cause);
         let reply = self.store.metadata().propose(command).await;
         let result = PutResult::of(reply.map_err(|error| error.under(&request.condition))?)?;
         Ok(PutResult { encryption: encryption.map(|encryption| encryption.method), ..result })

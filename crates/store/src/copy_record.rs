@@ -47,7 +47,8 @@ impl Store {
             precondition: request.condition.clone(),
             write_id: self.metadata().new_write_id(),
         };
-        match self.metadata().propose(Command::CopyObject(Box::new(command))).await {
+        let command = Command::CopyObject(Box::new(command)).caused_by(bucket.cause());
+        match self.metadata().propose(command).await {
             Ok(reply) => Ok(Some(Copied { result: PutResult::of(reply)?, source_version })),
             Err(ProposeError::Refused(Refusal::BaseChanged { .. } | Refusal::Preparing)) => Ok(None),
             Err(error) => Err(error.under(&request.condition)),
@@ -88,7 +89,8 @@ impl Uploads<'_> {
             upload: id,
             number: part.number,
         };
-        let modified = match self.store.metadata().propose(Command::CopyPart(Box::new(command))).await {
+        let command = Command::CopyPart(Box::new(command)).caused_by(bucket.cause());
+        let modified = match self.store.metadata().propose(command).await {
             Ok(Reply::PartPut { modified }) => modified.millis(),
             Ok(_) => return Err(Error::unexpected_reply()),
             Err(ProposeError::Refused(Refusal::BaseChanged { .. } | Refusal::Preparing)) => return Ok(None),

@@ -56,7 +56,7 @@ impl Store {
             None => self.shadows().before_write(bucket, &key, &conditions).await?,
             Some(_) => self.shadows().settle(bucket, &key).await?,
         }
-        let bucket = bucket.id;
+        let (bucket, cause) = (bucket.id, bucket.cause());
         let (precondition, write_id) = (conditions.clone(), self.metadata().new_write_id());
         let command = match version {
             None => ReplicaWrite::Delete(DeleteObject { bucket, key, precondition, write_id }).command(replica),
@@ -64,7 +64,7 @@ impl Store {
                 Command::DeleteVersion(DeleteVersion { bucket, key, version, precondition, governance, write_id })
             }
         };
-        match self.metadata().propose(command).await.map_err(|error| error.under(&conditions))? {
+        match self.metadata().propose(command.caused_by(cause)).await.map_err(|error| error.under(&conditions))? {
             Reply::ObjectDeleted(deleted) => Ok(Deleted::of(&deleted)),
             _ => Err(Error::unexpected_reply()),
         }

@@ -91,11 +91,8 @@ impl ObjectSettings<'_> {
         detail: ObjectDetail,
     ) -> Result<()> {
         self.store.shadows().settle(bucket, key).await?;
-        let (bucket, key) = (bucket.id, key.to_owned());
-        self.store
-            .metadata()
-            .propose(Command::SetObjectDetail(SetObjectDetail { bucket, key, version, detail }))
-            .await?;
+        let command = SetObjectDetail { bucket: bucket.id, key: key.to_owned(), version, detail };
+        self.store.metadata().propose(Command::SetObjectDetail(command).caused_by(bucket.cause())).await?;
         Ok(())
     }
 

@@ -1,11 +1,12 @@
 //! PutObject.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use encryption::{Method, Protection, SegmentName};
 use env::UnixMillis;
 pub use meta::command::Replica;
-use meta::command::{PutAnnotated, PutObject, ReplicaWrite};
+use meta::command::{Cause, PutAnnotated, PutObject, ReplicaWrite};
 use meta::record::{Body, ObjectRecord, VersionLock};
 use meta::{Command, ObjectPut, Reply};
 
@@ -86,6 +87,7 @@ pub struct PutResult {
 pub(crate) struct PreparedPut {
     pub(crate) write: ActiveWrite,
     command: PutObject,
+    cause: Option<Arc<Cause>>,
     replica: Option<Replica>,
     targets: WrittenTargets,
     encryption: Option<Method>,
@@ -160,7 +162,7 @@ impl Store {
             intent_epoch: write.intent_epoch(),
         };
         let encryption = encryptor.map(|encryptor| encryptor.method().clone());
-        Ok(PreparedPut { write, command, replica: request.replica, targets, encryption })
+        Ok(PreparedPut { write, command, cause: bucket.cause.clone(), replica: request.replica, targets, encryption })
     }
 
     /// Makes what was stored an object, with these annotations.
@@ -169,7 +171,7 @@ impl Store {
         prepared: PreparedPut,
         annotations: StoredAnnotations<'_>,
     ) -> Result<PutResult> {
-        let PreparedPut { write, command, replica, mut targets, encryption } = prepared;
+        let PreparedPut { write, command, cause, replica, mut targets, encryption } = prepared;
         let condition = command.precondition.clone();
         let (mut writes, annotations) = annotations.take(&mut targets);
         writes.push(write);
@@ -178,7 +180,7 @@ impl Store {
         } else {
             Command::PutAnnotated(Box::new(PutAnnotated { put: command, annotations }))
         };
-        let reply = self.bodies().commit_all(writes, command, &targets).await;
+        let reply = self.bodies().commit_all(writes, command.caused_by(cause.as_deref()), &targets).await;
         let result = PutResult::of(reply.map_err(|error| error.under(&condition))?)?;
         Ok(PutResult { encryption, ..result })
     }

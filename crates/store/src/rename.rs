@@ -39,7 +39,7 @@ impl Store {
         }
         self.shadows().settle(bucket, &source).await?;
         self.shadows().settle(bucket, target).await?;
-        let bucket = bucket.id;
+        let (bucket, cause) = (bucket.id, bucket.cause());
         let fingerprint = fingerprint(bucket, (&source, &source_condition), (target, &target_condition));
         let write_id = token.map_or_else(|| self.metadata().new_write_id(), |token| token_id(bucket, &token));
         let command = RenameObject {
@@ -51,7 +51,8 @@ impl Store {
             write_id,
             fingerprint,
         };
-        PutResult::of(self.metadata().propose(Command::RenameObject(Box::new(command))).await?)
+        let command = Command::RenameObject(Box::new(command)).caused_by(cause);
+        PutResult::of(self.metadata().propose(command).await?)
     }
 }
 

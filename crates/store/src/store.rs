@@ -15,6 +15,7 @@ use crate::bucket::Buckets;
 use crate::budget::MemoryBudget;
 use crate::error::{Error, Result};
 use crate::etag_hasher::EtagHasher;
+use crate::events::Events;
 use crate::keys::ObjectKeys;
 use crate::list::Listings;
 use crate::maintenance::{Maintenance, Queues};
@@ -154,6 +155,11 @@ impl Store {
     /// Where the keys and the versions of a bucket are listed.
     pub fn listings(&self) -> Listings<'_> {
         Listings { store: self }
+    }
+
+    /// Where notification rules are set, and the events of buckets are read.
+    pub fn events(&self) -> Events<'_> {
+        Events { store: self }
     }
 
     /// Where buckets are made to shadow those of other stores.

@@ -208,9 +208,10 @@ impl Uploads<'_> {
         let StoredPart { part, digests, targets } = store_part(self.store.bodies(), &write, plan, body).await?;
         let (etag, size) = (part.etag.clone(), part.size());
         let intent_epoch = write.intent_epoch();
-        let (bucket, key) = (bucket.id, upload.key.clone());
+        let (bucket, key, cause) = (bucket.id, upload.key.clone(), bucket.cause());
         let command = PutPart { bucket, key, upload: id, number, part, intent_epoch };
-        let reply = self.store.bodies().commit(write, Command::PutPart(Box::new(command)), &targets).await?;
+        let command = Command::PutPart(Box::new(command)).caused_by(cause);
+        let reply = self.store.bodies().commit(write, command, &targets).await?;
         let Reply::PartPut { modified } = reply else { return Err(Error::unexpected_reply()) };
         let checksum = Some(digests.checksum(declared));
         Ok(PutResult {
@@ -295,7 +296,7 @@ impl Uploads<'_> {
     pub async fn abort(self, bucket: &Bucket, upload: &UploadId) -> Result<()> {
         let (id, _) = self.find(bucket, upload).await?;
         let command = AbortUpload { bucket: bucket.id, key: upload.key.clone(), upload: id };
-        self.store.metadata().propose(Command::AbortUpload(command)).await?;
+        self.store.metadata().propose(Command::AbortUpload(command).caused_by(bucket.cause())).await?;
         Ok(())
     }
 

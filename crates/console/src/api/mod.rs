@@ -13,6 +13,7 @@ pub(crate) mod nodes;
 mod sent;
 mod shadows;
 mod speed;
+mod targets;
 pub(crate) mod trace;
 pub(crate) mod work;
 
@@ -45,6 +46,8 @@ pub struct AdminState {
     pub store: Store,
     /// Where shadows begin.
     pub old_stores: Arc<shadow::OldStores>,
+    /// Targets of notifications.
+    pub notifier: Arc<notify::Notifier>,
     /// Background work.
     pub maintenance: Maintenance,
     /// Accounts.
@@ -119,6 +122,9 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(work::resume_rebalance))
         .routes(routes!(work::scrub_status))
         .routes(routes!(work::start_scrub))
+        .routes(routes!(targets::notify_status))
+        .routes(routes!(targets::test_target))
+        .routes(routes!(targets::discard_events))
         .routes(routes!(trace::trace))
 }
 

@@ -101,10 +101,12 @@ pub enum Bug {
     ShadowConditionsLocal,
     /// What a shadow copies replaces what was written meanwhile.
     ShadowOverwrites,
+    /// Events leave their queue before the target has them. Found by the tests of `notify`.
+    CursorBeforeSend,
 }
 
 impl Bug {
-    /// All of them.
+    /// All that simulated worlds find.
     pub const ALL: [Self; 49] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,

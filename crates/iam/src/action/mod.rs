@@ -149,6 +149,7 @@ actions! {
         PutMetricsConfiguration "s3:PutMetricsConfiguration",
         PutReplicationConfiguration "s3:PutReplicationConfiguration",
         PutSnapshotSchedule "stonecrop:PutSnapshotSchedule",
+        ReadChanges "stonecrop:ReadChanges",
         RemoveBucket "stonecrop:RemoveBucket",
         RestoreBucket "stonecrop:RestoreBucket",
         TagResource "s3:TagResource",

@@ -11,7 +11,7 @@ use super::draft::{Decision, Draft, ResultKey};
 use super::object::{Subject, check_body, check_precondition, require_version};
 use super::quota::signed;
 use super::version::Key;
-use super::{KEY_SIZE_MAX, check_name, lock, manifest};
+use super::{KEY_SIZE_MAX, check_name, event, lock, manifest};
 use crate::command::{
     ANNOTATION_COUNT_MAX, ANNOTATION_NAME_SIZE_MAX, ANNOTATION_SIZE_MAX, DeleteAnnotation, NewAnnotation, PutAnnotation,
 };
@@ -19,7 +19,9 @@ use crate::error::{Error, Result};
 use crate::keys;
 use crate::outcome::{InvalidManifest, ObjectDeleted, ObjectPut, Refusal, Reply};
 use crate::query;
-use crate::record::{Body, BodyRecord, Governance, ObjectRecord, RememberedReply, UnknownFields, VersionName, WriteId};
+use crate::record::{
+    Body, BodyRecord, EventKind, Governance, ObjectRecord, RememberedReply, UnknownFields, VersionName, WriteId,
+};
 
 pub(super) fn put(draft: &mut Draft<'_>, command: &PutAnnotation) -> Decision<Reply> {
     check_name(&command.key, KEY_SIZE_MAX)?;
@@ -34,6 +36,7 @@ pub(super) fn put(draft: &mut Draft<'_>, command: &PutAnnotation) -> Decision<Re
         return Err(Refusal::BaseChanged { size: Some(object.size) }.into());
     }
     check(draft, &command.name, &command.annotation)?;
+    event::annotated(draft, EventKind::PutAnnotation, &command.key, &object, &command.name);
 
     let key = Key::of(command.bucket, &bucket, &command.key, None);
     let annotation_key = keys::annotation(key.name, command.version, &command.name);
@@ -73,6 +76,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAnnotation) -> Decis
     };
     lock::check_removal(draft, &key, &object, command.governance)?;
     retire(draft, &key, annotation_key, &command.name, &record)?;
+    event::annotated(draft, EventKind::DeleteAnnotation, key.name, &object, &command.name);
     let annotations = object.annotations.checked_sub(1);
     let annotations = annotations.ok_or(Error::Inconsistent("the annotations of a version were counted wrong"))?;
     draft.put(key.tree(), tree_key, &ObjectRecord { annotations, ..object });

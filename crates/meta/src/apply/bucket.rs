@@ -56,6 +56,7 @@ pub(super) fn enter(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<(
         quota: None,
         lifecycle: None,
         shadow: None,
+        has_consumers: false,
         copied: None,
         snapshot_of: None,
         origin: None,

@@ -5,7 +5,7 @@ use env::Bug;
 use super::draft::{Decision, Draft, ResultKey};
 use super::object::{self, Subject, check_precondition};
 use super::version::Key;
-use super::{KEY_SIZE_MAX, annotation, check_name, lifecycle, lock, manifest, upload};
+use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest, upload};
 use crate::command::{CopyDetails, CopyKey, CopyObject, CopyPart, DeleteObject, ObjectBase, Precondition};
 use crate::error::{Error, Result};
 use crate::keys;
@@ -89,7 +89,9 @@ pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply>
     }
     let (segment, unknown) = (segment.clone(), UnknownFields::default());
     let ObjectRecord { etag, checksum, .. } = source;
-    draft.put(tree, key, &PartRecord { modified, etag, checksum, segment, plain_size: None, unknown });
+    let part = PartRecord { modified, etag, checksum, segment, plain_size: None, unknown };
+    draft.put(tree, key, &part);
+    event::part_put(draft, &command.key, command.upload, command.number, &part);
     if let Some(previous) = previous {
         manifest::drop_name(draft, &previous.segment, None)?;
     }

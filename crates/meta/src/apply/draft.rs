@@ -9,13 +9,13 @@ use env::{Bug, UnixMillis};
 use super::quota::Growth;
 use super::replica;
 use super::version::Key;
-use crate::command::{LogStamp, Replica};
+use crate::command::{Cause, LogStamp, Replica};
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
 use crate::query;
 use crate::record::{
-    BucketRecord, DueRecord, Hlc, ObjectRecord, Record, RememberedReply, ResultRecord, ResultSlotRecord,
+    BucketRecord, DueRecord, Event, Hlc, ObjectRecord, Record, RememberedReply, ResultRecord, ResultSlotRecord,
 };
 use crate::record::{StateRecord, UnknownFields, WriteId};
 use crate::view::{BucketId, Edit, Edits, TreeId, View, read};
@@ -79,6 +79,12 @@ pub(super) struct Draft<'a> {
     pub(super) replica: Option<Replica>,
     /// The bucket that the command changes and its shadow, if it has one.
     pub(super) shadowed: Cell<Option<(BucketId, Hlc)>>,
+    /// The bucket that the command changes, if it has consumers of events.
+    pub(super) observed: Cell<Option<BucketId>>,
+    /// What they are to be told.
+    pub(super) events: Vec<Event>,
+    /// The request behind the command.
+    pub(super) cause: Option<&'a Cause>,
     /// Writes that this command has marked as shared, which its reads do not see.
     pub(super) shared: BTreeSet<WriteId>,
 }
@@ -97,6 +103,9 @@ impl<'a> Draft<'a> {
             growth: None,
             replica: None,
             shadowed: Cell::new(None),
+            observed: Cell::new(None),
+            events: Vec::new(),
+            cause: None,
             shared: BTreeSet::new(),
         })
     }
@@ -249,6 +258,7 @@ impl<'a> Draft<'a> {
             Some(record) if record.snapshot_of.is_some() => Err(Refusal::IsSnapshot.into()),
             Some(record) => {
                 self.shadowed.set(record.shadow.map(|shadow| (bucket, shadow)));
+                self.observed.set(record.has_consumers.then_some(bucket));
                 Ok(if self.replica.is_some() { replica::without_defaults(record) } else { record })
             }
             None => Err(Refusal::NoSuchBucket.into()),

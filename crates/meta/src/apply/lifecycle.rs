@@ -275,6 +275,7 @@ pub(super) fn expire(draft: &mut Draft<'_>, command: &Expire) -> Decision<Reply>
     let record: Option<BucketRecord> = draft.read(TreeId::Catalog, &keys::bucket(*id))?;
     let Some(record) = record.filter(|record| record.lifecycle == Some(*generation)) else { return Ok(Reply::Done) };
     let Some(rules) = of(draft, *id, &record)? else { return Ok(Reply::Done) };
+    draft.observed.set(record.has_consumers.then_some(*id));
     match subject {
         Subject::Version(name, version) => {
             let key = Key::of(*id, &record, name, Some(&rules));

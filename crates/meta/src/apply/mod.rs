@@ -7,6 +7,7 @@
 //! removed; `lifecycle` what expires them when their time has come; `quota` how many there may be. `snapshot`,
 //! `restore` and `fork` copy trees, `copy` single records, and `unnamed` retires what nothing names any more when the
 //! copies are gone. `replica` writes what comes from another store, `shadow` notes what still is only there.
+//! `event` and `restore_events` enter changes into the queues that `queue` begins and trims.
 
 mod annotation;
 mod append;
@@ -14,6 +15,7 @@ mod bucket;
 mod copy;
 mod deleted_bucket;
 mod draft;
+mod event;
 mod fork;
 mod internal;
 mod lifecycle;
@@ -21,11 +23,13 @@ mod lifecycle_index_build;
 mod lock;
 mod manifest;
 mod object;
+mod queue;
 mod quota;
 mod rename;
 mod repair;
 mod replica;
 mod restore;
+mod restore_events;
 mod shadow;
 mod snapshot;
 #[cfg(test)]
@@ -56,6 +60,13 @@ const KEY_SIZE_MAX: usize = 1024;
 /// [`crate::Error`] when the state cannot be read. The command has then not been decided: the caller must stop.
 pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Outcome, Edits)> {
     let mut draft = Draft::new(view, stamp)?;
+    let command = match command {
+        Command::Caused(caused) => {
+            draft.cause = Some(&caused.cause);
+            &caused.command
+        }
+        plain => plain,
+    };
     let decision = match command {
         Command::CreateBucket(command) => bucket::create(&mut draft, command),
         Command::DeleteBucket(command) => bucket::delete(&mut draft, command),
@@ -94,6 +105,8 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::PutReplica(command) => replica::put(&mut draft, command),
         Command::SetShadow(command) => shadow::set(&mut draft, command),
         Command::DrainShadow(command) => shadow::drain(&mut draft, command),
+        Command::Queue(command) => queue::apply(&mut draft, command),
+        Command::Caused(_) => unreachable!("a command has one cause at most"),
         Command::RaiseLevel(command) => internal::raise_level(&mut draft, command),
         Command::TakeSnapshot(command) => snapshot::take(&mut draft, command),
         Command::DropSnapshot(command) => snapshot::drop(&mut draft, command),
@@ -110,6 +123,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
     };
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));
     let decision = decision.and_then(|reply| shadow::settle(&mut draft, command, &reply).map(|()| reply));
+    let decision = decision.and_then(|reply| event::settle(&mut draft, command).map(|()| reply));
     match decision {
         Ok(reply) => Ok((Ok(reply), draft.finish())),
         Err(Stop::Refused(refusal)) => Ok((Err(refusal), Edits::new())),

@@ -8,7 +8,7 @@ use env::{Bug, UnixMillis};
 use super::draft::{Decision, Draft, ResultKey};
 use super::quota::signed;
 use super::version::{self, Key, Replaced};
-use super::{KEY_SIZE_MAX, annotation, check_name, lifecycle, lock, manifest};
+use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest};
 use crate::command::{
     DeleteObject, DeleteVersion, EtagCondition, NewAnnotation, ObjectDetail, Precondition, PutObject, SetObjectDetail,
 };
@@ -120,6 +120,7 @@ pub(super) fn supersede(
     }
     draft.put(key.tree(), key.current(), &object);
     lifecycle::enter_current(draft, key, &object);
+    event::created(draft, key.name, &object);
     let version = key.versioning.map(|_| object.version.into());
     let ObjectRecord { modified, etag, checksum, size, .. } = object;
     Ok((ObjectPut { modified, etag, checksum, size, version }, removed))
@@ -256,6 +257,7 @@ pub(super) fn set_detail(draft: &mut Draft<'_>, command: &SetObjectDetail) -> De
     let lifecycle = lifecycle.as_ref();
     let key = Key::of(command.bucket, &bucket, &command.key, lifecycle);
     lifecycle::change(draft, &key, &tree_key, before, &object);
+    event::detail_set(draft, key.name, &object, &command.detail);
     draft.put(key.tree(), tree_key, &object);
     Ok(Reply::Done)
 }

@@ -3,7 +3,7 @@
 use env::Bug;
 
 use super::draft::{Decision, Draft};
-use super::{lifecycle_index_build, quota, snapshot};
+use super::{lifecycle_index_build, quota, restore_events, snapshot};
 use crate::command::{RestoreBucket, TakeSnapshot};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
@@ -21,6 +21,9 @@ pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decisio
         return Err(Refusal::Locked.into());
     }
     let undo = snapshot::enter(draft, &TakeSnapshot::undo(bucket, command.undo.clone()), &record, bucket)?;
+    if record.has_consumers {
+        restore_events::begin(draft, bucket, &record, from)?;
+    }
     draft.copy_tree(TreeId::Objects(from), TreeId::Objects(bucket));
     if record.quota.is_some() {
         quota::count_as(draft, bucket, from)?;

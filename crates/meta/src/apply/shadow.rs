@@ -7,9 +7,12 @@ use env::Bug;
 
 use super::bucket::{check_size, put_configuration};
 use super::draft::{Decision, Draft, ResultKey};
+use super::event;
 use crate::command::{Command, DrainShadow, Fill, ReplicaWrite, SetShadow};
 use crate::outcome::{ObjectDeleted, Refusal, Reply};
-use crate::record::{BucketRecord, RememberedReply, SHADOW_PROGRESS, SHADOW_SOURCE, ShadowMark, WriteId};
+use crate::record::{
+    BucketRecord, Current, RememberedReply, SHADOW_PROGRESS, SHADOW_SOURCE, ShadowMark, VersionName, WriteId,
+};
 use crate::view::{BucketId, TreeId};
 use crate::{keys, query};
 
@@ -90,6 +93,10 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
     for key in written_keys(command) {
         let tree_key = keys::shadow_mark(bucket, shadow, key);
         let mark: ShadowMark = draft.read(TreeId::Internal, &tree_key)?.unwrap_or_default();
+        if deletion(command).is_some() && draft.events.is_empty() && !mark.is_settled() {
+            // The old store may have had an object, which clients saw here.
+            event::removed(draft, key, VersionName::Null, || Current::Absent);
+        }
         if mark.written.is_none() {
             draft.put(TreeId::Internal, tree_key, &ShadowMark { written: Some(draft.date()), ..mark });
         }

@@ -8,7 +8,7 @@ use super::draft::{Decision, Draft, ResultKey};
 use super::lifecycle::{self, Lifecycle};
 use super::object::{Subject, check_precondition, replace};
 use super::version::Key;
-use super::{KEY_SIZE_MAX, check_name, lock, manifest};
+use super::{KEY_SIZE_MAX, check_name, event, lock, manifest};
 use crate::command::{AbortUpload, CompleteUpload, CreateUpload, PutPart};
 use crate::keys;
 use crate::outcome::{InvalidManifest, Refusal, Reply};
@@ -54,6 +54,7 @@ pub(super) fn put_part(draft: &mut Draft<'_>, command: &PutPart) -> Decision<Rep
     let part = PartRecord { modified, segment: manifest::stamped(&part.segment, draft.now()), ..part.clone() };
     manifest::adopt(draft, &part.segment, tree, &part_key)?;
     draft.put(tree, part_key, &part);
+    event::part_put(draft, key, *upload, *number, &part);
     if let Some(previous) = previous {
         manifest::drop_name(draft, &previous.segment, None)?;
     }
@@ -174,6 +175,7 @@ pub(super) fn drop_upload(
         manifest::drop_name(draft, &part.segment, None)?;
     }
     lifecycle::leave_upload(draft, lifecycle, key, id);
+    event::aborted(draft, key, id);
     remove_upload(draft, bucket, key, id, stored.iter().map(|(number, part)| (number, part)));
     Ok(())
 }

@@ -7,13 +7,13 @@
 use super::draft::{Decision, Draft};
 use super::lifecycle::{self, Lifecycle};
 use super::quota::signed;
-use super::{annotation, lock, manifest};
+use super::{annotation, event, lock, manifest};
 use crate::error::Result;
 use crate::keys;
 use crate::query;
 use crate::record::{
-    Body, BucketRecord, Governance, Hlc, MarkerRecord, NullVersionRecord, ObjectRecord, Quota, UnknownFields,
-    VersionId, VersionName, VersionRecord, Versioning,
+    Body, BucketRecord, Current, EventObject, Governance, Hlc, MarkerRecord, NullVersionRecord, ObjectRecord, Quota,
+    UnknownFields, VersionId, VersionName, VersionRecord, Versioning,
 };
 use crate::view::{BucketId, TreeId};
 
@@ -146,6 +146,7 @@ pub(super) fn put_marker(
         lifecycle::enter_sole_marker(draft, key, &marker);
     }
     draft.put(key.tree(), keys::version(key.name, place), &marker);
+    event::hidden(draft, key.name, id.into());
 }
 
 /// Takes a version out of its place, which is the current one or another, and removes its object if it has one. Then
@@ -172,7 +173,13 @@ pub(super) fn remove(
     if record.name() == VersionName::Null && !was_current {
         draft.remove(key.tree(), keys::null_version(key.name));
     }
-    match successor(draft, key, &tree_key, record)? {
+    let successor = successor(draft, key, &tree_key, record)?;
+    event::removed(draft, key.name, record.name(), || match &successor {
+        Some((_, object)) => Current::Uncovered(Box::new(EventObject::of(object))),
+        None if was_current => Current::Absent,
+        None => Current::Unchanged,
+    });
+    match successor {
         Some((successor_key, successor)) => {
             promote(draft, key, successor_key, successor)?;
             if !was_current {
@@ -230,6 +237,7 @@ pub(super) fn take_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &Object
     lifecycle::leave_current(draft, key, object);
     draft.grow(key, -signed(object.size), -1);
     draft.remove(key.tree(), key.current());
+    event::removed(draft, key.name, object.version.into(), || Current::Absent);
     remove_body(draft, key, object);
     let replaced = match key.versioning {
         Some(Versioning::Suspended) if object.version.is_some() => remove_null_version(draft, key)?,

@@ -5,6 +5,7 @@
 mod annotation;
 mod bucket;
 mod copy;
+mod event;
 mod internal;
 mod object;
 mod replica;
@@ -25,6 +26,7 @@ pub use self::bucket::{
     SetBucketConfiguration, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle, StepLifecycle,
 };
 pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
+pub use self::event::{Cause, Caused, EVENT_STEP_MAX, QueueCommand, Transfer};
 pub use self::internal::{
     AdvanceIntentEpoch, DocumentState, FreeRetired, PinWrite, RaiseLevel, RepairDone, RepairedStripe, ReportMissing,
     SetDocument, SetDocuments, SetTable, UnpinWrite,
@@ -144,6 +146,10 @@ pub enum Command {
     SetShadow(Box<SetShadow>),
     /// Answers [`Reply::Drained`](crate::Reply::Drained).
     DrainShadow(DrainShadow),
+    /// Answers [`Reply::Done`](crate::Reply::Done).
+    Queue(QueueCommand),
+    /// Answers as the command within it does.
+    Caused(Box<Caused>),
 }
 
 impl Command {
@@ -160,6 +166,8 @@ impl Command {
             Self::CopyKey(command) => command.source.is_some(),
             Self::SetLifecycle(command) => command.lifecycle.is_some(),
             Self::PutReplica(command) => matches!(command.write, ReplicaWrite::Put(_)),
+            Self::Queue(command) => matches!(command, QueueCommand::ExpandRestore { .. }),
+            Self::Caused(caused) => caused.command.adds(),
             _ => false,
         }
     }
@@ -169,6 +177,7 @@ impl Command {
         match self {
             // Whoever reads it must be able to go on at the new level.
             Self::RaiseLevel(command) => command.to.max(2),
+            Self::Queue(_) | Self::Caused(_) => level::EVENTS,
             Self::CopyPart(_) => level::SHARED_PARTS,
             Self::PutReplica(_) | Self::SetShadow(_) | Self::DrainShadow(_) => level::REPLICAS,
             Self::TakeSnapshot(_)
@@ -255,6 +264,8 @@ impl Command {
             | Self::CopyObject(_)
             | Self::CopyKey(_)
             | Self::EndWalk(_) => true,
+            Self::Queue(command) => !matches!(command, QueueCommand::SetRules { .. } | QueueCommand::SetError { .. }),
+            Self::Caused(caused) => caused.command.is_replayable(),
             // A part, or a body, that was replaced and freed since must not come back: nothing remembers it.
             Self::PutPart(_)
             | Self::CopyPart(_)

@@ -4,6 +4,7 @@
 //! escaped, and ends with a terminator unless it is the last.
 
 mod catalog;
+mod events;
 mod internal;
 mod objects;
 mod shadow;
@@ -16,6 +17,7 @@ use crate::record::{Hlc, UploadId};
 pub(crate) use self::catalog::{
     bucket, bucket_documents, bucket_name, buckets, configuration, fork, forks_of, parse_bucket, snapshot, snapshots_of,
 };
+pub(crate) use self::events::{FEEDS, PENDING_RESTORES, TARGET_QUEUES, event, parse_queue, pending_restore, queue};
 pub(crate) use self::internal::{
     STATE_KEY, document, draining, draining_buckets, due, dues, fence, lifecycle, lifecycles, parse_document,
     parse_draining, parse_due, parse_lifecycle, parse_pinned, parse_repair, parse_retired, parse_write, pinned,

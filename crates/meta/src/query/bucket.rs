@@ -137,7 +137,7 @@ pub fn list_buckets_and_deleted(view: &dyn View, after: &str, limit: usize) -> R
 }
 
 /// Of snapshots and forks, an older tree that exists and is much like it: that of the snapshot taken before it, or of
-/// its bucket; for a fork that of the oldest relative.
+/// its bucket; for a fork that of the oldest relative. Likewise of the copies that a restore keeps for its events.
 ///
 /// # Errors
 ///
@@ -157,6 +157,11 @@ pub fn nearest_relatives(view: &dyn View) -> Result<BTreeMap<TreeId, TreeId>> {
         };
         if nearest != id {
             relatives.insert(TreeId::Objects(id), TreeId::Objects(nearest));
+        }
+    }
+    for restore in super::events::pending_restores(view)? {
+        if view.get(TreeId::Catalog, &keys::bucket(restore.bucket))?.is_some() {
+            relatives.extend(restore.sides.map(|side| (TreeId::Objects(side), TreeId::Objects(restore.bucket))));
         }
     }
     Ok(relatives)

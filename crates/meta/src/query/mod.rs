@@ -3,6 +3,7 @@
 mod annotation;
 mod bucket;
 mod changes;
+mod events;
 mod internal;
 mod lifecycle;
 mod list_objects;
@@ -32,6 +33,8 @@ pub use bucket::{
     list_buckets_and_deleted, nearest_relatives, snapshots,
 };
 pub use changes::{ChangePage, ChangedKey, KeySelection, changed_keys, differ, is_same_key};
+pub(crate) use events::{entries, horizon};
+pub use events::{event_count, events, feeds, present, queue_head, target_queues, unexpanded_restores};
 pub use internal::{
     RepairEntry, are_manifests_gathered, document, documents, group_fence, intent_epochs, is_blank, is_referenced,
     last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, retired_segments, segment_of,

@@ -34,6 +34,8 @@ pub struct BucketRecord {
     pub lifecycle: Option<Hlc>,
     /// Since when it shadows a bucket of another store, which names its marks; `None` if it does not.
     pub shadow: Option<Hlc>,
+    /// Whether it has notification rules or a change feed.
+    pub has_consumers: bool,
     /// When its objects were last copied into or from a tree that may still be there.
     pub copied: Option<Hlc>,
     /// The bucket that this is a snapshot of: then it never changes.
@@ -65,6 +67,7 @@ const COPIED: u8 = 9;
 const SNAPSHOT_OF: u8 = 10;
 const ORIGIN: u8 = 11;
 const SHADOW: u8 = 20;
+const HAS_CONSUMERS: u8 = 21;
 
 impl Record for BucketRecord {
     const KIND: u8 = 0x02;
@@ -84,6 +87,7 @@ impl Record for BucketRecord {
         fields.option(SNAPSHOT_OF, self.snapshot_of.as_ref().map(|bucket| &bucket.0));
         fields.option(ORIGIN, self.origin.as_ref().map(|bucket| &bucket.0));
         fields.option(SHADOW, self.shadow.as_ref());
+        fields.flag(HAS_CONSUMERS, self.has_consumers);
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -105,6 +109,7 @@ impl Record for BucketRecord {
         let snapshot_of = fields.option(SNAPSHOT_OF)?.map(BucketId);
         let origin = fields.option(ORIGIN)?.map(BucketId);
         let shadow = fields.option(SHADOW)?;
+        let has_consumers = fields.flag(HAS_CONSUMERS)?;
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             name,
@@ -117,6 +122,7 @@ impl Record for BucketRecord {
             quota,
             lifecycle,
             shadow,
+            has_consumers,
             copied,
             snapshot_of,
             origin,

@@ -7,11 +7,13 @@ mod bucket;
 mod checksum;
 mod encryption;
 mod etag;
+mod event;
 mod hlc;
 mod internal;
 mod lifecycle;
 mod lock;
 mod object;
+mod queue;
 mod quota;
 mod result;
 #[cfg(test)]
@@ -33,6 +35,7 @@ pub use bucket::{BucketRecord, ConfigurationKind, LIFECYCLE_DOCUMENT, Versioning
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumKind};
 pub use encryption::EncryptionRecord;
 pub use etag::{Etag, OpaqueEtag};
+pub use event::{Current, Event, EventKind, EventObject, EventSource, Requester};
 pub use hlc::Hlc;
 pub use internal::{
     DocumentRecord, GroupFence, IntentEpoch, PinnedWrite, RepairRecord, RetiredId, RetiredRecord, StateRecord,
@@ -46,6 +49,8 @@ pub use lock::{
 };
 pub(crate) use object::BodyRecord;
 pub use object::{Body, ObjectHead, ObjectPart, ObjectRecord};
+pub(crate) use queue::{CONSUMERS, Consumers, PendingRestore};
+pub use queue::{NOTIFICATION_DOCUMENT, NotificationRule, Position, Queue, QueueHead};
 pub use quota::Quota;
 pub(crate) use quota::UsageRecord;
 pub(crate) use result::{RememberedReply, ResultRecord, ResultSlotRecord};

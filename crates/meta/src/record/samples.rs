@@ -164,6 +164,7 @@ pub(crate) fn bucket() -> impl Strategy<Value = BucketRecord> {
                 quota,
                 lifecycle,
                 shadow: lifecycle.map(Hlc::next),
+                has_consumers: configured.bits() % 2 == 1,
                 copied,
                 snapshot_of,
                 origin,

@@ -359,6 +359,7 @@ fn golden_records() {
         quota: None,
         lifecycle: None,
         shadow: None,
+        has_consumers: false,
         copied: None,
         snapshot_of: None,
         origin: None,

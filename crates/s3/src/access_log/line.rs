@@ -127,7 +127,7 @@ fn resource(operation: Operation) -> Option<&'static str> {
         }
         O::GetBucketLogging | O::PutBucketLogging => "LOGGING_STATUS",
         O::ListBucketMetricsConfigurations => "METRICS",
-        O::GetBucketNotificationConfiguration => "NOTIFICATION",
+        O::GetBucketNotificationConfiguration | O::PutBucketNotificationConfiguration => "NOTIFICATION",
         O::GetObjectLockConfiguration | O::PutObjectLockConfiguration => "OBJECT_LOCK_CONFIGURATION",
         O::GetBucketReplication => "REPLICATION",
         O::GetBucketAcl | O::PutBucketAcl | O::GetObjectAcl | O::PutObjectAcl => "ACL",
@@ -150,6 +150,7 @@ fn resource(operation: Operation) -> Option<&'static str> {
         O::RestoreBucket => "BUCKET_RESTORE",
         O::ForkBucket => "BUCKET_FORK",
         O::RemoveBucket => "BUCKET_REMOVE",
+        O::ReadChanges => "BUCKET_CHANGES",
         O::DiffBucket => "BUCKET_DIFF",
         O::MergeBucket => "BUCKET_MERGE",
         O::ListBuckets | O::CreateBucket | O::HeadBucket | O::DeleteBucket | O::ListObjects | O::ListObjectsV2 => {

@@ -19,6 +19,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use http_body::{Body as _, Frame, SizeHint};
 use iam::AccessKey;
 use s3_wire::uri::Query;
+use store::events::{Cause, Requester, Transfer};
 
 use crate::body::Received;
 use crate::bucket_logs::BucketLogs;
@@ -26,6 +27,7 @@ use crate::caller::Caller;
 use crate::error::{Error, ErrorCode};
 use crate::frontend::Frontend;
 use crate::observer::{ObservedRequest, Observer, RedactedHead};
+use crate::operation::Operation;
 use crate::remote::Remote;
 use crate::response::{ObjectSize, Response, VERSION_ID};
 use crate::target::Target;
@@ -169,6 +171,18 @@ impl AccessLog {
         self.set_operation("Website", &Caller::of(None));
         self.target = Some(target);
         self.is_website = true;
+    }
+
+    /// What events tell of the request.
+    pub(crate) fn cause(&self, operation: Operation) -> Cause {
+        let transfer = match operation {
+            Operation::CopyObject | Operation::UploadPartCopy => Transfer::Copy,
+            Operation::PutObject if self.head.method == http::Method::POST => Transfer::Form,
+            _ => Transfer::Body,
+        };
+        let principal = self.access_key.as_deref().unwrap_or("Anonymous").to_owned();
+        let address = self.head.remote.address.map(|address| address.to_string()).unwrap_or_default();
+        Cause { requester: Requester { principal, address, request_id: self.head.id.clone() }, transfer }
     }
 
     /// The id of the request.

@@ -114,6 +114,8 @@ mod tests {
             lock: None,
             quota: None,
             shadow: None,
+            has_consumers: false,
+            cause: None,
             snapshot_of: None,
             origin: store::bucket::BucketId(0),
         };

@@ -54,7 +54,10 @@ const CONFIGURATIONS: [(&str, [Option<Operation>; 3]); 24] = {
         ("location", [Some(O::GetBucketLocation), None, None]),
         ("logging", [Some(O::GetBucketLogging), Some(O::PutBucketLogging), None]),
         ("metrics", [Some(O::ListBucketMetricsConfigurations), None, None]),
-        ("notification", [Some(O::GetBucketNotificationConfiguration), None, None]),
+        (
+            "notification",
+            [Some(O::GetBucketNotificationConfiguration), Some(O::PutBucketNotificationConfiguration), None],
+        ),
         ("object-lock", [Some(O::GetObjectLockConfiguration), Some(O::PutObjectLockConfiguration), None]),
         (
             "ownershipControls",
@@ -144,6 +147,7 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
 fn choose_own(method: &Method, name: &str) -> Result<Operation> {
     match (method.as_str(), name) {
         ("GET", "snapshots") => Ok(Operation::ListSnapshots),
+        ("GET", "changes") => Ok(Operation::ReadChanges),
         ("GET", "diff") => Ok(Operation::DiffBucket),
         ("POST", "snapshots") => Ok(Operation::CreateSnapshot),
         ("POST", "lock") => Ok(Operation::LockSnapshot),

@@ -12,6 +12,7 @@ mod choice;
 mod complete_upload;
 mod copy_object;
 mod delete_object;
+mod events;
 mod fork;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
@@ -134,7 +135,8 @@ operations! {
     GetBucketLogging => logging::get_bucket_logging, GetBucketLogging;
     PutBucketLogging => logging::put_bucket_logging, PutBucketLogging;
     ListBucketMetricsConfigurations => bucket_configuration::get_unset, GetMetricsConfiguration;
-    GetBucketNotificationConfiguration => bucket_configuration::get_unset, GetBucketNotification;
+    GetBucketNotificationConfiguration => events::get_notifications, GetBucketNotification;
+    PutBucketNotificationConfiguration => events::put_notifications, PutBucketNotification;
     GetObjectLockConfiguration => object_lock::get_object_lock_configuration, GetBucketObjectLockConfiguration;
     PutObjectLockConfiguration => object_lock::put_object_lock_configuration, PutBucketObjectLockConfiguration;
     GetBucketReplication => bucket_configuration::get_unset, GetReplicationConfiguration;
@@ -182,6 +184,7 @@ operations! {
     ForkBucket => fork::fork_bucket, ForkBucket;
     RemoveBucket => fork::remove_bucket, RemoveBucket;
     DiffBucket => changes::diff_bucket, ListBucketVersions;
+    ReadChanges => events::read_changes, ReadChanges;
     RestoreBucket => changes::restore_bucket, RestoreBucket;
     MergeBucket => changes::merge_bucket, MergeBucket;
 }

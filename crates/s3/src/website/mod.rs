@@ -143,7 +143,7 @@ impl Frontend {
         let body = self.body(Body::empty(), Payload::Unsigned, &headers, Arc::default())?;
         let target = Target::Object { bucket: visit.bucket.to_owned(), key: key.to_owned() };
         let request = Request::new(operation, target, body, Caller::of(None), visit.origin.clone());
-        self.perform(Request { headers, ..request }).await
+        self.perform(Request { headers, ..request }, None).await
     }
 }
 

@@ -15,6 +15,7 @@ mod session;
 mod shadow;
 mod speedtest;
 mod table;
+mod targets;
 mod text;
 mod trace;
 mod upgrade;
@@ -56,6 +57,9 @@ pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
         }
         if let AdminCommand::Bucket(BucketAction::Shadow(wanted)) = &arguments.command {
             return shadow::run(&session, arguments, wanted).await;
+        }
+        if let AdminCommand::Notify(action) = &arguments.command {
+            return targets::run(&session, arguments, action).await;
         }
         match watch(&arguments.command).and_then(|watch| watch.watch) {
             Some(seconds) => follow(&session, arguments, Duration::from_secs(seconds)).await,

@@ -78,7 +78,9 @@ impl Request {
             AdminCommand::Upgrade(UpgradeAction::Status) => Self::get("upgrade"),
             AdminCommand::Upgrade(UpgradeAction::Finish) => Self::post("upgrade/finish"),
             AdminCommand::Trace(_) => Self::get("trace"),
-            AdminCommand::Speedtest(_) | AdminCommand::Identity(_) => unreachable!("they ask for themselves"),
+            AdminCommand::Speedtest(_) | AdminCommand::Notify(_) | AdminCommand::Identity(_) => {
+                unreachable!("they ask for themselves")
+            }
             AdminCommand::SafeToStop { node: None } => Self::get("node"),
             AdminCommand::Table(TableAction::Show) => Self::get("table"),
             AdminCommand::Bucket(action) => bucket(action),

@@ -23,6 +23,7 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(answer)?.token),
         AdminCommand::Trace(_)
         | AdminCommand::Speedtest(_)
+        | AdminCommand::Notify(_)
         | AdminCommand::Identity(_)
         | AdminCommand::Bucket(BucketAction::Shadow(_)) => {
             unreachable!("they print for themselves")

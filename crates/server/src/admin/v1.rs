@@ -25,7 +25,9 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),
         AdminCommand::Trace(_) => (Method::GET, "trace".to_owned()),
         AdminCommand::SafeToStop { node: None } => (Method::GET, "node".to_owned()),
-        AdminCommand::Speedtest(_) | AdminCommand::Identity(_) => unreachable!("they ask for themselves"),
+        AdminCommand::Speedtest(_) | AdminCommand::Notify(_) | AdminCommand::Identity(_) => {
+            unreachable!("they ask for themselves")
+        }
         AdminCommand::Account(action) => account(action),
         AdminCommand::Disk(action) => (Method::POST, disk(action)),
         AdminCommand::Node(action) => (Method::POST, node(action)),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{CONNECTION, IdentityCommand, ShadowArguments, Signing};
+use super::{CONNECTION, IdentityCommand, NotifyAction, ShadowArguments, Signing};
 
 const ADMIN_URL: &str = "http://127.0.0.1:9001";
 
@@ -164,6 +164,9 @@ pub(crate) enum AdminCommand {
     /// What buckets hold, and may hold.
     #[command(subcommand)]
     Bucket(BucketAction),
+    /// Where the events of buckets go, and what waits.
+    #[command(subcommand)]
+    Notify(NotifyAction),
     /// Which disks hold the shards of each group.
     #[command(subcommand)]
     Table(TableAction),

@@ -10,6 +10,7 @@ mod login;
 mod server;
 mod shadow;
 mod shell;
+mod targets;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -34,6 +35,7 @@ pub(crate) use shell::{
     AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
     RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
+pub(crate) use targets::NotifyAction;
 
 use crate::config;
 use crate::keys::read_text;

@@ -18,6 +18,8 @@ pub(crate) enum Error {
     ReadPlan { path: PathBuf, source: std::io::Error },
     #[error("the plan {path:?} cannot be carried out, and nothing of it was done:\n  {faults}")]
     Plan { path: PathBuf, faults: provision::Faults },
+    #[error("--notify: {0}")]
+    Target(notify::Error),
     #[error("--create-bucket: {reason}")]
     Bucket { reason: String },
     #[error("unknown variable {name}: is {nearest} meant? `stonecrop server --help` has all of them")]

@@ -38,6 +38,7 @@ fn parse(bytes: &[u8]) -> Result<(Settings, BTreeSet<String>), toml::de::Error> 
         encryption: toml::from_slice(bytes)?,
         log: toml::from_slice(bytes)?,
         observers: toml::from_slice(bytes)?,
+        targets: toml::from_slice(bytes)?,
         login: toml::from_slice(bytes)?,
         root: toml::from_slice(bytes)?,
         first_start: toml::from_slice(bytes)?,

@@ -20,6 +20,7 @@ mod nodes;
 mod observers;
 mod ranges;
 mod root;
+mod targets;
 mod tls;
 mod variables;
 
@@ -80,6 +81,8 @@ pub(crate) struct Settings {
     #[command(flatten)]
     observers: ObserverSettings,
     #[command(flatten)]
+    targets: targets::TargetSettings,
+    #[command(flatten)]
     login: login::LoginSettings,
     #[command(flatten)]
     root: RootSettings,
@@ -103,6 +106,7 @@ pub(crate) struct Config {
     pub(crate) root: RootConfig,
     pub(crate) log: LogSettings,
     pub(crate) observers: ObserversConfig,
+    pub(crate) targets: Vec<notify::Target>,
     pub(crate) login: LoginConfig,
     /// What there should be from the first start on.
     pub(crate) plan: Plan,
@@ -156,6 +160,7 @@ impl Settings {
         let memory = self.memory.check()?;
         self.background.check(&mut store, &mut s3)?;
         let root = self.root.check(files)?;
+        let targets = self.targets.check(&mut s3)?;
         let plan = self.first_start.check(files, s3.lifecycle_day)?;
         Ok(Config {
             addresses,
@@ -170,6 +175,7 @@ impl Settings {
             log: self.log,
             observers: self.observers.check(files)?,
             login: self.login.check(files)?,
+            targets,
             plan,
             minio: MinioVariables::default(),
         })

@@ -1,7 +1,8 @@
-//! [`Past`]: `snapshot`, `restore`, `fork`, `merge` and `diff --changes`, which only Stonecrop answers.
+//! [`Past`]: `snapshot`, `restore`, `fork`, `merge`, `changes` and `diff --changes`, which only Stonecrop answers.
 
 mod changes;
 mod deleted;
+mod feed;
 mod fork;
 mod renames;
 mod restore;

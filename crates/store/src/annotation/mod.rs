@@ -166,7 +166,8 @@ impl Annotations<'_> {
             annotation,
             precondition: Precondition { if_match: request.if_match, ..Precondition::default() },
         };
-        let reply = self.store.bodies().commit(write, Command::PutAnnotation(Box::new(command)), &targets).await;
+        let command = Command::PutAnnotation(Box::new(command)).caused_by(bucket.cause());
+        let reply = self.store.bodies().commit(write, command, &targets).await;
         let result = PutResult::of(reply.map_err(conditional)?)?;
         Ok(PutResult { encryption: encryptor.map(|encryptor| encryptor.method().clone()), ..result })
     }
@@ -255,7 +256,8 @@ impl Annotations<'_> {
             governance,
             write_id: self.store.metadata().new_write_id(),
         };
-        match self.store.metadata().propose(Command::DeleteAnnotation(command)).await.map_err(conditional)? {
+        let command = Command::DeleteAnnotation(command).caused_by(bucket.cause());
+        match self.store.metadata().propose(command).await.map_err(conditional)? {
             Reply::ObjectDeleted(deleted) => Ok(deleted.version),
             _ => Err(Error::unexpected_reply()),
         }

@@ -2,7 +2,7 @@
 //! each key is then copied by a command of its own, unless it has changed since.
 
 use futures_util::future::try_join_all;
-use meta::command::{CopyKey, FORK_BASE};
+use meta::command::{Cause, CopyKey, FORK_BASE};
 use meta::{Command, Refusal, View, query};
 
 use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Past, SnapshotKind};
@@ -43,6 +43,7 @@ pub enum Fate {
 pub struct Plan {
     source: BucketId,
     target: BucketId,
+    cause: Option<Cause>,
     /// The keys that differ, from the target to the source.
     pub keys: Vec<(ChangedKey, Fate)>,
     /// The key after which to go on; `None` at the end.
@@ -68,7 +69,7 @@ impl Past<'_> {
     pub async fn plan_restore(self, bucket: &Bucket, from: &Bucket, selection: KeySelection) -> Result<Plan> {
         let ChangePage { changes, next } = self.diff(bucket, from, selection).await?;
         let keys = changes.into_iter().map(|change| (change, Fate::Copied)).collect();
-        Ok(Plan { source: from.id, target: bucket.id, keys, next })
+        Ok(Plan { source: from.id, target: bucket.id, cause: bucket.cause().cloned(), keys, next })
     }
 
     /// What it takes to give `bucket` what has changed in a fork, or a snapshot of one, since the fork was made.
@@ -85,6 +86,7 @@ impl Past<'_> {
     ) -> Result<Plan> {
         const NO_BASE: &str = "Only a fork can be merged, and only while it has its snapshot 'forked'";
         let (source, target, fork) = (from.id, bucket.id, from.snapshot_of.unwrap_or(from.id));
+        let cause = bucket.cause().cloned();
         let plan = self.ask_of([bucket, from], move |view| {
             let base = query::snapshot_by_name(view, fork, FORK_BASE)?.map(|base| base.record);
             let Some(base) = base.filter(|base| base.kind == SnapshotKind::ForkBase) else { return Ok(None) };
@@ -97,7 +99,7 @@ impl Past<'_> {
                     keys.push((change, fate));
                 }
             }
-            Ok(Some(Plan { source, target, keys, next }))
+            Ok(Some(Plan { source, target, cause, keys, next }))
         });
         plan.await?.ok_or(Error::InvalidRequest(NO_BASE))
     }
@@ -112,7 +114,7 @@ impl Past<'_> {
             let mut copies = Vec::new();
             for (change, fate) in batch {
                 if *fate == Fate::Copied {
-                    copies.push(self.copy_key(plan.source, plan.target, change.clone(), fate));
+                    copies.push(self.copy_key([plan.source, plan.target], plan.cause.as_ref(), change.clone(), fate));
                 }
             }
             try_join_all(copies).await?;
@@ -120,10 +122,17 @@ impl Past<'_> {
         Ok(())
     }
 
-    async fn copy_key(self, from: BucketId, bucket: BucketId, change: ChangedKey, fate: &mut Fate) -> Result<()> {
+    async fn copy_key(
+        self,
+        [from, bucket]: [BucketId; 2],
+        cause: Option<&Cause>,
+        change: ChangedKey,
+        fate: &mut Fate,
+    ) -> Result<()> {
         let ChangedKey { key, before: target, after: source } = change;
         let command = CopyKey { from, bucket, key, source, target, write_id: self.metadata.new_write_id() };
-        match self.metadata.propose(Command::CopyKey(Box::new(command))).await {
+        let command = Command::CopyKey(Box::new(command)).caused_by(cause);
+        match self.metadata.propose(command).await {
             Err(ProposeError::Refused(Refusal::BaseChanged { .. })) => *fate = Fate::Skipped,
             copied => drop(copied?),
         }

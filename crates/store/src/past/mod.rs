@@ -169,7 +169,7 @@ impl Past<'_> {
     pub async fn restore(self, bucket: &Bucket, from: &Bucket, undo: &str, lifecycle: Option<Lifecycle>) -> Result<()> {
         let lifecycle = lifecycle.map(|lifecycle| (lifecycle, bucket.configured));
         let command = RestoreBucket { bucket: bucket.id, from: from.id, undo: undo.to_owned(), lifecycle };
-        self.propose(Command::RestoreBucket(Box::new(command))).await
+        self.propose(Command::RestoreBucket(Box::new(command)).caused_by(bucket.cause())).await
     }
 
     /// Creates a bucket with all versions of a bucket or snapshot.

@@ -16,6 +16,7 @@ use meta::record::{
 use meta::{BucketId, Command};
 use placement::{DiskId, Epoch, GroupId};
 
+use crate::event_commands::cause;
 use crate::past_commands::{copy_key, copy_object, copy_part, drop, fork, restore, set, take};
 use crate::replica_commands;
 use crate::values::*;
@@ -110,7 +111,7 @@ fn detail(detail: ObjectDetail) -> Command {
     Command::SetObjectDetail(SetObjectDetail { bucket: BUCKET, key: key(), version: Some(NULL), detail })
 }
 
-fn commands() -> Vec<(String, Command)> {
+pub(crate) fn commands() -> Vec<(String, Command)> {
     let (bucket, key, write_id, intent_epoch) = (BUCKET, key(), WRITE, EPOCH);
     let default = DefaultRetention { mode: RetentionMode::Governance, period: RetentionPeriod::Days(30) };
     let completed = |checksum| CompletedPart { number: 300, etag: Etag::Md5([1; 16]), checksum };
@@ -289,6 +290,8 @@ fn commands() -> Vec<(String, Command)> {
         PutReplica: [replica_commands::put(), replica_commands::complete(), replica_commands::delete()],
         SetShadow: [replica_commands::set_shadow()],
         DrainShadow: [Command::DrainShadow(DrainShadow { bucket, shadow: TIME, limit: 300 })],
+        Queue: [Command::Queue(QueueCommand::OpenFeed(bucket))],
+        Caused: [replica_commands::delete().caused_by(Some(&cause(Transfer::Form)))],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };
     let details = variants!(ObjectDetail {

@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod commands;
+mod event_commands;
 mod history;
 mod past_commands;
 mod replica_commands;

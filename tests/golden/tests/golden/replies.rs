@@ -40,6 +40,7 @@ fn refusals() -> Vec<(String, Refusal)> {
         quota: Some(Quota { bytes: Some(300), objects: None }),
         lifecycle: Some(TIME),
         shadow: None,
+        has_consumers: false,
         copied: None,
         snapshot_of: None,
         origin: None,

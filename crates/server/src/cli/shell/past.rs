@@ -18,6 +18,20 @@ pub(crate) enum PastCommand {
     Fork(With<ForkArguments>),
     /// Give a bucket what has changed in a fork of it.
     Merge(With<MergeArguments>),
+    /// Tell the changes of a bucket in order. They are recorded from the first call on, and kept for 8 days.
+    Changes(With<ChangesArguments>),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ChangesArguments {
+    /// BUCKET, or BUCKET/PREFIX.
+    pub(crate) bucket: String,
+    /// Begin behind the change with this cursor [default: at the oldest one; with --follow, now].
+    #[arg(long, value_name = "CURSOR")]
+    pub(crate) after: Option<String>,
+    /// Tell further changes as they happen, until Ctrl-C.
+    #[arg(long, short)]
+    pub(crate) follow: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -47,6 +61,7 @@ impl PastCommand {
                 | SnapshotCommand::Expire(With { service, .. })
                 | SnapshotCommand::Schedule(With { service, .. }),
             )
+            | Self::Changes(With { service, .. })
             | Self::Restore(With { service, .. })
             | Self::Fork(With { service, .. })
             | Self::Merge(With { service, .. }) => service,

@@ -5,6 +5,7 @@
 //! nodes compare, and that of all answers; and at the end the hash of the state, in which those of all trees are.
 
 mod buckets;
+mod events;
 mod objects;
 mod past;
 mod replicas;
@@ -180,4 +181,9 @@ fn a_log_of_level_3_has_the_effects_that_it_had() {
 #[test]
 fn a_log_of_level_4_has_the_effects_that_it_had() {
     check(4);
+}
+
+#[test]
+fn a_log_of_level_5_has_the_effects_that_it_had() {
+    check(5);
 }

@@ -11,7 +11,7 @@ use crate::past_commands::new_bucket;
 pub(super) const MAKERS: [(u64, Maker); 3] =
     [(8, Writer::put_replica), (3, Writer::set_shadow), (2, Writer::drain_shadow)];
 
-const SHADOWING: &str = "shadowing";
+pub(super) const SHADOWING: &str = "shadowing";
 
 impl Writer {
     fn put_replica(&mut self, view: &dyn View) -> Option<Command> {

@@ -86,7 +86,11 @@ pub(super) struct Writer {
 
 impl Writer {
     pub(super) fn new(level: u16) -> Self {
-        Self { level, dice: SeededEntropy::new(level.into()), time: 1_700_000_000_000, count: 0 }
+        Self::seeded(level, level.into())
+    }
+
+    pub(super) fn seeded(level: u16, seed: u64) -> Self {
+        Self { level, dice: SeededEntropy::new(seed), time: 1_700_000_000_000, count: 0 }
     }
 
     /// The next entry of the log whose state is `view`.
@@ -128,7 +132,8 @@ impl Writer {
         let newer: &[_] = if self.level < 3 { &[] } else { &MAKERS_OF_LEVEL_3 };
         let newest: &[_] = if self.level < 4 { &[] } else { &MAKERS_OF_LEVEL_4 };
         let replicas: &[_] = if self.level < 4 { &[] } else { &super::replicas::MAKERS };
-        let makers = || MAKERS.iter().chain(newer).chain(newest).chain(replicas);
+        let events: &[_] = if self.level < 5 { &[] } else { &super::events::MAKERS };
+        let makers = || MAKERS.iter().chain(newer).chain(newest).chain(replicas).chain(events);
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
         while (commands.len() as u64) < count {

@@ -1,0 +1,64 @@
+//! Targets of event notifications.
+
+use admin_api::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
+use admin_api::refusal::Code;
+use axum::Json;
+use axum::extract::{Path, State};
+use http::StatusCode;
+use notify::{Error, TargetStatus};
+
+use super::{AdminState, Answer, Sent};
+use crate::refused::Refused;
+
+/// The targets of notifications, and what waits for each.
+#[utoipa::path(get, path = "/admin/v2/notify", tag = "notify", responses((status = 200, body = NotifyTargets)))]
+pub(crate) async fn notify_status(State(state): State<AdminState>) -> Answer<NotifyTargets> {
+    let target = |(name, TargetStatus { server, backlog, lag })| {
+        let arn = format!("arn:stonecrop:sqs::{name}");
+        NotifyTarget { name, arn, server, waiting: backlog.count, lag_seconds: lag.as_secs(), error: backlog.error }
+    };
+    Ok(Json(NotifyTargets {
+        targets: state.notifier.status().await.map_err(refused)?.into_iter().map(target).collect(),
+    }))
+}
+
+/// Connects from this node to a target, and sends it a test event unless it is a database.
+#[utoipa::path(
+    post,
+    path = "/admin/v2/notify/{target}/test",
+    tag = "notify",
+    params(("target" = String, Path, description = "NAME, or NAME:kind")),
+    responses((status = 200, body = NotifyTest))
+)]
+pub(crate) async fn test_target(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<NotifyTest> {
+    match state.notifier.test(&name).await {
+        Ok(()) => Ok(Json(NotifyTest { error: None })),
+        Err(Error::Undelivered { reason }) => Ok(Json(NotifyTest { error: Some(reason) })),
+        Err(error) => Err(refused(error)),
+    }
+}
+
+/// Drops the oldest events that wait for a target. They are never delivered.
+#[utoipa::path(
+    post,
+    path = "/admin/v2/notify/{target}/discard",
+    tag = "notify",
+    params(("target" = String, Path, description = "NAME, or NAME:kind")),
+    request_body = Discard,
+    responses((status = 200, body = Discard))
+)]
+pub(crate) async fn discard_events(
+    State(state): State<AdminState>,
+    Path(name): Path<String>,
+    Sent(Discard { count }): Sent<Discard>,
+) -> Answer<Discard> {
+    Ok(Json(Discard { count: state.notifier.discard(&name, count.min(Discard::COUNT_MAX)).await.map_err(refused)? }))
+}
+
+fn refused(error: Error) -> Refused {
+    match error {
+        Error::Store(error) => error.into(),
+        Error::NoSuchTarget => Refused::new(StatusCode::NOT_FOUND, Code::NoSuchTarget, error.to_string()),
+        Error::Name | Error::Url { .. } | Error::Undelivered { .. } => Refused::invalid(error.to_string()),
+    }
+}

@@ -1,0 +1,141 @@
+//! Events enter the queues of a bucket's consumers in the same step as the change itself (decision 0026).
+//!
+//! They are noted where versions are put and removed, so no command can forget them. Only their names depend on the
+//! command. In a bucket without consumers nothing is read, allocated or written for them.
+
+use std::collections::BTreeSet;
+
+use super::draft::{Decision, Draft};
+use super::queue;
+use crate::command::{Command, ObjectDetail, ReplicaWrite, Transfer};
+use crate::keys;
+use crate::record::{
+    BucketRecord, Consumers, Current, Event, EventKind, EventObject, EventSource, ObjectRecord, PartRecord, Position,
+    Queue, UploadId, VersionName,
+};
+use crate::view::{BucketId, TreeId};
+
+/// An event whose source and rule are yet to be filled in.
+pub(super) fn new(kind: EventKind, key: &str, object: EventObject, current: Current) -> Event {
+    let (source, rule) = (EventSource::default(), String::new());
+    Event { kind, key: key.to_owned(), object, current, source, rule, is_minio: false }
+}
+
+fn note(draft: &mut Draft<'_>, event: impl FnOnce() -> Event) {
+    if draft.observed.get().is_some() {
+        draft.events.push(event());
+    }
+}
+
+/// `object` becomes the current version.
+pub(super) fn created(draft: &mut Draft<'_>, key: &str, object: &ObjectRecord) {
+    note(draft, || new(EventKind::Put, key, EventObject::of(object), Current::New));
+}
+
+/// A delete marker becomes the newest version.
+pub(super) fn hidden(draft: &mut Draft<'_>, key: &str, marker: VersionName) {
+    note(draft, || new(EventKind::Marker, key, EventObject::named(marker), Current::Absent));
+}
+
+/// A version or delete marker is removed.
+pub(super) fn removed(draft: &mut Draft<'_>, key: &str, version: VersionName, current: impl FnOnce() -> Current) {
+    note(draft, || new(EventKind::Delete, key, EventObject::named(version), current()));
+}
+
+/// A detail of `object` was set.
+pub(super) fn detail_set(draft: &mut Draft<'_>, key: &str, object: &ObjectRecord, detail: &ObjectDetail) {
+    let kind = match detail {
+        ObjectDetail::Tags(_) => of_tags(object),
+        ObjectDetail::Acl(_) => EventKind::PutAcl,
+        ObjectDetail::Retention { .. } => EventKind::PutRetention,
+        ObjectDetail::LegalHold(_) => EventKind::PutLegalHold,
+        ObjectDetail::Envelope { .. } => return,
+    };
+    note(draft, || new(kind, key, EventObject::of(object), Current::Unchanged));
+}
+
+/// What it is called that `object` has got its tags.
+pub(super) fn of_tags(object: &ObjectRecord) -> EventKind {
+    if object.tags.is_empty() { EventKind::DeleteTags } else { EventKind::PutTags }
+}
+
+/// The annotation `name` of `object` is put or deleted.
+pub(super) fn annotated(draft: &mut Draft<'_>, kind: EventKind, key: &str, object: &ObjectRecord, name: &str) {
+    let object = || EventObject { annotation: Some(name.to_owned()), ..EventObject::of(object) };
+    note(draft, || new(kind, key, object(), Current::Unchanged));
+}
+
+/// An upload gets a part.
+pub(super) fn part_put(draft: &mut Draft<'_>, key: &str, upload: UploadId, number: u16, part: &PartRecord) {
+    note(draft, || {
+        let (size, etag) = (Some(part.size()), Some(part.etag.clone()));
+        let object = EventObject { size, etag, part: Some(number.into()), ..of_upload(upload) };
+        new(EventKind::PutPart, key, object, Current::Unchanged)
+    });
+}
+
+/// An upload is dropped.
+pub(super) fn aborted(draft: &mut Draft<'_>, key: &str, upload: UploadId) {
+    note(draft, || new(EventKind::Abort, key, of_upload(upload), Current::Unchanged));
+}
+
+fn of_upload(upload: UploadId) -> EventObject {
+    EventObject { upload: Some(upload.to_string()), ..EventObject::default() }
+}
+
+/// Enters the events that `command` has noted.
+pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
+    let Some(bucket) = draft.observed.get() else { return Ok(()) };
+    // What a shadow copies, clients have seen in the bucket before.
+    if draft.events.is_empty() || draft.replica.as_ref().is_some_and(|replica| replica.fill.is_some()) {
+        return Ok(());
+    }
+    let (record, consumers) = (draft.require_bucket(bucket)?, queue::consumers(draft, bucket)?);
+    let transfer = draft.cause.map_or(Transfer::Body, |cause| cause.transfer);
+    for (mut event, number) in std::mem::take(&mut draft.events).into_iter().zip(0..) {
+        event.kind = exact_kind(event.kind, command, transfer);
+        event.source = source(draft, &record);
+        event.object.version.take_if(|_| record.versioning.is_none());
+        enqueue(draft, bucket, &consumers, Position { time: draft.now(), number }, &event);
+    }
+    Ok(())
+}
+
+/// When, where and by whom the command happens.
+pub(super) fn source(draft: &Draft<'_>, BucketRecord { name, owner, region, .. }: &BucketRecord) -> EventSource {
+    let requester = draft.cause.map(|cause| cause.requester.clone());
+    EventSource { time: draft.date(), bucket: name.clone(), owner: owner.clone(), region: region.clone(), requester }
+}
+
+/// Puts an event into the feed, and once into the queue of each target for which a rule selects it.
+pub(super) fn enqueue(draft: &mut Draft<'_>, bucket: BucketId, consumers: &Consumers, at: Position, event: &Event) {
+    let mut put = |queue, rule: &str, is_minio| {
+        let mut event = Event { rule: rule.to_owned(), is_minio, ..event.clone() };
+        if !is_minio {
+            event.object.content_type = None;
+            event.object.metadata.clear();
+        }
+        draft.put(TreeId::Events, keys::event(&queue, at), &event);
+    };
+    if consumers.has_feed {
+        put(Queue::Feed(bucket), "", false);
+    }
+    let mut served = BTreeSet::new();
+    for rule in consumers.rules.iter().filter(|rule| rule.selects(event) && served.insert(&rule.target)) {
+        put(Queue::Target(rule.target.clone()), &rule.id, rule.is_minio);
+    }
+}
+
+fn exact_kind(noted: EventKind, command: &Command, transfer: Transfer) -> EventKind {
+    use {Command as C, EventKind as K};
+    match (noted, command, transfer) {
+        (K::Delete, C::Expire(_), _) => K::Expire,
+        (K::Marker, C::Expire(_), _) => K::ExpireMarker,
+        (K::Put, C::CompleteUpload(_), _) => K::Complete,
+        (K::Put, C::PutReplica(put), _) if matches!(put.write, ReplicaWrite::Complete(_)) => K::Complete,
+        (K::Put, C::CopyObject(_) | C::CopyKey(_) | C::RenameObject(_), _) | (K::Put, _, Transfer::Copy) => K::Copy,
+        (K::Put, _, Transfer::Form) => K::Post,
+        (K::PutPart, C::CopyPart(_), _) | (K::PutPart, _, Transfer::Copy) => K::CopyPart,
+        _ => noted,
+    }
+}

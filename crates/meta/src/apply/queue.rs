@@ -1,0 +1,100 @@
+//! Beginning, trimming and ending queues of events. A queue has a head for as long as it has, or may get, events.
+
+use std::collections::BTreeSet;
+
+use super::bucket::{check_size, put_configuration};
+use super::draft::{Decision, Draft};
+use super::restore_events;
+use crate::command::{EVENT_STEP_MAX, QueueCommand};
+use crate::error::Result;
+use crate::outcome::{Refusal, Reply};
+use crate::record::{
+    BucketRecord, CONSUMERS, Consumers, Hlc, NOTIFICATION_DOCUMENT, NotificationRule, Position, Queue, QueueHead,
+};
+use crate::view::{BucketId, TreeId};
+use crate::{keys, query};
+
+pub(super) fn apply(draft: &mut Draft<'_>, command: &QueueCommand) -> Decision<Reply> {
+    match command {
+        QueueCommand::SetRules { bucket, document, rules } => set_rules(draft, *bucket, document, rules)?,
+        QueueCommand::OpenFeed(bucket) => open_feed(draft, *bucket)?,
+        QueueCommand::CloseFeed { bucket, renewed } => close_feed(draft, *bucket, *renewed)?,
+        QueueCommand::Trim { queue, through } => trim(draft, queue, *through)?,
+        QueueCommand::SetError { target, error } => set_error(draft, target, error)?,
+        QueueCommand::ExpandRestore { time, limit } => restore_events::expand(draft, *time, *limit)?,
+    }
+    Ok(Reply::Done)
+}
+
+pub(super) fn consumers(draft: &Draft<'_>, bucket: BucketId) -> Result<Consumers> {
+    Ok(draft.read(TreeId::Catalog, &keys::configuration(bucket, CONSUMERS))?.unwrap_or_default())
+}
+
+fn change_consumers(draft: &mut Draft<'_>, bucket: BucketId, change: impl FnOnce(&mut Consumers)) -> Decision<()> {
+    let (record, mut consumers) = (draft.require_bucket(bucket)?, consumers(draft, bucket)?);
+    change(&mut consumers);
+    let has_consumers = consumers.has_feed || !consumers.rules.is_empty();
+    draft.put(TreeId::Catalog, keys::configuration(bucket, CONSUMERS), &consumers);
+    draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { has_consumers, ..record });
+    Ok(())
+}
+
+fn set_rules(draft: &mut Draft<'_>, bucket: BucketId, document: &[u8], rules: &[NotificationRule]) -> Decision<()> {
+    check_size(document)?;
+    change_consumers(draft, bucket, |consumers| consumers.rules = rules.to_vec())?;
+    put_configuration(draft, bucket, NOTIFICATION_DOCUMENT, document);
+    let heads = rules.iter().map(|rule| keys::queue(&Queue::Target(rule.target.clone())));
+    for key in BTreeSet::from_iter(heads) {
+        if !draft.holds(TreeId::Events, &key)? {
+            draft.put(TreeId::Events, key, &QueueHead::default());
+        }
+    }
+    Ok(())
+}
+
+fn open_feed(draft: &mut Draft<'_>, bucket: BucketId) -> Decision<()> {
+    change_consumers(draft, bucket, |consumers| consumers.has_feed = true)?;
+    let key = keys::queue(&Queue::Feed(bucket));
+    let head: QueueHead = draft.read(TreeId::Events, &key)?.unwrap_or_default();
+    let begun = if head.renewed.is_some() { head.begun } else { draft.now() };
+    draft.put(TreeId::Events, key, &QueueHead { begun, renewed: Some(draft.date()), ..head });
+    Ok(())
+}
+
+fn close_feed(draft: &mut Draft<'_>, bucket: BucketId, renewed: Hlc) -> Decision<()> {
+    let key = keys::queue(&Queue::Feed(bucket));
+    let head: Option<QueueHead> = draft.read(TreeId::Events, &key)?;
+    let head = head.filter(|head| head.renewed == Some(renewed)).ok_or(Refusal::NotDue)?;
+    draft.put(TreeId::Events, key, &QueueHead { renewed: None, ..head });
+    if query::bucket_by_id(draft.view(), bucket)?.is_some() {
+        change_consumers(draft, bucket, |consumers| consumers.has_feed = false)?;
+    }
+    Ok(())
+}
+
+fn trim(draft: &mut Draft<'_>, queue: &Queue, through: Position) -> Result<()> {
+    let Some(mut head) = query::queue_head(draft.view(), queue)? else { return Ok(()) };
+    let mut entries = query::entries(draft.view(), queue, head.trimmed)?.take(EVENT_STEP_MAX);
+    while let Some((position, key, _)) = entries.next().transpose()?.filter(|(position, ..)| *position <= through) {
+        draft.remove(TreeId::Events, key);
+        (head.trimmed, head.error) = (position, None);
+    }
+    let has_ended = matches!(queue, Queue::Feed(_))
+        && head.renewed.is_none()
+        && query::horizon(draft.view(), queue)?.is_none()
+        && query::events(draft.view(), queue, head.trimmed, 1)?.is_empty();
+    if has_ended {
+        draft.remove(TreeId::Events, keys::queue(queue));
+    } else {
+        draft.put(TreeId::Events, keys::queue(queue), &head);
+    }
+    Ok(())
+}
+
+fn set_error(draft: &mut Draft<'_>, target: &str, error: &str) -> Result<()> {
+    let key = keys::queue(&Queue::Target(target.to_owned()));
+    if let Some(head) = draft.read(TreeId::Events, &key)? {
+        draft.put(TreeId::Events, key, &QueueHead { error: Some(error.to_owned()), ..head });
+    }
+    Ok(())
+}

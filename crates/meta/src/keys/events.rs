@@ -1,0 +1,42 @@
+//! Keys of the tree of events.
+
+use super::{TERMINATOR, escaped, unescape};
+use crate::codec::Value;
+use crate::record::{Hlc, Position, Queue};
+use crate::view::BucketId;
+
+/// What the keys of the queues of all targets start with.
+pub(crate) const TARGET_QUEUES: u8 = 0x50;
+/// What those of the feeds of all buckets start with.
+pub(crate) const FEEDS: u8 = 0x51;
+/// What those of all pending restores start with.
+pub(crate) const PENDING_RESTORES: u8 = 0x52;
+
+/// The head of a queue, and what the keys of its events start with.
+pub(crate) fn queue(queue: &Queue) -> Vec<u8> {
+    match queue {
+        Queue::Target(name) => [&escaped(TARGET_QUEUES, name.as_bytes())[..], &TERMINATOR].concat(),
+        Queue::Feed(bucket) => [&[FEEDS][..], &bucket.0.to_be_bytes()].concat(),
+    }
+}
+
+/// The queue of a key that [`queue`] made.
+pub(crate) fn parse_queue(key: &[u8]) -> Option<Queue> {
+    match key.split_first()? {
+        (&TARGET_QUEUES, name) => String::from_utf8(unescape(name)?.0).ok().map(Queue::Target),
+        (&FEEDS, bucket) => Some(Queue::Feed(BucketId(u64::from_be_bytes(bucket.try_into().ok()?)))),
+        _ => None,
+    }
+}
+
+/// An event in a queue.
+pub(crate) fn event(of: &Queue, position: Position) -> Vec<u8> {
+    let mut key = queue(of);
+    position.write(&mut key);
+    key
+}
+
+/// The restore that was applied at `time`.
+pub(crate) fn pending_restore(time: Hlc) -> Vec<u8> {
+    [&[PENDING_RESTORES][..], &time.bits().to_be_bytes()].concat()
+}

@@ -1,0 +1,231 @@
+//! Queues of events, and the rules that say which events enter them.
+
+use std::fmt;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{ConfigurationKind, Event, EventSource, Hlc, Record, UnknownFields};
+use crate::codec::{FieldReader, FieldWriter, Input, Value, write_varint};
+use crate::error::CodecError;
+use crate::view::BucketId;
+
+/// The notification configuration of a bucket as a GET answers it.
+pub const NOTIFICATION_DOCUMENT: ConfigurationKind = ConfigurationKind::new(42).expect("not zero");
+/// Its [`Consumers`].
+pub(crate) const CONSUMERS: ConfigurationKind = ConfigurationKind::new(43).expect("not zero");
+
+/// Names a queue.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Queue {
+    /// What waits for the notification target `NAME:kind`, of all buckets.
+    Target(String),
+    /// The change feed of a bucket.
+    Feed(BucketId),
+}
+
+/// The place of an event among all events of the cluster: S3's `sequencer`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Position {
+    /// The time of its command.
+    pub time: Hlc,
+    /// Its number among the events of that command.
+    pub number: u32,
+}
+
+impl Position {
+    /// Behind all events of the command at `time`.
+    pub fn after(time: Hlc) -> Self {
+        Self { time, number: u32::MAX }
+    }
+
+    /// Reads what `Display` writes.
+    pub fn parse(text: &str) -> Option<Self> {
+        let is_hexadecimal = text.len() == 24 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let (time, number) = is_hexadecimal.then(|| text.split_at(16))?;
+        let time = Hlc::from_bits(u64::from_str_radix(time, 16).ok()?);
+        Some(Self { time, number: u32::from_str_radix(number, 16).ok()? })
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:016X}{:08X}", self.time.bits(), self.number)
+    }
+}
+
+/// How a queue stands.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct QueueHead {
+    /// The last event that was removed.
+    pub trimmed: Position,
+    /// Of a feed: the time of the command since which it has recorded every change.
+    pub begun: Hlc,
+    /// Of a feed: the date at which a reader last kept it open; `None` once it is closed.
+    pub renewed: Option<Hlc>,
+    /// Of a target: why the last attempt to deliver has failed.
+    pub error: Option<String>,
+    /// Fields that newer software wrote.
+    pub unknown: UnknownFields,
+}
+
+/// Selects events of a bucket for a target.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NotificationRule {
+    /// Its `Id`.
+    pub id: String,
+    /// `NAME:kind`.
+    pub target: String,
+    /// What keys start with.
+    pub prefix: String,
+    /// What they end with.
+    pub suffix: String,
+    /// The [bits](super::EventKind::bit) of the kinds.
+    pub kinds: u64,
+    /// Whether it names the target by MinIO's ARN, and so expects MinIO's names in events.
+    pub is_minio: bool,
+}
+
+impl NotificationRule {
+    pub(crate) fn selects(&self, Event { kind, key, .. }: &Event) -> bool {
+        self.kinds & kind.bit() != 0 && key.starts_with(&self.prefix) && key.ends_with(&self.suffix)
+    }
+}
+
+/// Who gets the events of a bucket.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Consumers {
+    pub(crate) rules: Vec<NotificationRule>,
+    pub(crate) has_feed: bool,
+    pub(crate) unknown: UnknownFields,
+}
+
+/// A restore of a whole bucket, whose events are not all in their queues yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PendingRestore {
+    pub(crate) bucket: BucketId,
+    /// Copies of its tree before and after. They are no buckets, and so keep no shards.
+    pub(crate) sides: [BucketId; 2],
+    pub(crate) source: EventSource,
+    /// As they were then.
+    pub(crate) consumers: Consumers,
+    pub(crate) is_versioned: bool,
+    /// The last key that was compared.
+    pub(crate) after: String,
+    /// Of its next event.
+    pub(crate) next: Position,
+    pub(crate) unknown: UnknownFields,
+}
+
+impl PendingRestore {
+    /// Whether it may add events to `queue`.
+    pub(crate) fn concerns(&self, queue: &Queue) -> bool {
+        match queue {
+            Queue::Target(target) => self.consumers.rules.iter().any(|rule| rule.target == *target),
+            Queue::Feed(bucket) => self.consumers.has_feed && self.bucket == *bucket,
+        }
+    }
+}
+
+impl Record for QueueHead {
+    const KIND: u8 = 0x50;
+
+    fn encode(&self) -> Bytes {
+        let mut fields = FieldWriter::new();
+        fields.value(0, &self.trimmed);
+        fields.value(1, &self.begun);
+        fields.option(2, self.renewed.as_ref());
+        fields.option(3, self.error.as_ref());
+        fields.finish(Self::KIND, &self.unknown)
+    }
+
+    fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
+        let mut fields = FieldReader::open(Self::KIND, encoded)?;
+        let (trimmed, begun, renewed) = (fields.value(0)?, fields.value(1)?, fields.option(2)?);
+        Ok(Self { trimmed, begun, renewed, error: fields.option(3)?, unknown: fields.finish(encoded)? })
+    }
+}
+
+impl Record for Consumers {
+    const KIND: u8 = 0x53;
+
+    fn encode(&self) -> Bytes {
+        let mut fields = FieldWriter::new();
+        fields.value(0, &self.rules);
+        fields.flag(1, self.has_feed);
+        fields.finish(Self::KIND, &self.unknown)
+    }
+
+    fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
+        let mut fields = FieldReader::open(Self::KIND, encoded)?;
+        Ok(Self { rules: fields.value(0)?, has_feed: fields.flag(1)?, unknown: fields.finish(encoded)? })
+    }
+}
+
+impl Record for PendingRestore {
+    const KIND: u8 = 0x52;
+
+    fn encode(&self) -> Bytes {
+        let mut fields = FieldWriter::new();
+        fields.value(0, &self.bucket.0);
+        fields.value(1, &self.sides[0].0);
+        fields.value(2, &self.sides[1].0);
+        fields.value(3, &self.source.encode());
+        fields.value(4, &self.consumers.encode());
+        fields.flag(5, self.is_versioned);
+        fields.value(6, &self.after);
+        fields.value(7, &self.next);
+        fields.finish(Self::KIND, &self.unknown)
+    }
+
+    fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
+        let mut fields = FieldReader::open(Self::KIND, encoded)?;
+        Ok(Self {
+            bucket: BucketId(fields.value(0)?),
+            sides: [BucketId(fields.value(1)?), BucketId(fields.value(2)?)],
+            source: Record::decode(&fields.value(3)?)?,
+            consumers: Record::decode(&fields.value(4)?)?,
+            is_versioned: fields.flag(5)?,
+            after: fields.value(6)?,
+            next: fields.value(7)?,
+            unknown: fields.finish(encoded)?,
+        })
+    }
+}
+
+impl Value for Position {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.time.write(out);
+        out.extend_from_slice(&self.number.to_be_bytes());
+    }
+
+    fn read(input: &mut Input<'_>) -> Result<Self, CodecError> {
+        Ok(Self { time: Hlc::read(input)?, number: u32::from_be_bytes(input.array()?) })
+    }
+}
+
+impl Value for Vec<NotificationRule> {
+    fn write(&self, out: &mut Vec<u8>) {
+        write_varint(self.len() as u64, out);
+        for NotificationRule { id, target, prefix, suffix, kinds, is_minio } in self {
+            [id, target, prefix, suffix].into_iter().for_each(|text| text.write(out));
+            kinds.write(out);
+            out.push(u8::from(*is_minio));
+        }
+    }
+
+    fn read(input: &mut Input<'_>) -> Result<Self, CodecError> {
+        let count = input.count(6)?;
+        let rule = |_| {
+            let mut text = || String::read(input);
+            let (id, target, prefix, suffix) = (text()?, text()?, text()?, text()?);
+            match (input.varint()?, input.u8()?) {
+                (kinds, flag @ 0..=1) => {
+                    Ok(NotificationRule { id, target, prefix, suffix, kinds, is_minio: flag == 1 })
+                }
+                _ => Err(CodecError::Invalid("flag")),
+            }
+        };
+        (0..count).map(rule).collect()
+    }
+}

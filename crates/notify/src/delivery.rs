@@ -1,0 +1,122 @@
+//! [`Delivery`]: takes the events of one target from its queue to its sink.
+
+use std::time::Duration;
+
+use env::Bug;
+use store::events::Events;
+
+use crate::dial::Dialer;
+use crate::message::Message;
+use crate::sink::{self, Attempt, Sink};
+use crate::target::Target;
+
+/// How often the leader looks for new events. Those in between are acknowledged by one command.
+const LOOK_PERIOD: Duration = Duration::from_millis(25);
+/// Pauses after failures double from the first to the longest.
+const PAUSE_FIRST: Duration = Duration::from_millis(250);
+const PAUSE_MAX: Duration = Duration::from_secs(16);
+/// For a connection and one batch.
+const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(30);
+/// Batches double while they take less than this. So a slow target gets small ones, which end in time.
+const BATCH_TIME: Duration = Duration::from_secs(2);
+const BATCH_LENGTH_MAX: usize = 512;
+/// How long a connection stays open without use: less than any keep-alive that sinks agree on.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(20);
+
+pub(crate) struct Delivery<'a> {
+    events: Events<'a>,
+    dialer: &'a Dialer,
+    target: &'a Target,
+    region: &'a str,
+    /// With the time of its last use.
+    sink: Option<(Box<dyn Sink>, Duration)>,
+    batch_length: usize,
+    /// Attempts that have failed in a row.
+    failures: u32,
+    /// A state in which the queue was empty.
+    drained_at: Option<u64>,
+}
+
+impl<'a> Delivery<'a> {
+    pub(crate) fn new(events: Events<'a>, dialer: &'a Dialer, target: &'a Target, region: &'a str) -> Self {
+        Self { events, dialer, target, region, sink: None, batch_length: 1, failures: 0, drained_at: None }
+    }
+
+    /// Delivers whenever this node leads. Never ends; cancel safe.
+    pub(crate) async fn run(mut self) {
+        let clock = &self.dialer.env.clock;
+        loop {
+            self.sink.take_if(|(_, used)| *used + IDLE_TIME_MAX < clock.monotonic());
+            let pause = match self.events.leader_index() {
+                None => PAUSE_FIRST,
+                Some(index) if self.drained_at == Some(index) => LOOK_PERIOD,
+                Some(index) => self.step(index).await.unwrap_or_else(|error| {
+                    tracing::debug!(%error, name = self.target.id(), "a queue of events is not available");
+                    self.back_off()
+                }),
+            };
+            clock.sleep(pause).await;
+        }
+    }
+
+    /// Sends one batch from a state not older than `index`; returns how long to wait.
+    async fn step(&mut self, index: u64) -> store::Result<Duration> {
+        let (id, clock) = (self.target.id(), &self.dialer.env.clock);
+        let events = self.events.waiting(id, self.batch_length).await?;
+        let Some(&(last, _)) = events.last() else {
+            self.drained_at = Some(index);
+            return Ok(LOOK_PERIOD);
+        };
+        if Bug::CursorBeforeSend.is_planted() {
+            self.events.acknowledge(id, last).await?;
+        }
+        let (region, now, is_full) = (self.region.to_owned(), clock.now(), events.len() == self.batch_length);
+        let encode = move || Vec::from_iter(events.iter().map(|(at, event)| Message::of(*at, event, &region, now)));
+        let messages = self.dialer.env.blocking(encode).await;
+        let (begun, was_connected) = (clock.monotonic(), self.sink.is_some());
+        if let Err(failure) = sink::within(self.dialer, ATTEMPT_TIME_MAX, self.send(&messages)).await {
+            // One by one, all events get through that come before one which the target refuses.
+            self.batch_length = 1;
+            // Servers close idle connections: only what fails on a new one is a failure.
+            return if was_connected { Ok(Duration::ZERO) } else { self.fail(self.target.explain(&failure)).await };
+        }
+        if BATCH_TIME < clock.monotonic().saturating_sub(begun) {
+            self.batch_length = self.batch_length.div_ceil(2);
+        } else if is_full {
+            self.batch_length = BATCH_LENGTH_MAX.min(self.batch_length * 2);
+        }
+        self.events.acknowledge(id, last).await?;
+        let delivered = metrics::counter!("stonecrop_notify_delivered_total", "target" => id.to_owned());
+        delivered.increment(messages.len() as u64);
+        if 0 < std::mem::take(&mut self.failures) {
+            tracing::info!(name = id, "a notification target takes events again");
+        }
+        Ok(if is_full { Duration::ZERO } else { LOOK_PERIOD })
+    }
+
+    /// The sink is kept only if all has gone well.
+    async fn send(&mut self, messages: &[Message]) -> Attempt<()> {
+        let mut sink = match self.sink.take() {
+            Some((sink, _)) => sink,
+            None => (self.target.kind.connect)(self.dialer, self.target).await?,
+        };
+        sink.send(messages).await?;
+        self.sink = Some((sink, self.dialer.env.clock.monotonic()));
+        Ok(())
+    }
+
+    async fn fail(&mut self, reason: String) -> store::Result<Duration> {
+        let id = self.target.id();
+        metrics::counter!("stonecrop_notify_failures_total", "target" => id.to_owned()).increment(1);
+        if self.failures == 0 {
+            tracing::warn!(name = id, reason, "a notification target takes no events: they wait for it");
+        }
+        self.events.set_error(id, reason).await?;
+        Ok(self.back_off())
+    }
+
+    fn back_off(&mut self) -> Duration {
+        self.failures = self.failures.saturating_add(1);
+        PAUSE_FIRST.saturating_mul(2_u32.saturating_pow(self.failures - 1)).min(PAUSE_MAX)
+    }
+}

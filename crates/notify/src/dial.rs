@@ -1,0 +1,60 @@
+//! [`Dialer`]: connections to targets, whose addresses are checked after their names are resolved.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use env::{Env, Stream, Task};
+use https::{Client, Reach, Roots};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::ClientConfig;
+
+use crate::target::Target;
+
+/// What sinks connect with.
+pub(crate) struct Dialer {
+    pub(crate) env: Env,
+    pub(crate) http: Client,
+    pub(crate) tls: Arc<ClientConfig>,
+}
+
+/// The task that drives a library's connection. It ends with its sink, also if the server has gone silent.
+pub(crate) struct Driver(Task);
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Dialer {
+    pub(crate) fn new(env: &Env, roots: &Roots) -> Self {
+        let tls = Arc::new(roots.config(env.clock.clone()));
+        Self { env: env.clone(), http: Client::new(env, Reach::Private, roots), tls }
+    }
+
+    /// The addresses of a host that may be connected to.
+    pub(crate) async fn resolve(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        Reach::Private.resolve(self.env.net.as_ref(), host, port).await
+    }
+
+    /// Connects, with TLS if the target has it.
+    pub(crate) async fn connect(&self, target: &Target) -> io::Result<Box<dyn Stream>> {
+        let stream = self.connect_plain(target).await?;
+        if target.has_tls() { self.start_tls(target, stream).await } else { Ok(stream) }
+    }
+
+    pub(crate) async fn connect_plain(&self, target: &Target) -> io::Result<Box<dyn Stream>> {
+        Reach::Private.connect(self.env.net.as_ref(), target.host(), target.port()).await
+    }
+
+    pub(crate) async fn start_tls(&self, target: &Target, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
+        let name = target.host().to_owned().try_into().map_err(io::Error::other)?;
+        Ok(Box::new(TlsConnector::from(self.tls.clone()).connect(name, stream).await?))
+    }
+
+    /// What goes wrong with the connection reaches the request under way.
+    pub(crate) fn drive(&self, connection: impl Future + Send + 'static) -> Driver {
+        Driver(self.env.spawn.task("notify-connection", Box::pin(async move { drop(connection.await) })))
+    }
+}

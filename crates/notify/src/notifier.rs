@@ -1,0 +1,155 @@
+//! [`Notifier`]: all targets of a node, and the background work on events.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use env::Env;
+use futures_util::future::join_all;
+use https::Roots;
+use s3_wire::events::find_target;
+use store::Store;
+use store::events::Backlog;
+
+use crate::delivery::Delivery;
+use crate::dial::Dialer;
+use crate::error::{Error, Result};
+use crate::message::Message;
+use crate::sink;
+use crate::target::Target;
+
+/// How often the leader looks for restores; for old events of feeds and at backlogs.
+const RESTORE_PERIOD: Duration = Duration::from_millis(500);
+const SWEEP_PERIOD: Duration = Duration::from_secs(5);
+/// Between two steps of such work.
+const REST: Duration = Duration::from_millis(20);
+/// Less than `stonecrop admin` waits.
+const TEST_TIME_MAX: Duration = Duration::from_secs(20);
+const UNCONFIGURED: &str = "the leader has no such target: start all nodes with the same --notify";
+
+/// Delivers events.
+pub struct Notifier {
+    store: Store,
+    dialer: Dialer,
+    targets: Vec<Target>,
+    region: String,
+}
+
+/// How a target stands.
+#[derive(Clone, Debug, Default)]
+pub struct TargetStatus {
+    /// As [`Target::server`]; `None` if this node does not know the target.
+    pub server: Option<String>,
+    /// What waits for it.
+    pub backlog: Backlog,
+    /// For how long the oldest event has waited.
+    pub lag: Duration,
+}
+
+impl Notifier {
+    /// `roots` vouch for targets with TLS; `region` is that of buckets which name none.
+    pub fn new(env: &Env, store: Store, targets: Vec<Target>, roots: &Roots, region: &str) -> Self {
+        Self { store, dialer: Dialer::new(env, roots), targets, region: region.to_owned() }
+    }
+
+    /// Does all background work on events whenever this node leads. Never ends; cancel safe.
+    pub async fn run(&self) {
+        let events = self.store.events();
+        let deliveries: Vec<_> =
+            self.targets.iter().map(|target| Delivery::new(events, &self.dialer, target, &self.region).run()).collect();
+        tokio::join!(
+            join_all(deliveries),
+            self.repeat(RESTORE_PERIOD, || events.expand_restores()),
+            self.repeat(SWEEP_PERIOD, || events.trim_feeds()),
+            self.repeat(SWEEP_PERIOD, || self.report_unconfigured()),
+            self.measure(),
+        );
+    }
+
+    /// The targets of this node, and others for which events wait, by `NAME:kind`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`].
+    pub async fn status(&self) -> Result<BTreeMap<String, TargetStatus>> {
+        let (mut all, now) = (BTreeMap::new(), self.dialer.env.clock.now());
+        for (id, backlog) in self.store.events().backlogs().await? {
+            let lag = Duration::from_millis(now.0.saturating_sub(backlog.oldest.unwrap_or(now).0));
+            all.insert(id, TargetStatus { server: None, backlog, lag });
+        }
+        for target in &self.targets {
+            all.entry(target.id().to_owned()).or_default().server = Some(target.server());
+        }
+        Ok(all)
+    }
+
+    /// Connects from this node to a target, and sends it `s3:TestEvent` unless it is a database.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoSuchTarget`], [`Error::Undelivered`].
+    pub async fn test(&self, name: &str) -> Result<()> {
+        let id = find_target(self.targets.iter().map(Target::id), name);
+        let target = self.targets.iter().find(|target| Some(target.id()) == id).ok_or(Error::NoSuchTarget)?;
+        let env = &self.dialer.env;
+        let attempt = async {
+            let mut sink = (target.kind.connect)(&self.dialer, target).await?;
+            let message = Message::test(env.clock.now(), format!("{:X}", env.random_u128()));
+            if target.kind.is_database() { Ok(()) } else { sink.send(&[message]).await }
+        };
+        let sent = sink::within(&self.dialer, TEST_TIME_MAX, attempt).await;
+        sent.map_err(|failure| Error::Undelivered { reason: target.explain(&failure) })
+    }
+
+    /// Drops the oldest events that wait for a target, `count` at most; returns how many.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoSuchTarget`], [`Error::Store`].
+    pub async fn discard(&self, name: &str, count: usize) -> Result<usize> {
+        let (status, events) = (self.status().await?, self.store.events());
+        let id = find_target(status.keys().map(String::as_str), name).ok_or(Error::NoSuchTarget)?;
+        let mut discarded = 0;
+        while let waiting @ [.., (last, _)] = &events.waiting(id, count - discarded).await?[..] {
+            events.acknowledge(id, *last).await?;
+            discarded += waiting.len();
+        }
+        tracing::warn!(name = id, discarded, "an operator has discarded events");
+        Ok(discarded)
+    }
+
+    /// Has the leader do `step`, which says whether there may be more to do.
+    async fn repeat<F: Future<Output = store::Result<bool>>>(&self, period: Duration, step: impl Fn() -> F) {
+        loop {
+            let done = if self.store.events().leader_index().is_some() { step().await } else { Ok(false) };
+            let done = done.inspect_err(|error| tracing::warn!(%error, "the work on queues of events is interrupted"));
+            let pause = done.map_or(SWEEP_PERIOD, |has_more| if has_more { REST } else { period });
+            self.dialer.env.clock.sleep(pause).await;
+        }
+    }
+
+    async fn report_unconfigured(&self) -> store::Result<bool> {
+        for (id, backlog) in self.store.events().backlogs().await? {
+            if self.targets.iter().all(|target| target.id() != id) && backlog.error.as_deref() != Some(UNCONFIGURED) {
+                tracing::warn!(name = id, "events wait, but {UNCONFIGURED}");
+                self.store.events().set_error(&id, UNCONFIGURED.to_owned()).await?;
+            }
+        }
+        Ok(false)
+    }
+
+    /// Keeps the gauges of backlogs, on every node.
+    async fn measure(&self) {
+        let mut known: BTreeMap<String, TargetStatus> = BTreeMap::new();
+        loop {
+            if let Ok(status) = self.status().await {
+                known.values_mut().for_each(|status| *status = TargetStatus::default());
+                known.extend(status);
+            }
+            for (id, TargetStatus { backlog, lag, .. }) in &known {
+                metrics::gauge!("stonecrop_notify_waiting_events", "target" => id.clone()).set(backlog.count as f64);
+                metrics::gauge!("stonecrop_notify_lag_seconds", "target" => id.clone()).set(*lag);
+            }
+            self.dialer.env.clock.sleep(SWEEP_PERIOD).await;
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! Elasticsearch: one request of the bulk API a batch, confirmed item by item.
+
+use http::{Method, StatusCode};
+use http_body_util::{BodyExt, Limited};
+use serde_json::{Value, json};
+
+use super::http_session::{HttpSession, check_status};
+use super::{Attempt, FORMAT, Kind, Pending, Sink};
+use crate::dial::Dialer;
+use crate::message::{Message, Row};
+use crate::target::Target;
+
+const ANSWER_SIZE_MAX: usize = 4 << 20;
+/// Users choose keys and the names of metadata: they must not decide on types, or use up the fields of the index.
+const MAPPINGS: &str = r#"{"mappings": {"date_detection": false, "properties": {
+    "Records.eventTime": {"type": "date"},
+    "Records.s3.object.userMetadata": {"type": "object", "enabled": false}}}}"#;
+
+pub(super) const KIND: Kind = Kind {
+    name: "elasticsearch",
+    schemes: [("elasticsearch", 9200), ("elasticsearch+tls", 9200)],
+    form: "elasticsearch://USER:PASSWORD@HOST/INDEX",
+    parameters: Some(&[FORMAT]),
+    is_complete: |target| !target.path.is_empty() && !target.path.ends_with('/'),
+    connect: |dialer, target| Box::pin(connect(dialer, target)),
+};
+
+struct Elasticsearch {
+    session: HttpSession,
+    path: String,
+    is_log: bool,
+}
+
+async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
+    let (mut session, index) = (HttpSession::new(dialer, target, "ApiKey")?, target.url.path());
+    let mut status = session.ask(Method::HEAD, index, String::new()).await?.status();
+    if status == StatusCode::NOT_FOUND {
+        status = session.ask(Method::PUT, index, MAPPINGS.to_owned()).await?.status();
+    }
+    check_status(status)?;
+    Ok(Box::new(Elasticsearch { session, path: format!("{index}/_bulk"), is_log: target.is_log() }))
+}
+
+impl Elasticsearch {
+    fn action(&self, message: &Message) -> String {
+        let index = |id: &str, document: &str| format!("{}\n{document}\n", json!({ "index": { "_id": id } }));
+        // Keys may be longer than ids.
+        let id = || hex::encode(message.key_hash());
+        match &message.row {
+            _ if self.is_log => index(&message.id, &message.records()),
+            Row::Set(document) => index(&id(), document),
+            Row::Remove => format!("{}\n", json!({ "delete": { "_id": id() } })),
+            Row::Keep => String::new(),
+        }
+    }
+}
+
+impl Sink for Elasticsearch {
+    fn send<'a>(&'a mut self, messages: &'a [Message]) -> Pending<'a, ()> {
+        Box::pin(async move {
+            let actions: String = messages.iter().map(|message| self.action(message)).collect();
+            if actions.is_empty() {
+                return Ok(());
+            }
+            let answer = self.session.ask(Method::POST, &self.path, actions).await?;
+            check_status(answer.status())?;
+            let body = Limited::new(answer.into_body(), ANSWER_SIZE_MAX).collect().await?.to_bytes();
+            check_items(&serde_json::from_slice(&body)?)
+        })
+    }
+}
+
+fn check_items(answer: &Value) -> Attempt<()> {
+    let mut results =
+        answer["items"].as_array().into_iter().flatten().flat_map(|item| [&item["index"], &item["delete"]]);
+    let reason = results.find_map(|result| result["error"]["reason"].as_str());
+    if answer["errors"] == false { Ok(()) } else { Err(reason.unwrap_or("not an answer of the bulk API").into()) }
+}

@@ -1,0 +1,89 @@
+//! MQTT 3.1.1: messages of QoS 1. The library's packets travel on a connection of ours, as its own takes no checked
+//! address with TLS.
+
+use bytes::BytesMut;
+use env::Stream;
+use rumqttc::mqttbytes::Error::InsufficientBytes;
+use rumqttc::{Connect, ConnectReturnCode, Login, Packet, Publish, QoS};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::{Attempt, Kind, Pending, Sink};
+use crate::dial::Dialer;
+use crate::message::Message;
+use crate::target::Target;
+
+const PACKET_SIZE_MAX: usize = 1 << 20;
+const KEEP_ALIVE_SECONDS: u16 = 60;
+/// Messages in flight: Mosquitto's default.
+const WINDOW: usize = 20;
+
+pub(super) const KIND: Kind = Kind {
+    name: "mqtt",
+    schemes: [("mqtt", 1883), ("mqtts", 8883)],
+    form: "mqtt://USER:PASSWORD@HOST/TOPIC, without wildcards",
+    parameters: Some(&[]),
+    is_complete: |target| !target.path.is_empty() && rumqttc::valid_topic(&target.path),
+    connect: |dialer, target| Box::pin(connect(dialer, target)),
+};
+
+struct Mqtt {
+    stream: Box<dyn Stream>,
+    received: BytesMut,
+    topic: String,
+}
+
+async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
+    let mut sink =
+        Mqtt { stream: dialer.connect(target).await?, received: BytesMut::new(), topic: target.path.clone() };
+    let login = (!target.user.is_empty()).then(|| Login::new(&target.user, &target.password));
+    // Every broker takes ids of 23 letters and digits.
+    let plain = Connect::new(format!("stonecrop{:014x}", dialer.env.random_u128() >> 72));
+    sink.write(vec![Packet::Connect(Connect { keep_alive: KEEP_ALIVE_SECONDS, login, ..plain })]).await?;
+    match sink.read().await? {
+        Packet::ConnAck(answer) if answer.code == ConnectReturnCode::Success => Ok(Box::new(sink)),
+        Packet::ConnAck(answer) => Err(format!("the broker refuses the connection: {:?}", answer.code).into()),
+        _ => Err("not an answer of a broker".into()),
+    }
+}
+
+impl Mqtt {
+    async fn write(&mut self, packets: Vec<Packet>) -> Attempt<()> {
+        let mut bytes = BytesMut::new();
+        for packet in packets {
+            packet.write(&mut bytes, PACKET_SIZE_MAX)?;
+        }
+        self.stream.write_all(&bytes).await?;
+        Ok(self.stream.flush().await?)
+    }
+
+    async fn read(&mut self) -> Attempt<Packet> {
+        loop {
+            match Packet::read(&mut self.received, PACKET_SIZE_MAX) {
+                Err(InsufficientBytes(_)) => {}
+                read => return Ok(read?),
+            }
+            if self.stream.read_buf(&mut self.received).await? == 0 {
+                return Err("the broker has closed the connection".into());
+            }
+        }
+    }
+
+    fn packets(&self, messages: &[Message]) -> Vec<Packet> {
+        let publish = |message: &Message| Publish::new(&self.topic, QoS::AtLeastOnce, message.body.clone());
+        messages.iter().zip(1..).map(|(message, pkid)| Packet::Publish(Publish { pkid, ..publish(message) })).collect()
+    }
+}
+
+impl Sink for Mqtt {
+    fn send<'a>(&'a mut self, messages: &'a [Message]) -> Pending<'a, ()> {
+        Box::pin(async move {
+            for window in messages.chunks(WINDOW) {
+                self.write(self.packets(window)).await?;
+                for _ in window {
+                    let Packet::PubAck(_) = self.read().await? else { return Err("a message is not confirmed".into()) };
+                }
+            }
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,135 @@
+//! A store and its notifier on a network in memory: no socket is opened.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::{Cluster, ClusterConfig};
+use env::{Bug, Env, Listener, Net, NetFuture, SimFiles, Stream};
+use http_body_util::BodyExt;
+use hyper_util::rt::TokioIo;
+use notify::{Notifier, Target};
+use parking_lot::Mutex;
+use store::bucket::NewBucket;
+use store::events::NotificationRule;
+use store::{PutRequest, Store, StoreConfig};
+
+/// Has one webhook, which refuses every seventh event the first time.
+#[derive(Clone, Default)]
+struct Network {
+    refused: Arc<Mutex<BTreeSet<u32>>>,
+    taken: Arc<Mutex<BTreeSet<u32>>>,
+}
+
+impl Network {
+    async fn answer(self, request: http::Request<hyper::body::Incoming>) -> hyper::Result<http::Response<String>> {
+        let body: serde_json::Value = serde_json::from_slice(&request.collect().await?.to_bytes()).unwrap();
+        let key: u32 = body["Records"][0]["s3"]["object"]["key"].as_str().unwrap().parse().unwrap();
+        let refuses = key.is_multiple_of(7) && self.refused.lock().insert(key);
+        self.taken.lock().extend((!refuses).then_some(key));
+        Ok(http::Response::builder().status(if refuses { 503 } else { 200 }).body(String::new()).unwrap())
+    }
+}
+
+impl Net for Network {
+    fn resolve(&self, host: String, port: u16) -> NetFuture<'static, Vec<SocketAddr>> {
+        let address = if host == "hook.test" { [127, 0, 0, 1] } else { [169, 254, 0, 1] };
+        Box::pin(async move { Ok(vec![(address, port).into()]) })
+    }
+
+    fn connect(&self, address: String) -> NetFuture<'static, Box<dyn Stream>> {
+        assert_eq!(address, "127.0.0.1:80");
+        let (network, (client, server)) = (self.clone(), tokio::io::duplex(4096));
+        let service = hyper::service::service_fn(move |request| network.clone().answer(request));
+        let serving = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(server), service);
+        Env::real().spawn.task("webhook", Box::pin(async { drop(serving.await) }));
+        Box::pin(async { Ok(Box::new(client) as _) })
+    }
+
+    fn listen(&self, _: String) -> NetFuture<'static, Box<dyn Listener>> {
+        unreachable!("a single node does not listen")
+    }
+}
+
+async fn start(network: &Network, targets: &[String]) -> (Store, Notifier) {
+    let (files, disk) = (SimFiles::new(1), PathBuf::from("/disk"));
+    files.mount(&disk);
+    let env = Env { files: Arc::new(files), net: Arc::new(network.clone()), ..Env::real() };
+    let config = ClusterConfig { extent_size_max: 16 << 20, ..ClusterConfig::new(vec![disk]) };
+    let cluster = Arc::new(Cluster::open(&env, config).await.unwrap());
+    let (store, ..) = Store::open(env.clone(), cluster, StoreConfig::default()).await.unwrap();
+    let targets = targets.iter().map(|target| Target::parse(target).unwrap()).collect();
+    (store.clone(), Notifier::new(&env, store, targets, &https::Roots::none(), "region"))
+}
+
+/// How many of 100 events arrive, while the notifier is stopped at any point and begun anew.
+async fn delivered() -> usize {
+    let network = Network::default();
+    let (store, notifier) = start(&network, &["a=http://hook.test".to_owned()]).await;
+    let bucket = store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    let [id, target, prefix, suffix] = ["id", "a:webhook", "", ""].map(str::to_owned);
+    let rule = NotificationRule { id, target, prefix, suffix, kinds: u64::MAX, is_minio: false };
+    store.events().set_rules(&bucket, Vec::new(), vec![rule]).await.unwrap();
+    for key in 0..100 {
+        store.put_object(&bucket, &key.to_string(), PutRequest::default(), Box::new(Bytes::new())).await.unwrap();
+    }
+    let (clock, mut lifetime) = (Env::real().clock, Duration::ZERO);
+    while !store.events().backlogs().await.unwrap().is_empty() {
+        lifetime += Duration::from_millis(1);
+        assert!(lifetime < Duration::from_millis(500), "the queue does not drain");
+        tokio::select! {
+            () = notifier.run() => {}
+            () = clock.sleep(lifetime) => {}
+        }
+    }
+    network.taken.lock().len()
+}
+
+#[tokio::test]
+async fn no_event_is_lost_unless_it_leaves_the_queue_before_it_is_sent() {
+    assert_eq!(delivered().await, 100);
+    // For the whole process: no other test here delivers from a queue.
+    Bug::CursorBeforeSend.plant();
+    assert!(delivered().await < 100);
+}
+
+/// Not of Kafka and NATS, whose libraries would leave this network if the check failed.
+#[cfg(feature = "all")]
+#[tokio::test]
+async fn names_of_link_local_addresses_are_refused() {
+    let urls = "http://h.test elasticsearch://h.test/i amqp://h.test?exchange=e mqtt://h.test/t redis://h.test?key=k \
+                postgresql://ann@h.test/d?table=t";
+    let targets: Vec<_> = urls.split(' ').enumerate().map(|(name, url)| format!("{name}={url}")).collect();
+    let (_, notifier) = start(&Network::default(), &targets).await;
+    for name in 0..targets.len() {
+        let refusal = notifier.test(&name.to_string()).await.unwrap_err();
+        assert_eq!(refusal.to_string(), "link-local and metadata addresses are refused");
+    }
+}
+
+#[cfg(feature = "all")]
+#[test]
+fn a_bad_target_is_explained_and_not_repeated() {
+    for (text, expected) in [
+        ("https://hush@h.test/?a=b", "NAME=URL"),
+        ("a=hush", "cannot be read"),
+        ("a=https://u:hush/@h.test", "invalid port"),
+        ("a=https://u:hush%@h.test", "%25"),
+        ("a=ftp://hush@h.test", "one of: http, https"),
+        ("a=kafka://u:hush@h.test", "/TOPIC"),
+        ("a=kafka://u:hush@h.test/t?broker=other", "broker=HOST:PORT"),
+        ("a=mqtt://u:hush@h.test/a/+", "without wildcards"),
+        ("a=redis://h.test?hush", "known are [key, format]"),
+        ("a=redis://h.test?key=k&format=hush", "namespace, access"),
+    ] {
+        let error = Target::parse(text).unwrap_err().to_string();
+        assert!(error.contains(expected) && !error.contains("hush"), "{text}: {error}");
+    }
+    let shown = format!("{:?}", Target::parse("a=https://hush@[::1]/hush?hush").unwrap());
+    assert_eq!(shown, "a:webhook=https://[::1]:443");
+}

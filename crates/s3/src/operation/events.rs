@@ -1,0 +1,62 @@
+//! The notification configuration of a bucket, and its change feed.
+
+use bucket_config::{Document, Notifications};
+use http::StatusCode;
+use s3_wire::events::{FeedChange, FeedPage};
+use s3_wire::timestamp::iso_8601;
+use store::events::{Event, Position, Start};
+
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::operation::bucket_configuration;
+use crate::request::Request;
+use crate::response::{self, Response};
+use crate::settings::kind;
+
+/// Most changes of a page.
+const PAGE_SIZE: u16 = 1000;
+
+/// GetBucketNotificationConfiguration.
+pub(super) async fn get_notifications(frontend: &Frontend, request: Request) -> Result<Response> {
+    let stored = frontend.store.buckets().configuration(request.found(), kind::<Notifications>()).await?;
+    let text = stored.map(|stored| String::from_utf8_lossy(&stored).into_owned());
+    Ok(response::xml_text(text.unwrap_or_else(|| Notifications::default().write())))
+}
+
+/// PutBucketNotificationConfiguration. Targets must be known, but need not answer now.
+pub(super) async fn put_notifications(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let document: Notifications = bucket_configuration::read(frontend, &mut request).await?;
+    let rules = document.rules(&frontend.config.notification_targets)?;
+    frontend.store.events().set_rules(request.found(), document.write().into_bytes(), rules).await?;
+    Ok(response::empty(StatusCode::OK))
+}
+
+/// `GET ?stonecrop-changes`.
+pub(super) async fn read_changes(frontend: &Frontend, request: Request) -> Result<Response> {
+    request.check_parameters(&["after", "max-keys"])?;
+    let invalid = |text| Error::invalid_argument("Must be the cursor of a change, or now", "after", text);
+    let start = match request.query.get("after") {
+        None => Start::Oldest,
+        Some("now") => Start::Now,
+        Some(text) => Start::After(Position::parse(text).ok_or_else(|| invalid(text))?),
+    };
+    let limit = request.limit("max-keys", PAGE_SIZE)?.max(1).into();
+    let page =
+        frontend.store.events().read_feed(request.found(), start, limit).await?.ok_or(ErrorCode::ExpiredCursor)?;
+    let (cursor, truncated) = (page.cursor.to_string(), page.events.len() == limit);
+    let changes = page.events.into_iter().map(encode).collect();
+    Ok(response::json(&FeedPage { changes, cursor, truncated, begun: page.has_begun }))
+}
+
+fn encode((position, Event { kind, key, object, source, .. }): (Position, Event)) -> FeedChange {
+    FeedChange {
+        cursor: position.to_string(),
+        time: iso_8601(source.time.millis()),
+        event: kind.name().to_owned(),
+        key,
+        version: object.version.map(|version| version.to_string()),
+        size: object.size,
+        etag: object.etag.map(|etag| etag.to_string()),
+        requester: source.requester.map(|requester| requester.principal),
+    }
+}

@@ -1,0 +1,241 @@
+//! [`Events`]: the queues of notification targets and the change feeds of buckets (decision 0026).
+
+use env::UnixMillis;
+pub use meta::command::{Cause, Transfer};
+use meta::command::{EVENT_STEP_MAX, QueueCommand};
+pub use meta::record::{Current, Event, EventKind, EventObject, NotificationRule, Position, Requester};
+use meta::record::{Queue, QueueHead};
+use meta::{Command, View, query};
+
+use crate::bucket::Bucket;
+use crate::error::{ProposeError, Result};
+use crate::store::Store;
+
+/// How many days a feed keeps its events, and goes on without a reader: enough for one who comes once a week.
+const FEED_DAYS: u64 = 8;
+/// How many events it keeps.
+const FEED_LENGTH_MAX: u64 = 10_000_000;
+/// How often a day readers note that they are there.
+const RENEWALS_A_DAY: u64 = 24;
+/// Keys of a restore that one command compares, while all other commands wait.
+const RESTORE_STEP: u16 = 250;
+
+/// Where to read a feed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Start {
+    /// At the oldest event that it has.
+    Oldest,
+    /// Behind all that has happened so far.
+    Now,
+    /// Behind this position.
+    After(Position),
+}
+
+/// Events of a feed.
+#[derive(Clone, Debug)]
+pub struct FeedPage {
+    /// In order.
+    pub events: Vec<(Position, Event)>,
+    /// Where to go on.
+    pub cursor: Position,
+    /// Whether this read has begun the feed.
+    pub has_begun: bool,
+}
+
+/// What waits for a target.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Backlog {
+    /// How many events.
+    pub count: u64,
+    /// The date of the first.
+    pub oldest: Option<UnixMillis>,
+    /// Why the last attempt to deliver has failed.
+    pub error: Option<String>,
+}
+
+/// Reads and trims queues. What changes anything fails with `UpgradeUnfinished` below level 5.
+#[derive(Clone, Copy)]
+pub struct Events<'a> {
+    pub(crate) store: &'a Store,
+}
+
+impl Events<'_> {
+    /// Replaces the notification configuration of a bucket.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn set_rules(self, bucket: &Bucket, document: Vec<u8>, rules: Vec<NotificationRule>) -> Result<()> {
+        Ok(self.propose(QueueCommand::SetRules { bucket: bucket.id, document, rules }).await?)
+    }
+
+    /// Reads the feed of a bucket, which begins now if it has none. `None` if it has not all changes since `start`.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn read_feed(self, bucket: &Bucket, start: Start, limit: usize) -> Result<Option<FeedPage>> {
+        let (queue, has_begun) = (Queue::Feed(bucket.id), self.keep_open(bucket).await?);
+        let read = move |view: &dyn View| {
+            let head = query::queue_head(view, &queue)?;
+            let Some(head) = head.filter(|head| head.renewed.is_some()) else { return Ok(None) };
+            let kept = head.trimmed.max(Position::after(head.begun))..=query::present(view)?;
+            let after = match start {
+                Start::Oldest => *kept.start(),
+                Start::Now => *kept.end(),
+                Start::After(position) if kept.contains(&position) => position,
+                Start::After(_) => return Ok(None),
+            };
+            let events = query::events(view, &queue, after, limit)?;
+            Ok(Some(FeedPage { cursor: events.last().map_or(after, |(last, _)| *last), events, has_begun }))
+        };
+        self.store.metadata().query(read).await
+    }
+
+    /// Returns whether the feed was closed.
+    async fn keep_open(self, bucket: &Bucket) -> Result<bool> {
+        let (metadata, queue) = (self.store.metadata(), Queue::Feed(bucket.id));
+        let reading = metadata.read_since(bucket.found_at).await?;
+        let head = metadata.ask_little(reading, move |view| query::queue_head(view, &queue)).await?;
+        let (renewed, now) = (head.and_then(|head| head.renewed), self.store.cluster().clock().now());
+        if renewed.is_none_or(|renewed| self.day_millis() / RENEWALS_A_DAY < now.0.abs_diff(renewed.millis().0)) {
+            self.propose(QueueCommand::OpenFeed(bucket.id)).await?;
+        }
+        Ok(renewed.is_none())
+    }
+
+    /// On the leader, a number that changes with the metadata; `None` on other nodes.
+    pub fn leader_index(self) -> Option<u64> {
+        let cluster = self.store.cluster();
+        cluster.is_leader().then(|| cluster.consensus().newest().index)
+    }
+
+    /// The oldest events that wait for a target: `limit` at most, and no more than can be acknowledged at once.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn waiting(self, target: &str, limit: usize) -> Result<Vec<(Position, Event)>> {
+        let queue = Queue::Target(target.to_owned());
+        let read = move |view: &dyn View| {
+            let head = query::queue_head(view, &queue)?.unwrap_or_default();
+            query::events(view, &queue, head.trimmed, limit.min(EVENT_STEP_MAX))
+        };
+        self.store.metadata().query(read).await
+    }
+
+    /// Removes the events of a target up to one that [`Events::waiting`] has returned.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn acknowledge(self, target: &str, through: Position) -> Result<()> {
+        Ok(self.propose(QueueCommand::Trim { queue: Queue::Target(target.to_owned()), through }).await?)
+    }
+
+    /// Notes why a target takes no events, until some are acknowledged.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn set_error(self, target: &str, error: String) -> Result<()> {
+        Ok(self.propose(QueueCommand::SetError { target: target.to_owned(), error }).await?)
+    }
+
+    /// The targets for which events wait, by the newest state that this node has.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn backlogs(self) -> Result<Vec<(String, Backlog)>> {
+        self.ask_newest(|view| {
+            let mut found = Vec::new();
+            for (queue, QueueHead { trimmed, error, .. }) in query::target_queues(view)? {
+                let oldest =
+                    query::events(view, &queue, trimmed, 1)?.pop().map(|(_, event)| event.source.time.millis());
+                if let (count @ 1.., Queue::Target(name)) = (query::event_count(view, &queue, trimmed)?, queue) {
+                    found.push((name, Backlog { count, oldest, error }));
+                }
+            }
+            Ok(found)
+        })
+        .await
+    }
+
+    /// Enters further events of restored buckets; returns whether there were any restores. The leader's work.
+    ///
+    /// # Errors
+    ///
+    /// `DiskFull`.
+    pub async fn expand_restores(self) -> Result<bool> {
+        let times = self.ask_newest(query::unexpanded_restores).await?;
+        self.propose_all(
+            times.into_iter().map(|time| QueueCommand::ExpandRestore { time, limit: RESTORE_STEP }).collect(),
+        )
+        .await
+    }
+
+    /// Removes some old events of each feed, and closes those without bucket or reader; returns whether there was
+    /// anything to do. The leader's work.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn trim_feeds(self) -> Result<bool> {
+        let expired = UnixMillis(self.store.cluster().proven_time().0.saturating_sub(FEED_DAYS * self.day_millis()));
+        let plan = move |view: &dyn View| {
+            let feeds = query::feeds(view)?.into_iter();
+            feeds.filter_map(|(queue, head)| plan_trim(view, queue, &head, expired).transpose()).collect()
+        };
+        self.propose_all(self.ask_newest(plan).await?).await
+    }
+
+    fn day_millis(self) -> u64 {
+        self.store.config().lifecycle_day.as_secs() * 1000
+    }
+
+    async fn ask_newest<T: Send + 'static>(
+        self,
+        question: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
+    ) -> Result<T> {
+        self.store.metadata().ask(self.store.cluster().consensus().newest(), question).await
+    }
+
+    /// Returns whether there were any. What is refused has changed meanwhile, and is looked at again.
+    async fn propose_all(self, commands: Vec<QueueCommand>) -> Result<bool> {
+        let has_work = !commands.is_empty();
+        for command in commands {
+            match self.propose(command).await {
+                Ok(()) | Err(ProposeError::Refused(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(has_work)
+    }
+
+    async fn propose(self, command: QueueCommand) -> Result<(), ProposeError> {
+        self.store.metadata().propose(Command::Queue(command)).await.map(drop)
+    }
+}
+
+/// The next step for a feed, in which all before `expired` is too old.
+fn plan_trim(
+    view: &dyn View,
+    queue: Queue,
+    head: &QueueHead,
+    expired: UnixMillis,
+) -> meta::Result<Option<QueueCommand>> {
+    let (&Queue::Feed(bucket), Some(renewed)) = (&queue, head.renewed) else {
+        return Ok(Some(QueueCommand::Trim { queue, through: query::present(view)? }));
+    };
+    if renewed.millis() < expired || query::bucket_by_id(view, bucket)?.is_none() {
+        return Ok(Some(QueueCommand::CloseFeed { bucket, renewed }));
+    }
+    let is_long = FEED_LENGTH_MAX + (EVENT_STEP_MAX as u64) <= query::event_count(view, &queue, head.trimmed)?;
+    let last_old = |limit| {
+        let events = query::events(view, &queue, head.trimmed, limit)?.into_iter();
+        Ok::<_, meta::Error>(events.take_while(|(_, event)| is_long || event.source.time.millis() < expired).last())
+    };
+    let last = if last_old(1)?.is_some() { last_old(EVENT_STEP_MAX)? } else { None };
+    Ok(last.map(|(through, _)| QueueCommand::Trim { queue, through }))
+}

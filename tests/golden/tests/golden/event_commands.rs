@@ -1,0 +1,64 @@
+//! Samples of the commands and records about events.
+
+use golden::{Samples, variants};
+use meta::BucketId;
+use meta::command::*;
+use meta::record::*;
+
+use crate::values::{TIME, VERSION, texts};
+
+pub(crate) fn rule(id: &str, target: &str) -> NotificationRule {
+    let (id, target, prefix, suffix) = (id.to_owned(), target.to_owned(), String::new(), String::new());
+    NotificationRule { id, target, prefix, suffix, kinds: u64::MAX, is_minio: false }
+}
+
+pub(crate) fn cause(transfer: Transfer) -> Cause {
+    Cause { requester: Requester { principal: "ann".into(), address: "::1".into(), request_id: "1F".into() }, transfer }
+}
+
+#[test]
+fn events_are_written_as_ever() {
+    let (mut samples, bucket, through) = (Samples::new("events"), BucketId(300), Position { time: TIME, number: 300 });
+    let rules = vec![NotificationRule { prefix: "a/".into(), suffix: ".b".into(), ..rule("id", "a:kafka") }];
+    let commands = variants!(QueueCommand {
+        SetRules: [QueueCommand::SetRules { bucket, document: b"xml".to_vec(), rules }],
+        OpenFeed: [QueueCommand::OpenFeed(bucket)],
+        CloseFeed: [QueueCommand::CloseFeed { bucket, renewed: TIME }],
+        Trim: [
+            QueueCommand::Trim { queue: Queue::Target("a:kafka".into()), through },
+            QueueCommand::Trim { queue: Queue::Feed(bucket), through },
+        ],
+        SetError: [QueueCommand::SetError { target: "a:kafka".into(), error: "down".into() }],
+        ExpandRestore: [QueueCommand::ExpandRestore { time: TIME, limit: 300 }],
+    });
+    commands.iter().for_each(|(name, command)| samples.add_postcard(5, name, command));
+    let transfers = variants!(Transfer { Body: [Transfer::Body], Form: [Transfer::Form], Copy: [Transfer::Copy] });
+    transfers.iter().for_each(|(name, transfer)| samples.add_postcard(5, name, transfer));
+    for (name, command) in crate::commands::commands() {
+        if command.level() < 5
+            && let caused @ Command::Caused(_) = command.caused_by(Some(&cause(Transfer::Body)))
+        {
+            samples.add_postcard(5, &format!("caused-{name}"), &caused);
+        }
+    }
+    assert_eq!(Event::decode(&event().encode()).unwrap(), event());
+    samples.add(5, "event", event().encode());
+    samples.check();
+}
+
+fn event() -> Event {
+    let object = EventObject {
+        version: Some(VersionName::Id(VERSION)),
+        size: Some(300),
+        etag: Some(Etag::Md5([1; 16])),
+        content_type: Some("image/png".into()),
+        metadata: texts([("color", "red")]),
+        annotation: Some("note".into()),
+        upload: Some("upload".into()),
+        part: Some(2),
+    };
+    let (region, requester) = (Some("region".into()), Some(cause(Transfer::Body).requester));
+    let source = EventSource { time: TIME, bucket: "bucket".into(), owner: "owner".into(), region, requester };
+    let current = Current::Uncovered(Box::new(object.clone()));
+    Event { kind: EventKind::Abort, key: "key".into(), object, current, source, rule: "id".into(), is_minio: true }
+}
