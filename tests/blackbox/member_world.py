@@ -217,6 +217,7 @@ BODIES = {
     "PutBucketEncryption": lambda *_: {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "some"}, "BucketKeyEnabled": True, "BlockedEncryptionTypes": {"EncryptionType": ["SSE-C"]}}]},
     "PutBucketLifecycleConfiguration": lambda *_: {"Rules": [{**RULE, "Filter": {"And": {"Prefix": "a", "Tags": [{"Key": "a", "Value": "b"}], "ObjectSizeGreaterThan": 1, "ObjectSizeLessThan": 9}}}]},
     "PutBucketLogging": lambda world, _: {"LoggingEnabled": {"TargetBucket": world.logs(), "TargetPrefix": "log/", "TargetGrants": [GRANT], "TargetObjectKeyFormat": {"PartitionedPrefix": {"PartitionDateSource": "EventTime"}}}},
+    "PutBucketNotificationConfiguration": lambda *_: {f"{kind}Configurations": [{"Id": kind, f"{kind}Arn": "arn:stonecrop:sqs::hook:webhook", "Events": ["s3:ObjectRestore:*"], "Filter": {"Key": {"FilterRules": [{"Name": "prefix", "Value": "a"}]}}}] for kind in ("Topic", "Queue", "LambdaFunction")},
     "PutBucketOwnershipControls": lambda *_: {"Rules": [{"ObjectOwnership": "ObjectWriter"}]},
     "PutBucketPolicy": lambda _, bucket: json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObjectTorrent", "Resource": f"arn:aws:s3:::{bucket}/*"}]}),
     "PutBucketRequestPayment": lambda *_: {"Payer": "Requester"},
@@ -240,7 +241,7 @@ LOOKS = {
     "PutPublicAccessBlock": ("GetPublicAccessBlock",),
     **{f"PutBucket{name}": (f"GetBucket{name}",) for name in (
         "Abac", "AccelerateConfiguration", "Acl", "Cors", "DefaultStorageClass", "Encryption", "LifecycleConfiguration", "Logging", "OwnershipControls", "Policy",
-        "RequestPayment", "Tagging", "Versioning", "Website",
+        "NotificationConfiguration", "RequestPayment", "Tagging", "Versioning", "Website",
     )},
 }  # fmt: skip
 MD5 = base64.b64encode(bytes(16)).decode()

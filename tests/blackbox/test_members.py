@@ -12,7 +12,7 @@ from member_identities import Identities, Sessions
 from member_tour import tour
 from member_world import LATER, MD5, UNSENDABLE, World
 from members import Table, inside, model, walk
-from stonecrop import Server
+from stonecrop import Server, free_port
 from test_advisories import sample
 
 SERVICES = ["s3", "iam", "sts", "s3control"]
@@ -21,7 +21,7 @@ EARLIER = datetime.datetime(1990, 1, 1, tzinfo=datetime.timezone.utc)
 
 @pytest.fixture(scope="module")
 def world(tmp_path_factory):
-    server = Server(tmp_path_factory.mktemp("members"), disks=2, flags=["--website-domain", "web.localhost"]).start()
+    server = Server(tmp_path_factory.mktemp("members"), disks=2, flags=["--website-domain", "web.localhost", "--notify", f"hook=http://127.0.0.1:{free_port()}"]).start()
     yield World(server)
     server.stop()
 
