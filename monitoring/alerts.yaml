@@ -94,6 +94,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} may hardly open more files and sockets"
+      - alert: StonecropNotificationsWait
+        expr: stonecrop_notify_lag_seconds > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "Events wait for {{ $labels.target }}: see stonecrop admin notify status"
       - alert: StonecropAuditEventsDropped
         expr: increase(stonecrop_audit_events_total{outcome="dropped"}[10m]) > 0
         labels: {severity: warning}
