@@ -14,7 +14,7 @@ use shell::{
 };
 
 use crate::cli::{
-    AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
+    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
     RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
 use crate::credentials::ROOT;
@@ -115,6 +115,9 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Re
         ShellCommand::Find(With { own, .. }) => {
             let FindArguments { place, name: names, older, newer, larger, smaller } = own;
             shell.find(&place, &FindOptions { names, older, newer, larger, smaller }).await?;
+        }
+        ShellCommand::Diff(With { own: DiffArguments { first, second, inventory: Some(target), .. }, .. }) => {
+            shell.past().diff_into_inventory(&first, &second, &target).await?;
         }
         ShellCommand::Diff(With { own, .. }) => {
             let compared = if own.checksum { Compared::Content } else { Compared::Size };

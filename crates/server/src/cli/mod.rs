@@ -31,7 +31,7 @@ pub(crate) use login::LoginArguments;
 pub(crate) use server::ServerArguments;
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
-    AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
+    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
     RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
 

@@ -101,6 +101,18 @@ pub(super) fn is_left(change: &Change) -> bool {
     matches!(change.outcome, Some(Outcome::Conflict | Outcome::Skipped))
 }
 
+/// What has happened to a key.
+pub(super) fn word(change: &Change) -> &'static str {
+    match (change.outcome, change.change) {
+        (Some(Outcome::Kept), _) => "kept",
+        (Some(Outcome::Conflict), _) => "conflict",
+        (Some(Outcome::Skipped), _) => "skipped",
+        (_, ChangeKind::Added) => "added",
+        (_, ChangeKind::Replaced) => "replaced",
+        (_, ChangeKind::Deleted) => "deleted",
+    }
+}
+
 impl Past {
     /// Tells what has changed from one state of a bucket to another; returns how many keys have.
     ///
@@ -136,14 +148,6 @@ impl Past {
     }
 
     pub(super) fn tell_change(&self, change: &Change) -> Result<()> {
-        let word = match (change.outcome, change.change) {
-            (Some(Outcome::Kept), _) => "kept",
-            (Some(Outcome::Conflict), _) => "conflict",
-            (Some(Outcome::Skipped), _) => "skipped",
-            (_, ChangeKind::Added) => "added",
-            (_, ChangeKind::Replaced) => "replaced",
-            (_, ChangeKind::Deleted) => "deleted",
-        };
-        self.output.tell(change, || format!("{word:8}  {}", printable(&change.key)))
+        self.output.tell(change, || format!("{:8}  {}", word(change), printable(&change.key)))
     }
 }

@@ -4,6 +4,7 @@ mod changes;
 mod deleted;
 mod fork;
 mod renames;
+mod report;
 mod restore;
 mod snapshot;
 

@@ -160,6 +160,10 @@ pub(crate) struct DiffArguments {
     /// As --changes, and show a deleted and an added key with the same content as a rename.
     #[arg(long, conflicts_with = "checksum")]
     pub(crate) renames: bool,
+
+    /// As --changes, but write them below s3://BUCKET/FOLDER as an S3 Inventory report. Exit code 0: it is written.
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["checksum", "renames"])]
+    pub(crate) inventory: Option<String>,
 }
 
 #[derive(Debug, Args)]
