@@ -93,6 +93,7 @@ SHOWN_ELSEWHERE = {
     "RequestPayer": "access.rs of the front door",
     "ExternalId": "test_identities.py",
     "AssumeRoleWithWebIdentity": "test_web_identity.py",
+    "SelectObjectContent": "test_select.py, and the tests of crates/s3-select",
     "BypassGovernanceRetention": "test_object_lock.py",
 }
 
@@ -212,8 +213,8 @@ def test_operations_that_do_not_exist_here_say_so(world, service):
     assert 2 < tried
 
 
-# What takes another sender, or an issuer of tokens.
-GIVEN_ELSEWHERE = {"RequestCharged": "access.rs of the front door", "AssumeRoleWithWebIdentity": "test_web_identity.py"}
+# What takes another sender or an issuer of tokens, or comes as a stream of events.
+GIVEN_ELSEWHERE = {"RequestCharged": "access.rs of the front door", "AssumeRoleWithWebIdentity": "test_web_identity.py", "SelectObjectContent": "test_select.py"}
 
 
 def test_answers_have_what_is_given_and_nothing_that_is_absent(world):

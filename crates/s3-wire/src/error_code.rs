@@ -123,4 +123,46 @@ error_codes! {
     UnresolvableGrantByEmailAddress, "UnresolvableGrantByEmailAddress", BAD_REQUEST, "The e-mail address you provided does not match any account on record.";
     UnsupportedMediaType, "UnsupportedMediaType", UNSUPPORTED_MEDIA_TYPE, "The annotation payload is not valid UTF-8 encoded text.";
     XAmzContentSha256Mismatch, "XAmzContentSHA256Mismatch", BAD_REQUEST, "The provided 'x-amz-content-sha256' header does not match what was computed.";
+
+    // The same page, "List of SELECT Object Content Error Codes".
+    AmbiguousFieldName, "AmbiguousFieldName", BAD_REQUEST, "A name matches several fields.";
+    CastFailed, "CastFailed", BAD_REQUEST, "A value cannot be converted to that type.";
+    CsvParsingError, "CSVParsingError", BAD_REQUEST, "The object is not valid CSV.";
+    EvaluatorInvalidArguments, "EvaluatorInvalidArguments", BAD_REQUEST, "An argument of a function is not valid.";
+    EvaluatorInvalidTimestampFormatPattern, "EvaluatorInvalidTimestampFormatPattern", BAD_REQUEST, "The pattern of TO_STRING has an unknown letter or an open quote.";
+    ExpressionTooLong, "ExpressionTooLong", BAD_REQUEST, "The SQL expression is longer than 256 KB.";
+    IncorrectSqlFunctionArgumentType, "IncorrectSqlFunctionArgumentType", BAD_REQUEST, "A function that takes a string was given another type. Use CAST.";
+    IntegerOverflow, "IntegerOverflow", BAD_REQUEST, "A number does not fit its type.";
+    InvalidColumnIndex, "InvalidColumnIndex", BAD_REQUEST, "Columns are counted from _1.";
+    InvalidCompressionFormat, "InvalidCompressionFormat", BAD_REQUEST, "CompressionType must be NONE, GZIP or BZIP2.";
+    InvalidExpressionType, "InvalidExpressionType", BAD_REQUEST, "ExpressionType must be SQL.";
+    InvalidFileHeaderInfo, "InvalidFileHeaderInfo", BAD_REQUEST, "FileHeaderInfo must be NONE, USE or IGNORE.";
+    InvalidJsonType, "InvalidJsonType", BAD_REQUEST, "The Type of JSON must be DOCUMENT or LINES.";
+    InvalidQuoteFields, "InvalidQuoteFields", BAD_REQUEST, "QuoteFields must be ALWAYS or ASNEEDED.";
+    InvalidRequestParameter, "InvalidRequestParameter", BAD_REQUEST, "A parameter of the request is not valid.";
+    InvalidTableAlias, "InvalidTableAlias", BAD_REQUEST, "A column of CSV is named alone, or behind the alias that FROM gives.";
+    InvalidTextEncoding, "InvalidTextEncoding", BAD_REQUEST, "Only UTF-8 is supported.";
+    JsonParsingError, "JSONParsingError", BAD_REQUEST, "The object is not valid JSON.";
+    LexerInvalidLiteral, "LexerInvalidLiteral", BAD_REQUEST, "A literal is not valid.";
+    LikeInvalidInputs, "LikeInvalidInputs", BAD_REQUEST, "The escape of LIKE must be one character, and stand before %, _ or itself.";
+    MissingHeaders, "MissingHeaders", BAD_REQUEST, "The query names a column that the object lacks.";
+    MissingRequiredParameter, "MissingRequiredParameter", BAD_REQUEST, "The request lacks a required parameter.";
+    ObjectSerializationConflict, "ObjectSerializationConflict", BAD_REQUEST, "InputSerialization and OutputSerialization each take one format.";
+    OverMaxRecordSize, "OverMaxRecordSize", BAD_REQUEST, "A record of the input or the result is longer than 1 MB.";
+    ParquetParsingError, "ParquetParsingError", BAD_REQUEST, "The object is not valid Parquet.";
+    ParquetUnsupportedCompressionCodec, "ParquetUnsupportedCompressionCodec", BAD_REQUEST, "Columns of Parquet can be compressed with SNAPPY, GZIP, ZSTD or LZ4_RAW.";
+    ParseAsteriskIsNotAloneInSelectList, "ParseAsteriskIsNotAloneInSelectList", BAD_REQUEST, "Nothing can be selected beside *.";
+    ParseExpectedDatePart, "ParseExpectedDatePart", BAD_REQUEST, "A date part is expected.";
+    ParseExpectedExpression, "ParseExpectedExpression", BAD_REQUEST, "An expression is expected.";
+    ParseExpectedNumber, "ParseExpectedNumber", BAD_REQUEST, "A number is expected.";
+    ParseExpectedTypeName, "ParseExpectedTypeName", BAD_REQUEST, "A type is expected.";
+    ParseInvalidPathComponent, "ParseInvalidPathComponent", BAD_REQUEST, "A path is not valid.";
+    ParseSelectMissingFrom, "ParseSelectMissingFrom", BAD_REQUEST, "FROM is missing.";
+    ParseUnexpectedToken, "ParseUnexpectedToken", BAD_REQUEST, "The SQL expression has an unexpected token.";
+    TruncatedInput, "TruncatedInput", BAD_REQUEST, "The object cannot be decompressed. Check that it is complete, and its CompressionType.";
+    UnsupportedFunction, "UnsupportedFunction", BAD_REQUEST, "There is no such function.";
+    UnsupportedRangeHeader, "UnsupportedRangeHeader", BAD_REQUEST, "A query takes ScanRange, not a Range header.";
+    UnsupportedScanRangeInput, "UnsupportedScanRangeInput", BAD_REQUEST, "ScanRange needs Parquet, uncompressed JSON LINES, or uncompressed CSV without quoted record delimiters.";
+    UnsupportedSqlStructure, "UnsupportedSqlStructure", BAD_REQUEST, "The SQL expression is nested too deeply.";
+    UnsupportedSyntax, "UnsupportedSyntax", BAD_REQUEST, "The SQL expression has syntax that is not supported.";
 }

@@ -82,6 +82,8 @@ pub struct Limits {
     pub shutdown_patience: Duration,
     /// Bytes of XML bodies held in memory at once, over all requests.
     pub xml_bytes_max: usize,
+    /// Bytes that the queries of S3 Select hold at once.
+    pub query_bytes_max: usize,
     /// Bytes of lines for the logs of buckets held in memory at once; the oldest are dropped beyond.
     pub bucket_log_bytes_max: usize,
 }
@@ -95,6 +97,7 @@ impl Default for Limits {
             pauses_max: 2048,
             shutdown_patience: Duration::from_secs(30),
             xml_bytes_max: 64 * 1024 * 1024,
+            query_bytes_max: 128 * 1024 * 1024,
             bucket_log_bytes_max: 32 * 1024 * 1024,
         }
     }

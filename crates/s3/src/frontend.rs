@@ -33,6 +33,7 @@ use crate::header::checksum;
 use crate::iam_call;
 use crate::observer::Observer;
 use crate::operation::{self, Call, Operation};
+use crate::queries::Queries;
 use crate::remote::{Peer, Remote};
 use crate::request::{Origin, Request};
 use crate::response::{self, ErrorContext, Response};
@@ -61,6 +62,7 @@ pub struct Frontend {
     pub(crate) observers: Vec<Arc<dyn Observer>>,
     /// The memory for bodies that are read whole.
     pub(crate) buffered_bodies: BufferedBodies,
+    pub(crate) queries: Queries,
     /// Held by who changes the tags of a bucket by what they are: of those on this node each waits for the one before.
     pub(crate) tag_changes: tokio::sync::Mutex<()>,
     /// Names this server in `x-amz-id-2`.
@@ -76,6 +78,7 @@ impl Frontend {
         let trace = Arc::new(RequestTrace::new(env.clock.clone()));
         let limits = &config.limits;
         let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_patience, env.clock.clone());
+        let queries = Queries::new(limits);
         let settings = SettingsCache::default();
         let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
         let iam_api = IamApi::new(env.clone(), directory.clone(), issuers, config.region.clone());
@@ -92,6 +95,7 @@ impl Frontend {
             trace,
             observers: Vec::new(),
             buffered_bodies,
+            queries,
             tag_changes,
             host_id,
         }

@@ -32,6 +32,7 @@ mod hold;
 mod iam_call;
 mod observer;
 mod operation;
+mod queries;
 mod remote;
 mod request;
 mod response;

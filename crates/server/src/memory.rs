@@ -35,6 +35,9 @@ const CONNECTION: usize = 16 << 10;
 /// A budget may not be smaller than what must pass through it at once.
 const PART_MIN: usize = 8 << 20;
 
+/// One query of S3 Select, with the window of a decompressor.
+const QUERIES_MIN: usize = 16 << 20;
+
 /// The index of a disk works with less than other parts need: the rest of it lies on the disk.
 const INDEX_MIN: usize = 1 << 20;
 
@@ -125,6 +128,7 @@ impl Memory {
             connections_max,
             pauses_max: limits.pauses_max.min(connections_max / 2),
             xml_bytes_max: self.share(limits.xml_bytes_max).min(limits.xml_bytes_max),
+            query_bytes_max: self.share_above(QUERIES_MIN, limits.query_bytes_max),
             bucket_log_bytes_max: self.share(limits.bucket_log_bytes_max).min(limits.bucket_log_bytes_max),
             ..limits
         }
@@ -157,6 +161,7 @@ mod tests {
                 ];
                 let all = parts.iter().sum::<usize>() as u64;
                 assert!(all < size * 8 / 10, "{disks} disks: {} of {} MiB", all / MIB, size / MIB);
+                assert!(all + (limits.query_bytes_max as u64) < size * 93 / 100, "with the queries of S3 Select");
                 assert!(64 <= limits.connections_max && (8 << 20) <= meta.overlay_bytes_min);
             }
         }

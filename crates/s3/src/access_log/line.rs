@@ -132,6 +132,7 @@ fn resource(operation: Operation) -> Option<&'static str> {
         O::GetBucketReplication => "REPLICATION",
         O::GetBucketAcl | O::PutBucketAcl | O::GetObjectAcl | O::PutObjectAcl => "ACL",
         O::ListObjectVersions => "BUCKETVERSIONS",
+        O::SelectObjectContent => "SELECT",
         O::GetObjectAttributes => "OBJECT_ATTRIBUTES",
         O::GetObjectTagging | O::PutObjectTagging | O::DeleteObjectTagging => "OBJECT_TAGGING",
         O::GetObjectAnnotation | O::PutObjectAnnotation | O::DeleteObjectAnnotation => "OBJECT_ANNOTATION",

@@ -27,7 +27,7 @@ const BUCKET_UNSUPPORTED: [&str; 6] = [
 ];
 
 /// The same for objects.
-const OBJECT_UNSUPPORTED: [&str; 2] = ["append", "select"];
+const OBJECT_UNSUPPORTED: [&str; 1] = ["append"];
 
 /// Query parameters that name a configuration of a bucket, with the operations that read, set and remove it. What S3
 /// has and this server has not is missing.
@@ -171,6 +171,8 @@ fn choose_for_object(call: &Call<'_>) -> Result<Operation> {
         _ if has("annotation") => Err(method_not_allowed(method, "OBJECT")),
         "PUT" if has("renameObject") => Ok(Operation::RenameObject),
         _ if has("renameObject") => Err(method_not_allowed(method, "OBJECT")),
+        "POST" if has("select") => Ok(Operation::SelectObjectContent),
+        _ if has("select") => Err(method_not_allowed(method, "OBJECT")),
         "POST" if has("restore") => Ok(Operation::RestoreObject),
         _ if has("restore") => Err(method_not_allowed(method, "OBJECT")),
         "GET" if has("torrent") => Err(Error::with_message(ErrorCode::NoSuchKey, "There is no torrent of any object")),
@@ -293,7 +295,8 @@ mod tests {
             ("DELETE", "uploadId=1", false, Ok(Operation::AbortMultipartUpload)),
             ("POST", "uploads", false, Ok(Operation::CreateMultipartUpload)),
             ("POST", "uploadId=1", false, Ok(Operation::CompleteMultipartUpload)),
-            ("POST", "select&select-type=2", false, Err(ErrorCode::NotImplemented)),
+            ("POST", "select&select-type=2", false, Ok(Operation::SelectObjectContent)),
+            ("PUT", "select", false, Err(ErrorCode::MethodNotAllowed)),
             ("POST", "", false, Err(ErrorCode::MethodNotAllowed)),
         ] {
             assert_eq!(choose(method, Some("key"), query, copies), expected, "{method} ?{query}");

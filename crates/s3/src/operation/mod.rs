@@ -30,6 +30,7 @@ mod put_object;
 mod rename_object;
 mod replica;
 mod restore_object;
+mod select_object;
 mod smart_storage;
 mod snapshot;
 mod tagging;
@@ -147,6 +148,7 @@ operations! {
     ListObjectVersions => list_versions::list_object_versions, ListBucketVersions;
     GetObject => get_object::get_object, GetObject or GetObjectVersion;
     HeadObject => get_object::head_object, GetObject or GetObjectVersion;
+    SelectObjectContent => select_object::select_object_content, GetObject or GetObjectVersion;
     GetObjectAttributes => object_attributes::get_object_attributes, GetObjectAttributes or GetObjectVersionAttributes;
     GetObjectTagging => tagging::get_object_tagging, GetObjectTagging or GetObjectVersionTagging;
     PutObjectTagging => tagging::put_object_tagging, PutObjectTagging or PutObjectVersionTagging;
@@ -193,6 +195,7 @@ impl Operation {
             self,
             Self::GetObject
                 | Self::HeadObject
+                | Self::SelectObjectContent
                 | Self::GetObjectAttributes
                 | Self::GetObjectAcl
                 | Self::GetObjectTagging

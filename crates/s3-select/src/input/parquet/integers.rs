@@ -1,0 +1,156 @@
+//! How Parquet packs integers (`Encodings.md`). Each decoder gives one at a time, whatever count its input claims.
+
+use bytes::{Buf, Bytes};
+
+/// Takes a ULEB128 number.
+pub(super) fn unsigned(input: &mut impl Buf) -> Option<u64> {
+    let mut number = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = input.try_get_u8().ok()?;
+        number |= u64::from(byte & 0x7F) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+    }
+    None
+}
+
+/// Takes a zigzag number.
+pub(super) fn signed(input: &mut impl Buf) -> Option<i64> {
+    unsigned(input).map(|number| (number >> 1).cast_signed() ^ -(number & 1).cast_signed())
+}
+
+pub(super) fn take(input: &mut Bytes, size: usize) -> Option<Bytes> {
+    (size <= input.len()).then(|| input.split_to(size))
+}
+
+/// Takes bytes that follow their length.
+pub(super) fn take_sized(input: &mut Bytes) -> Option<Bytes> {
+    let size = input.try_get_u32_le().ok()?;
+    take(input, size as usize)
+}
+
+/// Numbers of `width` bits each, the least significant bit first.
+#[derive(Clone, Default)]
+pub(super) struct Packed {
+    bytes: Bytes,
+    width: usize,
+    bit: usize,
+    left: u64,
+}
+
+/// `RLE`: runs of one number, and packed runs.
+pub(super) struct Runs {
+    input: Bytes,
+    width: u8,
+    packed: Packed,
+    repeated: u64,
+    repeats_left: u64,
+}
+
+/// `DELTA_BINARY_PACKED`.
+#[derive(Clone, Default)]
+pub(super) struct Deltas {
+    input: Bytes,
+    miniblock_count: usize,
+    miniblock_length: u64,
+    /// Deltas behind the current miniblock.
+    left: u64,
+    last: i64,
+    has_begun: bool,
+    delta_min: i64,
+    widths: Bytes,
+    miniblock: Packed,
+}
+
+impl Packed {
+    /// Takes `count` numbers off `input`. Some writers leave out the padding of the last ones.
+    pub(super) fn new(input: &mut Bytes, width: u8, count: u64) -> Option<Self> {
+        let size = usize::try_from(count.checked_mul(width.into())?.div_ceil(8)).ok()?;
+        (width <= 64).then(|| Self {
+            bytes: input.split_to(size.min(input.len())),
+            width: width.into(),
+            bit: 0,
+            left: count,
+        })
+    }
+
+    pub(super) fn next(&mut self) -> Option<u64> {
+        self.left = self.left.checked_sub(1)?;
+        let bytes = self.bytes.get(self.bit / 8..(self.bit + self.width).div_ceil(8))?;
+        let window = bytes.iter().rfold(0, |window, byte| window << 8 | u128::from(*byte)) >> (self.bit % 8);
+        self.bit += self.width;
+        (window & ((1 << self.width) - 1)).try_into().ok()
+    }
+}
+
+impl Runs {
+    pub(super) fn new(input: Bytes, width: u8) -> Self {
+        Self { input, width, packed: Packed::default(), repeated: 0, repeats_left: 0 }
+    }
+
+    pub(super) fn next(&mut self) -> Option<u64> {
+        if self.width == 0 {
+            return Some(0);
+        }
+        while self.repeats_left == 0 && self.packed.left == 0 {
+            let head = unsigned(&mut self.input)?;
+            if head & 1 == 1 {
+                self.packed = Packed::new(&mut self.input, self.width, (head >> 1).checked_mul(8)?)?;
+            } else {
+                (self.repeated, self.repeats_left) = (Packed::new(&mut self.input, self.width, 1)?.next()?, head >> 1);
+            }
+        }
+        if self.repeats_left == 0 {
+            return self.packed.next();
+        }
+        self.repeats_left -= 1;
+        Some(self.repeated)
+    }
+}
+
+impl Deltas {
+    /// Takes all its blocks off `input`.
+    pub(super) fn new(input: &mut Bytes) -> Option<Self> {
+        let (block_length, miniblock_count) = (unsigned(input)?, unsigned(input)?);
+        let deltas = Self {
+            miniblock_count: miniblock_count.try_into().ok()?,
+            miniblock_length: block_length.checked_div(miniblock_count)?,
+            left: unsigned(input)?.saturating_sub(1),
+            last: signed(input)?,
+            input: input.clone(),
+            ..Self::default()
+        };
+        let mut ahead = deltas.clone();
+        while 0 < ahead.left {
+            ahead.next_miniblock()?;
+        }
+        *input = ahead.input;
+        Some(deltas)
+    }
+
+    pub(super) fn next(&mut self) -> Option<i64> {
+        if std::mem::replace(&mut self.has_begun, true) {
+            if self.miniblock.left == 0 {
+                self.next_miniblock()?;
+            }
+            self.last = self.last.wrapping_add(self.delta_min).wrapping_add_unsigned(self.miniblock.next()?);
+        }
+        Some(self.last)
+    }
+
+    pub(super) fn next_size(&mut self) -> Option<usize> {
+        self.next()?.try_into().ok()
+    }
+
+    fn next_miniblock(&mut self) -> Option<()> {
+        if self.widths.is_empty() {
+            self.delta_min = signed(&mut self.input)?;
+            self.widths = take(&mut self.input, self.miniblock_count)?;
+        }
+        self.miniblock = Packed::new(&mut self.input, self.widths.try_get_u8().ok()?, self.miniblock_length)?;
+        self.miniblock.left = self.miniblock_length.min(self.left);
+        self.left -= self.miniblock.left;
+        Some(())
+    }
+}

@@ -1,0 +1,91 @@
+//! Parquet (apache/parquet-format), one page of each needed column at a time. Why not by a library: decision 0031.
+//!
+//! The footer is `thrift`, and holds the `schema`. `pages` fetches and decompresses, `column` reads a page's levels and
+//! values (`encoding`, `integers`), `leaf` says what they mean, and `assemble` nests them into rows. Numbers of fields
+//! and variants are those of `parquet.thrift`. Parts that do no I/O answer `None` for what is damaged.
+
+mod assemble;
+mod column;
+mod encoding;
+mod integers;
+mod leaf;
+mod pages;
+mod schema;
+mod thrift;
+
+use self::assemble::Assembler;
+use self::column::Column;
+use self::pages::Chunk;
+use self::schema::Schema;
+use self::thrift::Struct;
+use super::{Flow, Row, Scan, Sink};
+use crate::error::{Code, Error, Result, refuse};
+use crate::memory::Lease;
+use crate::session::Session;
+use crate::sql::Step;
+
+/// Fields of `FileMetaData`.
+const SCHEMA: usize = 2;
+const ROW_GROUPS: usize = 4;
+/// Fields of `RowGroup`.
+const COLUMNS: usize = 1;
+const NUM_ROWS: usize = 3;
+
+/// What an element of the schema takes in memory, with the reader of its column.
+const ELEMENT_SIZE: usize = 1024;
+
+pub(super) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
+    let (footer, _lease) = read_footer(scan.session)?;
+    let file = Struct::read(&mut &footer[..]).ok_or_else(|| damaged("the footer"))?;
+    let _lease = scan.session.memory.lease(file.list(SCHEMA).count().saturating_mul(ELEMENT_SIZE))?;
+    let is_needed = |name: &str| {
+        let reads = |path: &Vec<Step>| !matches!(path.first(), Some(Step::Member(first)) if !first.matches(name));
+        // Both lists may be long.
+        !scan.session.host.is_abandoned() && scan.statement.columns.iter().any(reads)
+    };
+    let schema = Schema::read(&mut file.list(SCHEMA), &is_needed).ok_or_else(|| damaged("the schema"))?;
+    for group in file.list(ROW_GROUPS) {
+        if scan_group(scan, &schema, &group, sink)?.is_break() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn read_footer<'a>(session: &'a Session<'a>) -> Result<(Vec<u8>, Lease<'a>)> {
+    let (end, mut tail) = (session.host.size().saturating_sub(8), Vec::new());
+    session.read_into(end..session.host.size(), &mut tail)?;
+    let Some((size, b"PAR1")) = tail.split_first_chunk() else {
+        return refuse(Code::ParquetParsingError, "The object is no Parquet file, or its footer is encrypted.");
+    };
+    let size = u32::from_le_bytes(*size);
+    let start = end.checked_sub(size.into()).ok_or_else(|| damaged("the footer"))?;
+    // Names are copied out of it.
+    let lease = session.memory.lease((size as usize).saturating_mul(2))?;
+    let mut footer = Vec::with_capacity(size as usize);
+    session.read_into(start..end, &mut footer)?;
+    session.note_processed(footer.len() + tail.len())?;
+    Ok((footer, lease))
+}
+
+fn scan_group(scan: Scan<'_>, schema: &Schema, group: &Struct<'_>, sink: &mut Sink<'_>) -> Result<Flow> {
+    let chunks =
+        group.list(COLUMNS).take(schema.column_count).map(|chunk| Chunk::read(&chunk, scan.session.host.size()));
+    let chunks = chunks.collect::<Option<Vec<_>>>().filter(|chunks| chunks.len() == schema.column_count);
+    let (chunks, row_count) = chunks.zip(group.size(NUM_ROWS)).ok_or_else(|| damaged("a row group"))?;
+    if !scan.range().contains(&chunks.first().map_or(0, |chunk| chunk.range.start)) {
+        return Ok(Flow::Continue(()));
+    }
+    let columns = schema.leaves.iter().map(|leaf| Column::new(scan.session, leaf, chunks[leaf.position].clone()));
+    let mut assembler = Assembler { columns: columns.collect(), meter: scan.session.memory.meter() };
+    for _ in 0..row_count {
+        if sink(Row::Value(&assembler.row(&schema.fields)?))?.is_break() {
+            return Ok(Flow::Break(()));
+        }
+    }
+    Ok(Flow::Continue(()))
+}
+
+fn damaged(what: &str) -> Error {
+    Error::with_message(Code::ParquetParsingError, format!("In the Parquet file, {what} is damaged or not supported."))
+}

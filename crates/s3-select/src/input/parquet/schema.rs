@@ -1,0 +1,115 @@
+//! [`Schema`]: the tree of those fields that a statement needs.
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use super::leaf::Leaf;
+use super::thrift::Struct;
+use crate::memory::DEPTH_MAX;
+
+/// Fields of `SchemaElement`.
+const REPETITION_TYPE: usize = 3;
+const NAME: usize = 4;
+const NUM_CHILDREN: usize = 5;
+pub(super) const CONVERTED_TYPE: usize = 6;
+pub(super) const LOGICAL_TYPE: usize = 10;
+
+/// Variants of `FieldRepetitionType`.
+const REQUIRED: i64 = 0;
+const REPEATED: i64 = 2;
+
+/// Names do not count towards the size of a record, but each of its items may be compared by them.
+const NAME_SIZE_MAX: usize = 4096;
+
+/// The tree in preorder.
+type Elements<'a, 'b> = &'b mut dyn Iterator<Item = Struct<'a>>;
+
+#[derive(Default)]
+pub(super) struct Schema {
+    pub(super) fields: Vec<Field>,
+    pub(super) leaves: Vec<Leaf>,
+    /// Of the file, needed or not.
+    pub(super) column_count: usize,
+}
+
+pub(super) struct Field {
+    pub(super) name: Rc<str>,
+    pub(super) is_repeated: bool,
+    pub(super) levels: Levels,
+    /// Which of [`Schema::leaves`] are below it: at least one.
+    pub(super) leaves: Range<usize>,
+    pub(super) shape: Shape,
+    pub(super) children: Vec<Field>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shape {
+    Leaf,
+    Struct,
+    /// Stands for its only child, as the two upper levels of a list do.
+    Wrapper,
+    /// Its only child repeats a key and a value.
+    Map,
+}
+
+/// How many fields on a path may be absent, and how many of them repeat.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Levels {
+    pub(super) definition: u64,
+    pub(super) repetition: u64,
+}
+
+impl Schema {
+    pub(super) fn read(elements: Elements<'_, '_>, is_needed: &dyn Fn(&str) -> bool) -> Option<Self> {
+        let mut schema = Self::default();
+        for _ in 0..elements.next()?.size(NUM_CHILDREN)? {
+            let field = schema.field(elements, Levels::default(), 0)?;
+            if is_needed(&field.name) {
+                schema.fields.push(field);
+            } else {
+                schema.leaves.truncate(field.leaves.start);
+            }
+        }
+        Some(schema)
+    }
+
+    fn field(&mut self, elements: Elements<'_, '_>, parent: Levels, depth: usize) -> Option<Field> {
+        let element = elements.next().filter(|_| depth < DEPTH_MAX)?;
+        let name: Rc<str> = element.text(NAME).filter(|name| name.len() <= NAME_SIZE_MAX)?.into();
+        let repetition = element.int(REPETITION_TYPE)?;
+        let (is_repeated, first_leaf) = (repetition == REPEATED, self.leaves.len());
+        let levels = Levels {
+            definition: parent.definition + u64::from(repetition != REQUIRED),
+            repetition: parent.repetition + u64::from(is_repeated),
+        };
+        let mut children = Vec::new();
+        for _ in 0..element.size(NUM_CHILDREN).unwrap_or(0) {
+            children.push(self.field(elements, levels, depth + 1)?);
+        }
+        let shape = shape(&element, &name, &mut children);
+        if shape == Shape::Leaf {
+            self.leaves.push(Leaf::read(&element, name.clone(), self.column_count, levels)?);
+            self.column_count += 1;
+        }
+        Some(Field { name, is_repeated, levels, leaves: first_leaf..self.leaves.len(), shape, children })
+    }
+}
+
+/// Follows the "backward-compatibility rules" of `LogicalTypes.md`, which also decide the shape of a list's child.
+fn shape(element: &Struct<'_>, name: &str, children: &mut [Field]) -> Shape {
+    let annotation = (element.variant(LOGICAL_TYPE).map(|(variant, _)| variant), element.int(CONVERTED_TYPE));
+    let is_map = matches!(annotation, (Some(2), _) | (_, Some(1 | 2)));
+    let is_list = matches!(annotation, (Some(3), _) | (_, Some(3)));
+    match children {
+        [] => Shape::Leaf,
+        [entry] if is_map && entry.is_repeated && entry.children.len() == 2 => Shape::Map,
+        [item] if (is_list || is_map) && item.is_repeated => {
+            let is_tuple = &*item.name == "array" || item.name.strip_suffix("_tuple") == Some(name);
+            if !is_tuple && matches!(&item.children[..], [only] if !only.is_repeated) {
+                item.shape = Shape::Wrapper;
+            }
+            Shape::Wrapper
+        }
+        _ => Shape::Struct,
+    }
+}

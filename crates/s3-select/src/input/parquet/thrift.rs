@@ -1,0 +1,105 @@
+//! [`Struct`]: Thrift's compact protocol, read in place without allocating.
+
+use super::integers::{signed, unsigned};
+
+const TRUE: u8 = 1;
+const FALSE: u8 = 2;
+const BYTE: u8 = 3;
+const I16: u8 = 4;
+const I64: u8 = 6;
+const DOUBLE: u8 = 7;
+const BINARY: u8 = 8;
+const LIST: u8 = 9;
+const SET: u8 = 10;
+const STRUCT: u8 = 12;
+
+/// Parquet's own structures nest half as deep.
+const DEPTH_MAX: usize = 16;
+
+/// The type and the bytes of each field, by its number. Fields with higher numbers are not needed.
+#[derive(Default)]
+pub(super) struct Struct<'a>([Option<(u8, &'a [u8])>; 16]);
+
+impl<'a> Struct<'a> {
+    /// Takes a struct off `input`, and checks that all in it is well-formed.
+    pub(super) fn read(input: &mut &'a [u8]) -> Option<Self> {
+        Self::read_at(input, 0)
+    }
+
+    fn read_at(input: &mut &'a [u8], depth: usize) -> Option<Self> {
+        let (mut fields, mut number) = (Self::default(), 0_i64);
+        while let head @ 1.. = *input.split_off_first()? {
+            number = if head >> 4 == 0 { signed(input)? } else { number.checked_add((head >> 4).into())? };
+            let (kind, start) = (head & 15, *input);
+            if kind != TRUE && kind != FALSE {
+                skip(input, kind, depth)?;
+            }
+            if let Some(field) = usize::try_from(number).ok().and_then(|number| fields.0.get_mut(number)) {
+                *field = Some((kind, &start[..start.len() - input.len()]));
+            }
+        }
+        Some(fields)
+    }
+
+    pub(super) fn flag(&self, number: usize) -> Option<bool> {
+        Some(self.0[number]?.0 == TRUE)
+    }
+
+    pub(super) fn int(&self, number: usize) -> Option<i64> {
+        let (I16..=I64, mut bytes) = self.0[number]? else { return None };
+        signed(&mut bytes)
+    }
+
+    pub(super) fn size(&self, number: usize) -> Option<usize> {
+        self.int(number)?.try_into().ok()
+    }
+
+    pub(super) fn text(&self, number: usize) -> Option<&'a str> {
+        let (BINARY, mut bytes) = self.0[number]? else { return None };
+        unsigned(&mut bytes)?;
+        str::from_utf8(bytes).ok()
+    }
+
+    pub(super) fn child(&self, number: usize) -> Option<Self> {
+        let (STRUCT, mut bytes) = self.0[number]? else { return None };
+        Self::read(&mut bytes)
+    }
+
+    /// The number and the content of the variant that a union holds.
+    pub(super) fn variant(&self, number: usize) -> Option<(usize, Self)> {
+        let union = self.child(number)?;
+        let variant = union.0.iter().position(Option::is_some)?;
+        Some((variant, union.child(variant)?))
+    }
+
+    /// The structs of a list; none of anything else.
+    pub(super) fn list(&self, number: usize) -> impl Iterator<Item = Self> {
+        let structs = |(kind, mut bytes)| (kind == LIST && list_head(&mut bytes)?.0 == STRUCT).then_some(bytes);
+        let mut bytes = self.0[number].and_then(structs).unwrap_or_default();
+        std::iter::from_fn(move || Self::read(&mut bytes))
+    }
+}
+
+/// The type and the number of the items.
+fn list_head(input: &mut &[u8]) -> Option<(u8, u64)> {
+    let head = *input.split_off_first()?;
+    Some((head & 15, if head >> 4 == 15 { unsigned(input)? } else { (head >> 4).into() }))
+}
+
+/// Takes at least a byte, so no count makes it loop for longer than the input is.
+fn skip(input: &mut &[u8], kind: u8, depth: usize) -> Option<()> {
+    let size = match kind {
+        _ if DEPTH_MAX < depth => return None,
+        TRUE | FALSE | BYTE => 1,
+        DOUBLE => 8,
+        BINARY => unsigned(input)?.try_into().ok()?,
+        I16..=I64 => return unsigned(input).map(drop),
+        STRUCT => return Struct::read_at(input, depth + 1).map(drop),
+        LIST | SET => {
+            let (kind, count) = list_head(input)?;
+            return (0..count).try_for_each(|_| skip(input, kind, depth + 1));
+        }
+        _ => return None,
+    };
+    input.split_off(..size).map(drop)
+}

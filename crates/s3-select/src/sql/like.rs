@@ -1,0 +1,52 @@
+//! `LIKE`: `%` is any text, `_` any character.
+
+use crate::error::{Code, Result, refuse};
+use crate::memory::RECORD_SIZE_MAX;
+
+/// At worst a match takes the product of both lengths, which would be minutes.
+const STEPS_MAX: usize = 16 * RECORD_SIZE_MAX;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Piece {
+    AnyText,
+    AnyCharacter,
+    Character(char),
+}
+
+/// Goes back to the last `%` only: whatever an earlier one could match more, that one can.
+pub(super) fn like(text: &str, pattern: &str, escape: Option<&str>) -> Result<bool> {
+    let pieces = pieces(pattern, escape).ok_or(Code::LikeInvalidInputs)?;
+    let (mut text, mut pattern, mut retry) = (text.chars(), pieces.iter(), None);
+    for _ in 0..STEPS_MAX {
+        match pattern.next() {
+            Some(Piece::AnyText) if pattern.len() == 0 => return Ok(true),
+            Some(Piece::AnyText) => retry = Some((text.clone(), pattern.clone())),
+            piece => match (piece, text.next(), &mut retry) {
+                (piece, None, _) => return Ok(piece.is_none()),
+                (Some(piece), Some(next), _) if [Piece::AnyCharacter, Piece::Character(next)].contains(piece) => {}
+                (_, _, None) => return Ok(false),
+                (_, _, Some(retry)) => {
+                    retry.0.next();
+                    (text, pattern) = retry.clone();
+                }
+            },
+        }
+    }
+    refuse(Code::LikeInvalidInputs, "The pattern of LIKE takes too many steps on this text.")
+}
+
+fn pieces(pattern: &str, escape: Option<&str>) -> Option<Vec<Piece>> {
+    let escape: Option<char> = escape.map(str::parse).transpose().ok()?;
+    let (mut characters, mut pieces) = (pattern.chars(), Vec::with_capacity(pattern.len()));
+    while let Some(character) = characters.next() {
+        pieces.push(match character {
+            _ if Some(character) == escape => {
+                Piece::Character(characters.next().filter(|next| ['%', '_', character].contains(next))?)
+            }
+            '%' => Piece::AnyText,
+            '_' => Piece::AnyCharacter,
+            _ => Piece::Character(character),
+        });
+    }
+    Some(pieces)
+}

@@ -1,0 +1,125 @@
+//! Names of columns, and paths into nested values.
+
+use super::tokens::Tokens;
+use crate::error::{Code, Result, excerpt, refuse};
+use crate::memory::DEPTH_MAX;
+use crate::value::Value;
+
+/// Words of the grammar, which are names only in quotes or behind a dot.
+const RESERVED: &str = "AND AS BETWEEN CASE ELSE END ESCAPE FOR FROM IN IS LIKE LIMIT NOT OR THEN WHEN WHERE";
+
+/// Words of SQL that S3 Select does not have, or not in that place.
+const UNSUPPORTED: [&str; 8] = ["DISTINCT", "GROUP", "HAVING", "JOIN", "OFFSET", "ORDER", "SELECT", "UNION"];
+
+#[derive(Clone, Debug)]
+pub(crate) struct Name {
+    pub(crate) text: String,
+    /// Whether it stood in quotes, so that case matters.
+    is_exact: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Step {
+    Member(Name),
+    Index(usize),
+    /// `.*`
+    AllMembers,
+    /// `[*]`
+    AllItems,
+}
+
+impl Name {
+    pub(crate) fn matches(&self, name: &str) -> bool {
+        if self.is_exact {
+            self.text == name
+        } else if self.text.is_ascii() {
+            self.text.eq_ignore_ascii_case(name)
+        } else {
+            self.text.chars().flat_map(char::to_lowercase).eq(name.chars().flat_map(char::to_lowercase))
+        }
+    }
+
+    /// The position of the only match among `names`.
+    pub(crate) fn find<'a>(&self, names: impl Iterator<Item = &'a str>) -> Result<Option<usize>> {
+        let mut matches = names.enumerate().filter(|(_, name)| self.matches(name)).map(|(index, _)| index);
+        let first = matches.next();
+        if first.is_some() && matches.next().is_some() { self.ambiguous() } else { Ok(first) }
+    }
+
+    pub(crate) fn ambiguous<T>(&self) -> Result<T> {
+        refuse(Code::AmbiguousFieldName, format!("Several fields are called {}.", excerpt(&self.text)))
+    }
+}
+
+/// What a path without wildcards leads to.
+pub(crate) fn follow(mut value: &Value, path: &[Step]) -> Result<Value> {
+    for step in path {
+        let next = match (step, value) {
+            (Step::Member(name), Value::Struct(members)) => {
+                name.find(members.iter().map(|(name, _)| &**name))?.map(|index| &members[index].1)
+            }
+            (Step::Index(index), Value::List(items)) => items.get(*index),
+            _ => None,
+        };
+        value = next.unwrap_or(&Value::Missing);
+    }
+    Ok(value.clone())
+}
+
+impl Tokens<'_> {
+    /// Takes a name if one follows.
+    pub(super) fn name(&mut self) -> Result<Option<Name>> {
+        self.check_supported()?;
+        Ok(if RESERVED.split(' ').any(|word| self.is_any(&[word])) { None } else { self.any_name() })
+    }
+
+    pub(super) fn check_supported(&self) -> Result<()> {
+        if self.is_any(&UNSUPPORTED) {
+            let message = format!("{} is not supported here. If it is a name, put it in double quotes.", self.next);
+            return refuse(Code::UnsupportedSyntax, message);
+        }
+        Ok(())
+    }
+
+    pub(super) fn alias(&mut self) -> Result<Option<Name>> {
+        match (self.eat("AS"), self.name()?) {
+            (true, None) => self.lacks(Code::ParseUnexpectedToken, "an alias"),
+            (_, alias) => Ok(alias),
+        }
+    }
+
+    /// Takes a path if one follows; otherwise it is empty.
+    pub(super) fn path(&mut self) -> Result<Vec<Step>> {
+        let Some(first) = self.name()? else { return Ok(Vec::new()) };
+        let mut path = vec![Step::Member(first)];
+        while self.is_any(&[".", "["]) {
+            if DEPTH_MAX < path.len() {
+                return Err(Code::UnsupportedSqlStructure.into());
+            }
+            path.push(if self.take() == "." { self.dotted_step()? } else { self.bracketed_step()? });
+        }
+        Ok(path)
+    }
+
+    fn any_name(&mut self) -> Option<Name> {
+        let is_exact = !self.is_word();
+        Some(Name { text: if is_exact { self.quoted("\"")? } else { self.take().to_owned() }, is_exact })
+    }
+
+    fn dotted_step(&mut self) -> Result<Step> {
+        match self.any_name() {
+            Some(name) => Ok(Step::Member(name)),
+            None if self.eat("*") => Ok(Step::AllMembers),
+            None => self.lacks(Code::ParseInvalidPathComponent, "a name"),
+        }
+    }
+
+    fn bracketed_step(&mut self) -> Result<Step> {
+        let step = match self.quoted("'") {
+            Some(text) => Step::Member(Name { text, is_exact: true }),
+            None if self.eat("*") => Step::AllItems,
+            None => Step::Index(self.count()?),
+        };
+        self.expect("]").map(|()| step)
+    }
+}

@@ -1,0 +1,115 @@
+//! [`Statement`]: `SELECT … FROM … [WHERE …] [LIMIT …]`.
+
+use super::aggregate::Aggregate;
+use super::expression::{Expression, Parser, Place};
+use super::path::{Name, Step};
+use super::tokens::Tokens;
+use crate::error::{Code, Result, refuse};
+use crate::query::InputFormat;
+use crate::value::Value;
+
+const TABLE: &str = "S3Object";
+
+pub(crate) struct Statement {
+    pub(crate) projection: Projection,
+    /// Leads from each root value of a JSON object to its rows.
+    pub(crate) source: Vec<Step>,
+    pub(crate) filter: Expression,
+    pub(crate) limit: u64,
+    /// All that is read of a row. An empty path is the row itself.
+    pub(crate) columns: Vec<Vec<Step>>,
+    pub(crate) aggregates: Vec<(Aggregate, Expression)>,
+}
+
+pub(crate) enum Projection {
+    /// All fields of one of [`Statement::columns`].
+    All(usize),
+    Items(Vec<(String, Expression)>),
+}
+
+impl Statement {
+    pub(crate) fn parse(text: &str, format: &InputFormat) -> Result<Self> {
+        let mut parser = Parser::new(text);
+        parser.tokens.expect("SELECT")?;
+        let projection = projection(&mut parser)?;
+        let (source, alias) = (source(&mut parser.tokens, format)?, parser.tokens.alias()?);
+        parser.place = Place::Row;
+        let filter =
+            if parser.tokens.eat("WHERE") { parser.expression()? } else { Expression::Literal(Value::Bool(true)) };
+        let Parser { mut tokens, mut columns, aggregates, .. } = parser;
+        let limit = if tokens.eat("LIMIT") { tokens.count()? } else { u64::MAX };
+        tokens.eat(";");
+        tokens.check_supported()?;
+        if !tokens.next.is_empty() {
+            return tokens.lacks(Code::ParseUnexpectedToken, "the end of the statement");
+        }
+        let row_names = row_names(&source, alias.as_ref());
+        for path in &mut columns {
+            // In CSV a name alone is a column, whatever the row is called.
+            let is_column = matches!(format, InputFormat::Csv(_)) && path.len() == 1;
+            if !is_column && matches!(&path[0], Step::Member(name) if row_names.iter().any(|row| name.matches(row))) {
+                path.remove(0);
+            }
+            path.pop_if(|step| matches!(step, Step::AllMembers));
+        }
+        Ok(Self { projection, source, filter, limit, columns, aggregates })
+    }
+}
+
+fn projection(parser: &mut Parser<'_>) -> Result<Projection> {
+    let mut ahead = parser.tokens;
+    let path = if ahead.eat("*") { vec![Step::AllMembers] } else { ahead.path()? };
+    if let [inner @ .., Step::AllMembers] = &path[..] {
+        if ahead.next == "," {
+            return Err(Code::ParseAsteriskIsNotAloneInSelectList.into());
+        }
+        check_plain(inner)?;
+        parser.tokens = ahead;
+        return Ok(Projection::All(parser.add_column(path)));
+    }
+    let mut items = Vec::new();
+    while items.is_empty() || parser.tokens.eat(",") {
+        let item = parser.expression()?;
+        let last_step = if let Expression::Column(index) = item { parser.columns[index].last() } else { None };
+        let name = match (&parser.tokens.alias()?, last_step) {
+            (Some(name), _) | (None, Some(Step::Member(name))) => name.text.clone(),
+            _ => format!("_{}", items.len() + 1),
+        };
+        items.push((name, item));
+    }
+    if parser.projects_columns && !parser.aggregates.is_empty() {
+        return refuse(Code::UnsupportedSqlStructure, "Beside an aggregate, a column must be inside an aggregate.");
+    }
+    Ok(Projection::Items(items))
+}
+
+/// Refuses wildcards.
+pub(super) fn check_plain(path: &[Step]) -> Result<()> {
+    if path.iter().any(|step| matches!(step, Step::AllItems | Step::AllMembers)) {
+        return refuse(Code::ParseInvalidPathComponent, "A wildcard can stand in FROM, or alone behind SELECT.");
+    }
+    Ok(())
+}
+
+fn source(tokens: &mut Tokens<'_>, format: &InputFormat) -> Result<Vec<Step>> {
+    if !tokens.eat("FROM") {
+        return tokens.lacks(Code::ParseSelectMissingFrom, "FROM");
+    }
+    if !tokens.is_any(&[TABLE]) {
+        return tokens.lacks(Code::UnsupportedSyntax, TABLE);
+    }
+    match (&tokens.path()?[1..], format) {
+        ([] | [Step::AllItems], _) => Ok(Vec::new()),
+        ([Step::AllItems, path @ ..], InputFormat::JsonDocument | InputFormat::JsonLines) => Ok(path.to_vec()),
+        _ => refuse(Code::ParseInvalidPathComponent, "A path in FROM needs JSON, and begins with S3Object[*]."),
+    }
+}
+
+/// What a statement may call its row.
+fn row_names<'a>(source: &'a [Step], alias: Option<&'a Name>) -> Vec<&'a str> {
+    match (alias, source.last()) {
+        (Some(alias), _) => vec![&alias.text],
+        (None, Some(Step::Member(last))) => vec![&last.text, "_1"],
+        (None, _) => vec![TABLE, "_1"],
+    }
+}

@@ -1,0 +1,58 @@
+//! The patterns of `TO_STRING`, a subset of those of Java's `DateTimeFormatter`.
+
+use time::UtcOffset;
+
+use super::Timestamp;
+
+impl Timestamp {
+    /// `None` for a pattern with an unknown letter or an open quote.
+    pub(crate) fn format(self, mut pattern: &str) -> Option<String> {
+        let (mut text, mut is_quoted) = (String::new(), false);
+        while let Some(letter) = pattern.chars().next() {
+            let run;
+            (run, pattern) = pattern.split_at(pattern.find(|next| next != letter).unwrap_or(pattern.len()));
+            if letter == '\'' {
+                text.push_str(&run[..run.len() / 2]);
+                is_quoted ^= run.len() % 2 == 1;
+            } else if is_quoted || !letter.is_ascii_alphabetic() {
+                text.push_str(run);
+            } else {
+                text.push_str(&self.field(letter, run.len())?);
+            }
+        }
+        (!is_quoted).then_some(text)
+    }
+
+    fn field(self, letter: char, count: usize) -> Option<String> {
+        let (moment, padded) = (self.moment, |number: u8| format!("{number:0count$}"));
+        Some(match (letter, count) {
+            ('y', 2) => format!("{:02}", moment.year() % 100),
+            ('y', ..=4) => format!("{:0count$}", moment.year()),
+            ('M', ..=2) => padded(moment.month().into()),
+            ('M', 3) => moment.month().to_string()[..3].to_owned(),
+            ('M', 4) => moment.month().to_string(),
+            ('M', 5) => moment.month().to_string()[..1].to_owned(),
+            ('d', ..=2) => padded(moment.day()),
+            ('a', 1) => if moment.hour() < 12 { "AM" } else { "PM" }.to_owned(),
+            ('h', ..=2) => padded((moment.hour() + 11) % 12 + 1),
+            ('H', ..=2) => padded(moment.hour()),
+            ('m', ..=2) => padded(moment.minute()),
+            ('s', ..=2) => padded(moment.second()),
+            ('S', ..=9) => format!("{:09}", moment.nanosecond())[..count].to_owned(),
+            ('n', 1) => moment.nanosecond().to_string(),
+            ('X', ..=5) if moment.offset().is_utc() => "Z".to_owned(),
+            ('X' | 'x', ..=5) => offset(moment.offset(), count),
+            _ => return None,
+        })
+    }
+}
+
+fn offset(offset: UtcOffset, letter_count: usize) -> String {
+    let sign = if offset.is_negative() { '-' } else { '+' };
+    let (hours, minutes) = (offset.whole_hours().abs(), offset.minutes_past_hour().abs());
+    match letter_count {
+        1 if minutes == 0 => format!("{sign}{hours:02}"),
+        3 | 5 => format!("{sign}{hours:02}:{minutes:02}"),
+        _ => format!("{sign}{hours:02}{minutes:02}"),
+    }
+}

@@ -1,0 +1,67 @@
+//! SelectObjectContent.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use axum::body::Body;
+use env::Clock;
+use futures_util::{StreamExt, stream};
+use http::header::CONTENT_TYPE;
+use s3_select::{Query, event};
+use store::GetRequest;
+
+use crate::body::digest;
+use crate::error::{ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::header::encryption;
+use crate::queries::{Messages, QueriedObject};
+use crate::request::Request;
+use crate::response::{self, Response};
+
+/// How long a client hears nothing at most.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+
+/// What fails before the first message is an error of HTTP, what fails later the last message.
+pub(super) async fn select_object_content(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let (query, wanted) = decode(frontend, &mut request).await?;
+    let turn = frontend.queries.turn(&*frontend.env.clock).await?;
+    // The client chooses how long its body takes, and the object may have been replaced by one that it may not read.
+    let action = request.operation.action(&request.query);
+    frontend.check_described(&mut request, action).await?;
+    let object = QueriedObject::find(&frontend.store, request.found(), request.key(), wanted).await?;
+    let mut messages = turn.start(&frontend.env, query, object);
+
+    let (clock, context) = (frontend.env.clock.clone(), request.context.clone());
+    let first = next(&mut messages, &*clock).await.ok_or(ErrorCode::InternalError)??;
+    let rest = stream::unfold((messages, clock), async |(mut messages, clock)| {
+        Some((next(&mut messages, &*clock).await?, (messages, clock)))
+    });
+    let rest = rest.map(move |message| {
+        message.unwrap_or_else(|error| {
+            context.failure(&error);
+            event::failure(&error.into_document())
+        })
+    });
+    let mut answer = Response::new(Body::from_stream(stream::iter([first]).chain(rest).map(Ok::<_, Infallible>)));
+    response::set(answer.headers_mut(), CONTENT_TYPE, "application/octet-stream");
+    Ok(answer)
+}
+
+async fn decode(frontend: &Frontend, request: &mut Request) -> Result<(Query, GetRequest)> {
+    if request.headers.contains_key(http::header::RANGE) {
+        return Err(ErrorCode::UnsupportedRangeHeader.into());
+    }
+    encryption::check_reader(&request.headers)?;
+    let (version, customer_key) = (request.version()?, encryption::customer_key(&request.headers)?);
+    let body = request.body.read_whole(&frontend.buffered_bodies, Query::SIZE_MAX).await?;
+    digest::check_declared(&request.headers, &mut request.body, &body)?;
+    Ok((Query::parse(&body)?, GetRequest { version, customer_key, ..GetRequest::default() }))
+}
+
+async fn next(messages: &mut Messages, clock: &dyn Clock) -> Option<Result<Vec<u8>>> {
+    tokio::select! {
+        biased;
+        message = messages.recv() => message,
+        () = clock.sleep(SILENCE_MAX) => Some(Ok(event::keep_alive())),
+    }
+}

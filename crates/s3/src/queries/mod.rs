@@ -1,0 +1,141 @@
+//! [`Queries`]: runs the queries of S3 Select off the reactor, a few at a time.
+
+mod object;
+
+use std::cell::RefCell;
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::{Clock, Env};
+use s3_select::{Host, Memory, Query};
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+
+pub(crate) use self::object::QueriedObject;
+use crate::config::Limits;
+use crate::error::{Error, ErrorCode, Result};
+
+/// One query runs for each so many bytes of their memory, within [`RUNNING_MAX`].
+const QUERY_SIZE: usize = 16 << 20;
+
+/// Each takes a thread of the pool for blocking work, most of which must stay free for others.
+const RUNNING_MAX: usize = 32;
+
+/// So many may wait for each that runs.
+const WAITING_FACTOR: usize = 16;
+
+/// The answer of a query. Dropping it ends the query.
+pub(crate) type Messages = mpsc::Receiver<Result<Vec<u8>>>;
+
+/// What the queries of a node share.
+pub(crate) struct Queries {
+    memory: Arc<Memory>,
+    running: Arc<Semaphore>,
+    waiting: Semaphore,
+    patience: Duration,
+}
+
+/// The right to run a query.
+pub(crate) struct Turn {
+    memory: Arc<Memory>,
+    patience: Duration,
+    _permit: OwnedSemaphorePermit,
+}
+
+/// Lets the thread of a query wait for the store and for the client.
+struct Bridge {
+    runtime: Handle,
+    clock: Arc<dyn Clock>,
+    began: u64,
+    object: RefCell<QueriedObject>,
+    messages: mpsc::Sender<Result<Vec<u8>>>,
+    turn: Turn,
+}
+
+impl Queries {
+    pub(crate) fn new(limits: &Limits) -> Self {
+        let count = (limits.query_bytes_max / QUERY_SIZE).clamp(1, RUNNING_MAX);
+        Self {
+            memory: Arc::new(Memory::new(limits.query_bytes_max)),
+            running: Arc::new(Semaphore::new(count)),
+            waiting: Semaphore::new(count * WAITING_FACTOR),
+            patience: limits.body_patience,
+        }
+    }
+
+    /// Waits until a query may run.
+    ///
+    /// # Errors
+    ///
+    /// `SlowDown` if too many wait, or it takes too long.
+    pub(crate) async fn turn(&self, clock: &dyn Clock) -> Result<Turn> {
+        let _waiting = self.waiting.try_acquire().map_err(|_| ErrorCode::SlowDown)?;
+        tokio::select! {
+            Ok(_permit) = self.running.clone().acquire_owned() => {
+                Ok(Turn { memory: self.memory.clone(), patience: self.patience, _permit })
+            }
+            () = clock.sleep(self.patience) => Err(ErrorCode::SlowDown.into()),
+        }
+    }
+}
+
+impl Turn {
+    /// Starts `query`, whose last message is `End` or an error.
+    pub(crate) fn start(self, env: &Env, query: Query, object: QueriedObject) -> Messages {
+        let (messages, answer) = mpsc::channel(2);
+        // A client that was too slow must still learn that its answer is incomplete.
+        let last = messages.clone().try_reserve_owned().expect("the channel is new");
+        let (runtime, clock) = (Handle::current(), env.clock.clone());
+        let bridge = Bridge { runtime, began: clock.now().0, clock, object: object.into(), messages, turn: self };
+        env.spawn.blocking(Box::new(move || {
+            let outcome = catch_unwind(AssertUnwindSafe(|| query.run(&bridge, &bridge.turn.memory)));
+            if let Err(error) = outcome.unwrap_or_else(|_| Err(ErrorCode::InternalError.into())) {
+                last.send(Err(error.into()));
+            }
+        }));
+        answer
+    }
+}
+
+impl Bridge {
+    fn wait<T>(&self, work: impl Future<Output = Result<T>>) -> s3_wire::Result<T> {
+        self.runtime.block_on(async {
+            tokio::select! {
+                biased;
+                () = self.messages.closed() => Err(ErrorCode::RequestTimeout.into()),
+                outcome = work => outcome.map_err(Error::into_document),
+            }
+        })
+    }
+}
+
+impl Host for Bridge {
+    fn size(&self) -> u64 {
+        self.object.borrow().size()
+    }
+
+    fn began(&self) -> u64 {
+        self.began
+    }
+
+    fn read(&self, range: Range<u64>) -> s3_wire::Result<Bytes> {
+        self.wait(Box::pin(self.object.borrow_mut().read(range)))
+    }
+
+    fn send(&self, message: Vec<u8>) -> s3_wire::Result<()> {
+        self.wait(async {
+            tokio::select! {
+                biased;
+                Ok(()) = self.messages.send(Ok(message)) => Ok(()),
+                () = self.clock.sleep(self.turn.patience) => Err(ErrorCode::RequestTimeout.into()),
+            }
+        })
+    }
+
+    fn is_abandoned(&self) -> bool {
+        self.messages.is_closed()
+    }
+}
