@@ -35,6 +35,7 @@ def summed(algorithm, content):
 def tour(world):
     everything_once(world)
     configurations(world)
+    inventories(world)
     objects(world)
     uploads(world)
     listings(world)
@@ -74,6 +75,18 @@ def configurations(world):
     s3.put_object_lock_configuration(Bucket=locked, ObjectLockConfiguration=lock)
     s3.get_object_lock_configuration(Bucket=locked)
     s3.get_bucket_location(Bucket=world.new_bucket(CreateBucketConfiguration={"LocationConstraint": "us-east-1"}))
+
+
+def inventories(world):
+    """More than a page of them."""
+    s3, bucket, inventory = world.s3, world.new_bucket(), BODIES["PutBucketInventoryConfiguration"]()
+    inventory["Destination"]["S3BucketDestination"]["Encryption"] = {"SSES3": {}}
+    names = [f"{number:03}" for number in range(101)]
+    for name in names:
+        s3.put_bucket_inventory_configuration(Bucket=bucket, Id=name, InventoryConfiguration=inventory | {"Id": name})
+    first = s3.list_bucket_inventory_configurations(Bucket=bucket)
+    second = s3.list_bucket_inventory_configurations(Bucket=bucket, ContinuationToken=first["NextContinuationToken"])
+    assert [found["Id"] for page in (first, second) for found in page["InventoryConfigurationList"]] == names
 
 
 def objects(world):

@@ -115,6 +115,8 @@ class World:
             "GetObjectAttributes": lambda: {**named, "ObjectAttributes": ["ETag", "ObjectSize", "Checksum"]},
             "ListObjectAnnotations": self.annotated,
             "GetPart": self.part,
+            "GetBucketInventoryConfiguration": self.inventoried,
+            "DeleteBucketInventoryConfiguration": self.inventoried,
             "ListParts": lambda: {**named, "Key": "upload", "UploadId": self.uploaded()},
             "PutObjectAnnotation": lambda: {**self.fresh(), "AnnotationName": "note", "AnnotationPayload": b"text"},
             "PutObject": lambda: {**named, "Key": "put", "Body": b"content"},
@@ -152,6 +154,11 @@ class World:
         service = {"Effect": "Allow", "Principal": {"Service": "logging.s3.amazonaws.com"}, "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{name}/*"}
         self.s3.put_bucket_policy(Bucket=name, Policy=json.dumps({"Version": "2012-10-17", "Statement": [service]}))
         return name
+
+    def inventoried(self):
+        arguments = self.good("PutBucketInventoryConfiguration")
+        self.s3.put_bucket_inventory_configuration(**arguments)
+        return {"Bucket": arguments["Bucket"], "Id": "one"}
 
     def annotated(self):
         named = self.fresh()
@@ -215,6 +222,7 @@ BODIES = {
     "PutBucketCors": lambda *_: {"CORSRules": [{"ID": "one", "AllowedHeaders": ["*"], "AllowedMethods": ["GET"], "AllowedOrigins": ["*"], "ExposeHeaders": ["etag"], "MaxAgeSeconds": 5}]},
     "PutBucketDefaultStorageClass": lambda *_: {"DefaultStorageClass": "INTELLIGENT_TIERING"},
     "PutBucketEncryption": lambda *_: {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "some"}, "BucketKeyEnabled": True, "BlockedEncryptionTypes": {"EncryptionType": ["SSE-C"]}}]},
+    "PutBucketInventoryConfiguration": lambda *_: {"Id": "one", "IsEnabled": False, "Destination": {"S3BucketDestination": {"AccountId": "123456789012", "Bucket": "arn:aws:s3:::reports", "Format": "CSV", "Prefix": "d", "Encryption": {"SSEKMS": {"KeyId": "some"}}}}, "Filter": {"Prefix": "a"}, "IncludedObjectVersions": "All", "OptionalFields": ["Size"], "Schedule": {"Frequency": "Daily"}},
     "PutBucketLifecycleConfiguration": lambda *_: {"Rules": [{**RULE, "Filter": {"And": {"Prefix": "a", "Tags": [{"Key": "a", "Value": "b"}], "ObjectSizeGreaterThan": 1, "ObjectSizeLessThan": 9}}}]},
     "PutBucketLogging": lambda world, _: {"LoggingEnabled": {"TargetBucket": world.logs(), "TargetPrefix": "log/", "TargetGrants": [GRANT], "TargetObjectKeyFormat": {"PartitionedPrefix": {"PartitionDateSource": "EventTime"}}}},
     "PutBucketOwnershipControls": lambda *_: {"Rules": [{"ObjectOwnership": "ObjectWriter"}]},
@@ -237,6 +245,7 @@ LOOKS = {
     "DeleteObject": OBJECT, "DeleteObjects": ("ListObjectsV2",), "PutObjectAnnotation": ("ListObjectAnnotations",), "DeleteObjectAnnotation": ("ListObjectAnnotations",),
     "PutObjectRetention": ("GetObjectRetention",), "PutObjectLegalHold": ("GetObjectLegalHold",), "PutObjectLockConfiguration": ("GetObjectLockConfiguration",),
     "CreateBucket": ("GetBucketLocation", "GetBucketAcl", "GetBucketOwnershipControls", "GetBucketTagging", "GetObjectLockConfiguration"),
+    "PutBucketInventoryConfiguration": ("ListBucketInventoryConfigurations",),
     "PutPublicAccessBlock": ("GetPublicAccessBlock",),
     **{f"PutBucket{name}": (f"GetBucket{name}",) for name in (
         "Abac", "AccelerateConfiguration", "Acl", "Cors", "DefaultStorageClass", "Encryption", "LifecycleConfiguration", "Logging", "OwnershipControls", "Policy",

@@ -1,16 +1,20 @@
 """Reports of S3 Inventory, read as their consumers read them."""
 
+import base64
 import csv
 import gzip
 import hashlib
 import json
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import unquote_plus
 
 import pytest
 
+from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from test_client import Commands
+from test_identities import Identity, account, allow, code, policy
 from test_snapshots import keys, read
-from test_time_travel import spoil
+from test_time_travel import call, spoil
 
 pytestmark = pytest.mark.first_answer
 
@@ -54,3 +58,88 @@ def test_a_diff_is_written_as_an_inventory(server, tmp_path, s3, bucket):
     assert read(s3, reports, links).decode() == f"s3://{reports}/{listed}\n"
     assert diff(f"{good}/b", f"{bucket}/b", "folder/") == rows[3:]
     assert diff(good, good, "") == []
+
+
+def configure(s3, bucket, name="all", destination=(), **more):
+    target = {"Bucket": "arn:aws:s3:::reports", "Format": "CSV", **dict(destination)}
+    usual = {"IsEnabled": True, "IncludedObjectVersions": "Current", "Schedule": {"Frequency": "Daily"}}
+    inventory = {"Id": name, "Destination": {"S3BucketDestination": target}, **usual, **more}
+    s3.put_bucket_inventory_configuration(Bucket=bucket, Id=name, InventoryConfiguration=inventory)
+    return inventory
+
+
+def admit(s3, **conditions):
+    condition = {"StringEquals": {"s3:x-amz-acl": "bucket-owner-full-control"}, **conditions}
+    statement = allow("s3:PutObject", "arn:aws:s3:::reports/*", Principal={"Service": "s3.amazonaws.com"}, Condition=condition)
+    s3.put_bucket_policy(Bucket="reports", Policy=policy(statement))
+
+
+def newest(s3, folder):
+    """The rows of the last report, unless there is none or its manifest is being replaced."""
+    complete = [key for key in keys(s3, "reports") if key.startswith(folder) and key.endswith(".checksum")]
+    try:
+        return complete and rows_of(s3, "reports", complete[-1].replace(".checksum", ".json"))
+    except AssertionError:
+        return None
+
+
+def test_configurations_are_kept_by_id_and_checked(server, s3, bucket):
+    with ThreadPoolExecutor(4) as pool:
+        made = list(pool.map(lambda name: configure(s3, bucket, name, IsEnabled=False, Filter={"Prefix": " ü<"}), "abcd"))
+    s3.delete_bucket_inventory_configuration(Bucket=bucket, Id="a")
+    assert code(s3.delete_bucket_inventory_configuration, Bucket=bucket, Id="a") == "NoSuchConfiguration"
+    assert code(configure, s3, bucket, "a/b") == code(configure, s3, bucket, Id="other") == "InvalidArgument"
+    assert code(configure, s3, bucket, destination={"Format": "ORC"}) == "NotImplemented"
+    assert s3.list_bucket_inventory_configurations(Bucket=bucket)["InventoryConfigurationList"] == made[1:]
+    assert s3.get_bucket_inventory_configuration(Bucket=bucket, Id="b")["InventoryConfiguration"] == made[1]
+
+    sizes = {"ForAllValues:StringEquals": {"s3:InventoryAccessibleOptionalFields": ["Size"]}}
+    user = Identity(server, ACCESS_KEY, SECRET_KEY).user(f"clerk-{bucket}", allow("s3:PutInventoryConfiguration", Condition=sizes)).s3
+    configure(user, bucket, IsEnabled=False, OptionalFields=["Size"])
+    assert code(configure, user, bucket, OptionalFields=["Size", "ObjectOwner"]) == "AccessDenied"
+
+
+def test_reports_are_delivered_day_after_day(make_server):
+    server = make_server(flags=["--lifecycle-day", "3"]).start()
+    s3 = server.client()
+    s3.create_bucket(Bucket="photos", ObjectLockEnabledForBucket=True)
+    s3.create_bucket(Bucket="reports")
+    admit(s3)
+    kept = {"ServerSideEncryption": "AES256", "ObjectLockLegalHoldStatus": "ON", "ACL": "public-read"}
+    version = s3.put_object(Bucket="photos", Key="a/gone", Body=b"old", **kept)["VersionId"]
+    marker = s3.delete_object(Bucket="photos", Key="a/gone")["VersionId"]
+    s3.put_object(Bucket="photos", Key='b "ü",', Body=b"")
+    fields = s3.meta.service_model.shape_for("InventoryOptionalField").enum
+    encrypted = {"Prefix": "d", "Encryption": {"SSES3": {}}}
+    configure(s3, "photos", "off", IsEnabled=False)
+    configure(s3, "photos", "versions", encrypted, IncludedObjectVersions="All", OptionalFields=fields, Filter={"Prefix": "a/"})
+    configure(s3, "photos")
+
+    rows = wait_until(lambda: newest(s3, "d/photos/versions/"))
+    columns = ["VersionId", "IsLatest", "IsDeleteMarker", "Size", "EncryptionStatus", "ObjectLockLegalHoldStatus"]
+    expected = [[marker, "true", "true", "", "", ""], [version, "false", "false", "3", "SSE-S3", "ON"]]
+    assert [[row[name] for name in columns] for row in rows] == expected
+    assert {grant["type"] for grant in json.loads(base64.b64decode(rows[1]["ObjectAccessControlList"]))["grants"]} == {"Group", "CanonicalUser"}
+    assert s3.head_object(Bucket="reports", Key=keys(s3, "reports")[0])["ServerSideEncryption"] == "AES256"
+    assert wait_until(lambda: newest(s3, "photos/all/")) == [{"Bucket": "photos", "Key": 'b "ü",'}]
+    s3.put_object(Bucket="photos", Key="c", Body=b"")
+    wait_until(lambda: len(newest(s3, "photos/all/") or []) == 2)
+    wait_until(lambda: json.loads(call(server, "GET", "photos?stonecrop-snapshots")[1])["snapshots"] == [])
+    assert not any("/off/" in key for key in keys(s3, "reports"))
+
+
+def test_a_destination_takes_reports_only_from_whom_it_names(make_server):
+    server = make_server(flags=["--lifecycle-day", "3"]).start()
+    s3, (described, other) = server.client(), account(server, "auditors")
+    theirs = other.s3
+    s3.create_bucket(Bucket="photos")
+    s3.put_object(Bucket="photos", Key="a", Body=b"")
+    theirs.create_bucket(Bucket="reports")
+    admit(theirs)
+    configure(s3, "photos", "mistaken", {"AccountId": "123456789012"})
+    configure(s3, "photos", "right", {"AccountId": described["account_id"]})
+    wait_until(lambda: "does not let s3.amazonaws.com write" in server.log())
+    assert keys(theirs, "reports") == []
+    admit(theirs, ArnLike={"aws:SourceArn": "arn:aws:s3:::photos"})
+    assert wait_until(lambda: newest(theirs, "photos/right/")) == [{"Bucket": "photos", "Key": "a"}]
+    assert all(key.startswith("photos/right/") for key in keys(theirs, "reports"))

@@ -6,6 +6,7 @@ use iam::acl::Acl;
 use iam::{ObjectOwnership, PublicAccessBlock};
 
 use crate::document::check_round_trip;
+use crate::inventory::{Inventories, Inventory};
 use crate::{
     Abac, Acceleration, BucketEncryption, Cors, Document, Lifecycle, LoggingStatus, Payer, Tags, Website, tags,
 };
@@ -31,6 +32,11 @@ pub fn configuration(input: &[u8]) {
             acl.grants.len() == written.grants.len() && acl.grants.iter().all(|grant| written.grants.contains(grant));
         assert!(same && acl.owner == written.owner, "{acl:?}");
         check_round_trip(&written);
+    }
+    if let Ok(inventory) = Inventory::parse(input) {
+        let mut stored = Inventories::default();
+        stored.put(&inventory).expect("it is the first");
+        check_round_trip(&stored);
     }
     if let Ok(found) = tags::of_object(input) {
         assert_eq!(tags::of_header(&tags::to_header(&found)).expect("what was written can be read"), found);

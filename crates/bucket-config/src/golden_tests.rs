@@ -11,6 +11,12 @@ use super::*;
 const GRANTS: &str = "<Grant><Grantee><ID>1</ID></Grantee><Permission>READ</Permission></Grant>\
     <Grant><Grantee><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee><Permission>WRITE</Permission></Grant>";
 const POLICY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::bucket/*"}]}"#;
+pub(crate) const INVENTORIES: &str = "<Inventories><InventoryConfiguration><Id>all</Id><IsEnabled>true</IsEnabled>\
+    <Destination><S3BucketDestination><AccountId>123456789012</AccountId><Bucket>arn:aws:s3:::reports</Bucket>\
+    <Format>CSV</Format><Prefix>d</Prefix><Encryption><SSE-KMS><KeyId>key</KeyId></SSE-KMS></Encryption>\
+    </S3BucketDestination></Destination><Filter><Prefix>a/</Prefix></Filter>\
+    <IncludedObjectVersions>All</IncludedObjectVersions><OptionalFields><Field>Size</Field></OptionalFields>\
+    <Schedule><Frequency>Weekly</Frequency></Schedule><Due>5</Due></InventoryConfiguration></Inventories>";
 
 /// Adds what is stored of a document that a client sends.
 fn add<D: Document>(samples: &mut Samples, level: u16, name: &str, document: &str) {
@@ -64,6 +70,13 @@ fn golden_configurations() {
     let status = "<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>";
     add::<Acceleration>(&mut samples, 1, "acceleration", status);
     add::<Abac>(&mut samples, 1, "abac", "<AbacStatus><Status>Enabled</Status></AbacStatus>");
+    samples.check();
+}
+
+#[test]
+fn golden_inventories() {
+    let mut samples = Samples::new("inventories");
+    add::<inventory::Inventories>(&mut samples, 5, "inventories", INVENTORIES);
     samples.check();
 }
 

@@ -17,6 +17,7 @@ pub mod encryption;
 pub mod fuzzing;
 #[cfg(test)]
 mod golden_tests;
+pub mod inventory;
 mod lifecycle;
 mod logging;
 mod ownership;

@@ -118,6 +118,7 @@ error_codes! {
     SlowDown, "SlowDown", SERVICE_UNAVAILABLE, "Please reduce your request rate.";
     StorageFull, "XMinioStorageFull", INSUFFICIENT_STORAGE, "The storage has reached its capacity: delete objects or add disks.";
     TooManyBuckets, "TooManyBuckets", BAD_REQUEST, "You have attempted to create more buckets than allowed";
+    TooManyConfigurations, "TooManyConfigurations", BAD_REQUEST, "The bucket already has 1,000 configurations of this kind.";
     TooManyParts, "TooManyParts", BAD_REQUEST, "You have attempted to add more parts than the maximum of 10000 that are allowed for this object. You can use the CopyObject operation to copy this object to another and then add more data to the newly copied object.";
     UnexpectedContent, "UnexpectedContent", BAD_REQUEST, "This request does not support content";
     UnresolvableGrantByEmailAddress, "UnresolvableGrantByEmailAddress", BAD_REQUEST, "The e-mail address you provided does not match any account on record.";

@@ -65,6 +65,8 @@ pub struct Frontend {
     pub(crate) queries: Queries,
     /// Held by who changes the tags of a bucket by what they are: of those on this node each waits for the one before.
     pub(crate) tag_changes: tokio::sync::Mutex<()>,
+    /// The same for inventory configurations.
+    pub(crate) inventory_changes: tokio::sync::Mutex<()>,
     /// Names this server in `x-amz-id-2`.
     pub(crate) host_id: String,
 }
@@ -97,6 +99,7 @@ impl Frontend {
             buffered_bodies,
             queries,
             tag_changes,
+            inventory_changes: tokio::sync::Mutex::default(),
             host_id,
         }
     }

@@ -30,6 +30,7 @@ pub mod fuzzing;
 mod header;
 mod hold;
 mod iam_call;
+mod inventories;
 mod observer;
 mod operation;
 mod queries;

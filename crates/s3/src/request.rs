@@ -49,6 +49,8 @@ pub(crate) struct Request {
     pub(crate) operation: Operation,
     /// The tags that it gives to a bucket, once its body is read.
     pub(crate) bucket_tags: Option<BTreeMap<String, String>>,
+    /// The optional columns that it asks of an inventory, once its body is read.
+    pub(crate) inventory_fields: Vec<bucket_config::inventory::Field>,
     /// Whether its host asks for accelerated transfers.
     pub(crate) is_accelerated: bool,
     /// What its log lines tell.
@@ -76,6 +78,7 @@ impl Request {
             remote,
             operation,
             bucket_tags,
+            inventory_fields: Vec::new(),
             is_accelerated,
             context,
             seen_at,

@@ -399,8 +399,8 @@ fn sweep_shadows(env: &Env, store: Store, shutdown: &CancellationToken) -> env::
     env.spawn.task("shadows", Box::pin(sweep))
 }
 
-/// Delivers the logs of buckets until the server shuts down, and what is left of them once its last request is
-/// answered.
+/// Delivers the logs and inventories of buckets until the server shuts down, and what is left of the logs once its last
+/// request is answered.
 fn deliver_logs(
     env: &Env,
     frontend: Arc<Frontend>,
@@ -409,7 +409,7 @@ fn deliver_logs(
 ) -> env::Task {
     let (shutdown, answered) = (shutdown.clone(), answered.clone());
     let logs = async move {
-        frontend.deliver_logs(&shutdown).await;
+        tokio::join!(frontend.deliver_logs(&shutdown), shutdown.run_until_cancelled(frontend.deliver_inventories()));
         answered.cancelled().await;
         frontend.flush_logs().await;
     };

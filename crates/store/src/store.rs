@@ -167,7 +167,21 @@ impl Store {
     ///
     /// `UpgradeUnfinished`.
     pub fn require_replicas(&self) -> Result<()> {
-        Ok(level::require(self.cluster().consensus().newest().view.as_ref(), level::REPLICAS)?)
+        self.require_level(level::REPLICAS)
+    }
+
+    /// Checks that the data has at least this level.
+    ///
+    /// # Errors
+    ///
+    /// `UpgradeUnfinished`.
+    pub fn require_level(&self, level: level::Level) -> Result<()> {
+        Ok(level::require(self.cluster().consensus().newest().view.as_ref(), level)?)
+    }
+
+    /// Whether this node takes itself for the leader. For a moment, two may.
+    pub fn is_leader(&self) -> bool {
+        self.cluster().is_leader()
     }
 
     /// Where multipart uploads are begun, filled, completed and aborted.

@@ -102,6 +102,7 @@ const ALL: &[(Kind, &str, &str)] = &[
     (Counter, "stonecrop_unnamed_writes_retired_total", "Bodies that only deleted snapshots had"),
     (CounterBy, "stonecrop_bucket_log_lines_total", "Lines of access logs by outcome"),
     (Counter, "stonecrop_bucket_log_failures_total", "Deliveries of access logs that failed"),
+    (CounterBy, "stonecrop_inventory_reports_total", "Inventory reports by outcome"),
     (CounterBy, "stonecrop_audit_events_total", "Audit events by outcome"),
     (Gauge, "stonecrop_audit_queue_bytes", "Bytes of audit events that wait on disk for the webhook"),
     (CounterBy, "stonecrop_trace_spans_total", "OpenTelemetry spans by outcome"),

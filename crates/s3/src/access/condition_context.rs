@@ -31,7 +31,7 @@ pub(super) struct ConditionContext<'a> {
 }
 
 /// The header that a condition key repeats.
-fn header_of(key: &ConditionKey) -> Option<HeaderName> {
+pub(crate) fn header_of(key: &ConditionKey) -> Option<HeaderName> {
     use ConditionKey as Key;
     let name = match key {
         Key::UserAgent => return Some(USER_AGENT),
@@ -169,6 +169,9 @@ impl Context for ConditionContext<'_> {
             }
             Key::ResourceTag(name) | Key::BucketTag(name) => tag_in_any_case(self.bucket_tags, name),
             Key::RequestTag(name) => tag_in_any_case(self.request.bucket_tags.as_ref(), name),
+            Key::InventoryAccessibleOptionalFields if !self.request.inventory_fields.is_empty() => Values::Many(
+                self.request.inventory_fields.iter().map(|field| Value::Text(field.name().into())).collect(),
+            ),
             Key::TagKeys => self.tag_keys(),
             Key::ExistingObjectTag(name) => {
                 Values::of_text(self.object_tags.and_then(|tags| tags.get(&**name)).map(String::as_str))

@@ -33,6 +33,7 @@ use crate::request::Request;
 use crate::settings::Settings;
 use added_actions::{creation_actions, more_actions};
 use condition_context::ConditionContext;
+pub(crate) use condition_context::header_of;
 
 /// The bucket that a request is about, as it was when the request came in.
 #[derive(Clone)]

@@ -121,7 +121,10 @@ fn resource(operation: Operation) -> Option<&'static str> {
         O::ListBucketAnalyticsConfigurations => "ANALYTICS",
         O::GetBucketEncryption | O::PutBucketEncryption | O::DeleteBucketEncryption => "ENCRYPTION",
         O::ListBucketIntelligentTieringConfigurations => "INTELLIGENT_TIERING",
-        O::ListBucketInventoryConfigurations => "INVENTORY",
+        O::ListBucketInventoryConfigurations
+        | O::GetBucketInventoryConfiguration
+        | O::PutBucketInventoryConfiguration
+        | O::DeleteBucketInventoryConfiguration => "INVENTORY",
         O::GetBucketLifecycleConfiguration | O::PutBucketLifecycleConfiguration | O::DeleteBucketLifecycle => {
             "LIFECYCLE"
         }

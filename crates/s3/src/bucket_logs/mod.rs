@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 
 use crate::access_log::LoggedBucket;
 
-pub(crate) use permission::check_target;
+pub(crate) use permission::{Deliverer, check_delivery, check_target};
 
 /// How large the lines of one log become before they are delivered, in bytes.
 const OBJECT_SIZE: usize = 4 * 1024 * 1024;

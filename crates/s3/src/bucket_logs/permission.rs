@@ -1,14 +1,23 @@
-//! Whether a bucket takes the log of another one.
+//! Whether a bucket takes the log, or the inventory, of another one.
 
 use env::UnixMillis;
+use http::HeaderMap;
 use iam::condition::{ConditionKey, Context, Value, Values};
 use iam::{AccessRequest, Account, Action, Decision, IdentityPolicies, Principal, Resource, evaluate};
 
-use crate::access::BucketAccess;
+use crate::access::{BucketAccess, header_of};
 use crate::error::{Error, ErrorCode, Result};
 
 /// Who delivers, as policies name it.
 const SERVICE: &str = "logging.s3.amazonaws.com";
+
+/// A service of this server that puts objects.
+#[derive(Clone, Copy)]
+pub(crate) struct Deliverer<'a> {
+    pub(crate) service: &'static str,
+    /// What policies see as the headers of its requests.
+    pub(crate) headers: &'a HeaderMap,
+}
 
 /// Whether lines about the requests for the bucket `source`, a name and the canonical id of its owner, may be put into
 /// `target` under `key`: its policy lets the service, or its list the log delivery group.
@@ -18,23 +27,40 @@ const SERVICE: &str = "logging.s3.amazonaws.com";
 /// `AccessDenied`; `InvalidTargetBucketForLogging` for the bucket of another account, unless its policy asks whose
 /// requests these are: who lets the service in without asking cannot have meant strangers.
 pub(crate) fn check_target(source: (&str, &str), target: &BucketAccess, key: &str, now: UnixMillis) -> Result<()> {
+    check_delivery(Deliverer { service: SERVICE, headers: &HeaderMap::new() }, source, target, key, now)
+}
+
+/// As [`check_target`], for any service.
+pub(crate) fn check_delivery(
+    by: Deliverer<'_>,
+    source: (&str, &str),
+    target: &BucketAccess,
+    key: &str,
+    now: UnixMillis,
+) -> Result<()> {
     let (name, owner) = source;
     let source = Source { arn: format!("arn:aws:s3:::{name}"), owner };
-    if !is_permitted(Some(&source), target, key, now) {
+    if !is_permitted(by, Some(&source), target, key, now) {
         return Err(ErrorCode::AccessDenied.into());
     }
-    if owner != target.bucket.owner && is_permitted(None, target, key, now) {
+    if owner != target.bucket.owner && is_permitted(by, None, target, key, now) {
         let message = "The owner for the bucket to be logged and the target bucket must be the same.";
         return Err(Error::with_message(ErrorCode::InvalidTargetBucketForLogging, message));
     }
     Ok(())
 }
 
-fn is_permitted(source: Option<&Source<'_>>, target: &BucketAccess, key: &str, now: UnixMillis) -> bool {
+fn is_permitted(
+    by: Deliverer<'_>,
+    source: Option<&Source<'_>>,
+    target: &BucketAccess,
+    key: &str,
+    now: UnixMillis,
+) -> bool {
     let resource = format!("{}/{key}", target.bucket.name);
-    let context = Delivery { source, target_owner: &target.bucket.owner, now };
+    let context = Delivery { source, headers: by.headers, target_owner: &target.bucket.owner, now };
     let asked = AccessRequest {
-        principal: &Principal::service(SERVICE),
+        principal: &Principal::service(by.service),
         action: Action::PutObject,
         resource: Resource::S3(&resource),
         context: &context,
@@ -52,6 +78,7 @@ struct Source<'a> {
 struct Delivery<'a> {
     /// `None` asks whether the target cares.
     source: Option<&'a Source<'a>>,
+    headers: &'a HeaderMap,
     target_owner: &'a str,
     now: UnixMillis,
 }
@@ -74,7 +101,7 @@ impl Context for Delivery<'_> {
             Key::EpochTime => Values::One(Value::Number(i64::try_from(self.now.0 / 1000).unwrap_or(i64::MAX))),
             // Nothing of it leaves the cluster, whose nodes talk by TLS.
             Key::SecureTransport => Values::One(Value::Flag(true)),
-            _ => Values::Missing,
+            key => Values::of_text(header_of(key).and_then(|name| self.headers.get(name)?.to_str().ok())),
         }
     }
 }

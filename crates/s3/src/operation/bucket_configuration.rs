@@ -254,7 +254,6 @@ fn unset(operation: Operation) -> Option<Unset> {
     Some(match operation {
         O::ListBucketAnalyticsConfigurations => listing("ListBucketAnalyticsConfigurationResult"),
         O::ListBucketIntelligentTieringConfigurations => listing("ListBucketIntelligentTieringConfigurationsOutput"),
-        O::ListBucketInventoryConfigurations => listing("ListInventoryConfigurationsResult"),
         O::ListBucketMetricsConfigurations => listing("ListMetricsConfigurationsResult"),
         O::GetBucketNotificationConfiguration => Unset::Empty("NotificationConfiguration"),
         O::GetBucketReplication => Unset::Error(ErrorCode::ReplicationConfigurationNotFound),

@@ -42,7 +42,14 @@ const CONFIGURATIONS: [(&str, [Option<Operation>; 3]); 24] = {
         ("default-storage-class", [Some(O::GetBucketDefaultStorageClass), Some(O::PutBucketDefaultStorageClass), None]),
         ("encryption", [Some(O::GetBucketEncryption), Some(O::PutBucketEncryption), Some(O::DeleteBucketEncryption)]),
         ("intelligent-tiering", [Some(O::ListBucketIntelligentTieringConfigurations), None, None]),
-        ("inventory", [Some(O::ListBucketInventoryConfigurations), None, None]),
+        (
+            "inventory",
+            [
+                Some(O::ListBucketInventoryConfigurations),
+                Some(O::PutBucketInventoryConfiguration),
+                Some(O::DeleteBucketInventoryConfiguration),
+            ],
+        ),
         (
             "lifecycle",
             [
@@ -116,6 +123,7 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
     }
     if let Some((_, [read, set, remove])) = CONFIGURATIONS.iter().find(|(name, _)| query.has(name)) {
         let operation = match method.as_str() {
+            "GET" if has("inventory") && has("id") => &Some(Operation::GetBucketInventoryConfiguration),
             "GET" => read,
             "PUT" => set,
             "DELETE" => remove,

@@ -17,6 +17,7 @@ mod fork;
 pub(crate) mod fuzzing;
 mod get_object;
 mod get_part;
+mod inventory;
 mod lifecycle;
 mod list_buckets;
 mod list_objects;
@@ -128,7 +129,10 @@ operations! {
     PutBucketEncryption => bucket_configuration::put_bucket_encryption, PutEncryptionConfiguration;
     DeleteBucketEncryption => bucket_configuration::delete_bucket_encryption, PutEncryptionConfiguration;
     ListBucketIntelligentTieringConfigurations => bucket_configuration::get_unset, GetIntelligentTieringConfiguration;
-    ListBucketInventoryConfigurations => bucket_configuration::get_unset, GetInventoryConfiguration;
+    ListBucketInventoryConfigurations => inventory::list_inventories, GetInventoryConfiguration;
+    GetBucketInventoryConfiguration => inventory::get_inventory, GetInventoryConfiguration;
+    PutBucketInventoryConfiguration => inventory::put_inventory, PutInventoryConfiguration;
+    DeleteBucketInventoryConfiguration => inventory::delete_inventory, PutInventoryConfiguration;
     GetBucketLifecycleConfiguration => lifecycle::get_bucket_lifecycle_configuration, GetLifecycleConfiguration;
     PutBucketLifecycleConfiguration => lifecycle::put_bucket_lifecycle_configuration, PutLifecycleConfiguration;
     DeleteBucketLifecycle => lifecycle::delete_bucket_lifecycle, PutLifecycleConfiguration;
@@ -232,6 +236,7 @@ impl Operation {
                 | Self::PutObjectRetention
                 | Self::PutObjectLegalHold
                 | Self::TagResource
+                | Self::PutBucketInventoryConfiguration
                 | Self::GetPart
         )
     }

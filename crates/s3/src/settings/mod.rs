@@ -113,7 +113,7 @@ impl Settings {
 }
 
 /// Reads one configuration. One that cannot be read, which newer software may have written, lets nobody in.
-async fn read<D: Document>(store: &Store, bucket: &Bucket) -> Result<Option<D>> {
+pub(crate) async fn read<D: Document>(store: &Store, bucket: &Bucket) -> Result<Option<D>> {
     let Some(stored) = store.buckets().configuration(bucket, kind::<D>()).await? else { return Ok(None) };
     match D::parse(&stored, &bucket.name) {
         Ok(document) => Ok(Some(document)),

@@ -1,0 +1,131 @@
+//! [`Inventories`]: all configurations of a bucket as they are stored, each with the time of its next report.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use env::UnixMillis;
+use s3_wire::xml::{Element, Writer};
+use s3_wire::{ErrorCode, Result};
+
+use super::{Inventory, ROOT, child};
+use crate::Document;
+
+/// As on AWS.
+const COUNT_MAX: usize = 1000;
+
+/// 1970 began on a Thursday.
+const FIRST_WEEKDAY: u64 = 4;
+
+/// The configurations of a bucket by their ids.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Inventories(pub BTreeMap<String, Scheduled>);
+
+/// A configuration, and when its next report is made. `day` is 24 hours, but for tests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Scheduled {
+    /// The configuration.
+    pub inventory: Inventory,
+    due: UnixMillis,
+}
+
+impl Inventories {
+    /// Adds or replaces a configuration. One that is new or has changed is due at once.
+    ///
+    /// # Errors
+    ///
+    /// `TooManyConfigurations`.
+    pub fn put(&mut self, inventory: &Inventory) -> Result<()> {
+        match self.0.get(&inventory.id) {
+            None if COUNT_MAX <= self.0.len() => return Err(ErrorCode::TooManyConfigurations.into()),
+            Some(old) if old.inventory == *inventory => {}
+            _ => drop(
+                self.0.insert(inventory.id.clone(), Scheduled { inventory: inventory.clone(), due: UnixMillis(0) }),
+            ),
+        }
+        Ok(())
+    }
+}
+
+impl Scheduled {
+    /// Whether to make a report. A time more than eight days ahead was set by a wrong clock, and is not waited for.
+    pub fn is_due(&self, now: UnixMillis, day: Duration) -> bool {
+        self.inventory.is_enabled && (self.due <= now || 8 * millis(day) < self.due.0 - now.0)
+    }
+
+    /// The report of `began` is delivered: the next is due when the next day, or Sunday, begins in UTC.
+    pub fn note_delivery(&mut self, began: UnixMillis, day: Duration) {
+        let today = began.0 / millis(day);
+        let days = if self.inventory.is_weekly { 7 - (today + FIRST_WEEKDAY) % 7 } else { 1 };
+        self.due = UnixMillis((today + days) * millis(day));
+    }
+
+    /// A report has failed: it is tried again in an hour.
+    pub fn note_failure(&mut self, now: UnixMillis, day: Duration) {
+        self.due = UnixMillis(now.0 + millis(day) / 24);
+    }
+}
+
+impl Document for Inventories {
+    const KIND: u8 = 46;
+    const SIZE_MAX: usize = 2 << 20;
+
+    fn parse(body: &[u8], _: &str) -> Result<Self> {
+        let read = |element: &Element| {
+            let due = UnixMillis(child(element, "Due")?.text().parse().map_err(|_| ErrorCode::MalformedXml)?);
+            Inventory::read(element).map(|inventory| (inventory.id.clone(), Scheduled { inventory, due }))
+        };
+        Element::parse(body, "Inventories")?.children(ROOT).map(read).collect::<Result<_>>().map(Self)
+    }
+
+    fn write(&self) -> String {
+        let mut document = Writer::new("Inventories");
+        for Scheduled { inventory, due } in self.0.values() {
+            document.open(ROOT);
+            inventory.write_content(&mut document);
+            // Always as long, so that a document that was accepted stays within the limit.
+            document.value("Due", format_args!("{:020}", due.0));
+            document.close();
+        }
+        document.finish()
+    }
+}
+
+fn millis(day: Duration) -> u64 {
+    u32::try_from(day.as_millis()).unwrap_or(u32::MAX).max(1).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::golden_tests::INVENTORIES;
+
+    #[test]
+    fn reports_are_due_when_a_day_or_a_sunday_begins() {
+        let (day, at) = (Duration::from_hours(24), |time| s3_wire::timestamp::parse_rfc_3339(time).unwrap());
+        let (_, mut scheduled) = Inventories::parse(INVENTORIES.as_bytes(), "bucket").unwrap().0.pop_first().unwrap();
+        for (is_weekly, began, next) in [
+            (false, "2026-12-25T23:59:59Z", "2026-12-26T00:00:00Z"),
+            (true, "2026-12-25T09:00:00Z", "2026-12-27T00:00:00Z"),
+            (true, "2026-12-27T00:00:00Z", "2027-01-03T00:00:00Z"),
+        ] {
+            scheduled.inventory.is_weekly = is_weekly;
+            scheduled.note_delivery(at(began), day);
+            let times = [at(began), UnixMillis(at(next).0 - 1), at(next), at("2020-01-01T00:00:00Z")];
+            assert_eq!(times.map(|now| scheduled.is_due(now, day)), [false, false, true, true], "{began}");
+        }
+    }
+
+    #[test]
+    fn only_a_change_makes_a_report_due_and_the_number_is_bounded() {
+        let mut all = Inventories::parse(INVENTORIES.as_bytes(), "bucket").unwrap();
+        let Scheduled { inventory, due } = all.0["all"].clone();
+        let named = |number: usize| Inventory { id: number.to_string(), ..inventory.clone() };
+        (1..COUNT_MAX).for_each(|number| all.put(&named(number)).unwrap());
+        assert_eq!(all.put(&named(0)).unwrap_err().code(), ErrorCode::TooManyConfigurations);
+        all.put(&inventory).unwrap();
+        assert_eq!(all.0["all"].due, due);
+        all.put(&Inventory { prefix: None, ..inventory }).unwrap();
+        assert_eq!(all.0["all"].due, UnixMillis(0));
+        crate::document::check_round_trip(&all);
+    }
+}

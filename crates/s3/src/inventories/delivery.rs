@@ -1,0 +1,142 @@
+//! Makes one report: takes a snapshot, lists it into the destination, and deletes it.
+
+use std::collections::BTreeMap;
+
+use bucket_config::inventory::{Inventory, ReportEncryption};
+use bytes::Bytes;
+use env::UnixMillis;
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, HeaderName};
+use iam::Account;
+use inventory::{File, Layout, Report};
+use store::PutRequest;
+use store::bucket::Bucket;
+use store::past::TakeSnapshot;
+use store::version::{ListVersionsRequest, Listed};
+
+use super::row::{self, Version};
+use crate::access::BucketAccess;
+use crate::bucket_logs::{Deliverer, check_delivery};
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::response;
+use crate::settings::protection;
+
+/// Who delivers, as policies name it.
+const SERVICE: &str = "s3.amazonaws.com";
+
+/// A snapshot that a crash leaves behind expires after a day.
+const SNAPSHOT_MILLIS: u64 = 24 * 3600 * 1000;
+
+/// Versions that are listed at once.
+const PAGE_SIZE: usize = 1000;
+
+struct Delivery<'a> {
+    frontend: &'a Frontend,
+    source: BucketAccess,
+    inventory: &'a Inventory,
+    /// Those of the PutObject that each file stands for.
+    headers: HeaderMap,
+}
+
+pub(super) async fn deliver(
+    frontend: &Frontend,
+    bucket: &Bucket,
+    inventory: &Inventory,
+    began: UnixMillis,
+) -> Result<()> {
+    let source = frontend.bucket_access(&bucket.name).await?;
+    if source.bucket.shadow.is_some() {
+        return Err(Error::with_message(
+            ErrorCode::InvalidBucketState,
+            "The bucket has a shadow, and may lack objects",
+        ));
+    }
+    let layout = Layout {
+        source: bucket.name.clone(),
+        destination: inventory.destination.bucket.clone(),
+        prefix: inventory.destination.prefix.clone().unwrap_or_default(),
+        id: inventory.id.clone(),
+        columns: row::columns(inventory),
+    };
+    let delivery = Delivery { frontend, source, inventory, headers: headers(inventory) };
+    let report = Report::new(layout, began, frontend.env.random_u128());
+    delivery.destination(&report.manifest_key()).await?;
+
+    let (past, name) = (frontend.store.past(), format!("inventory-{:012x}", frontend.env.random_u128() >> 80));
+    past.take(TakeSnapshot { expiry_millis: Some(SNAPSHOT_MILLIS), ..TakeSnapshot::manual(bucket.id, name.clone()) })
+        .await?;
+    let snapshot = past.find(bucket, &name).await?.bucket;
+    let outcome = delivery.write(&snapshot, report).await;
+    if let Err(error) = frontend.store.buckets().delete(&snapshot).await {
+        tracing::debug!(snapshot = snapshot.name, %error, "the snapshot of a report is left to expire");
+    }
+    outcome
+}
+
+impl Delivery<'_> {
+    async fn write(&self, snapshot: &Bucket, mut report: Report) -> Result<()> {
+        let mut next = Some((String::new(), None));
+        while let Some((key_marker, version_marker)) = next {
+            let prefix = self.inventory.prefix.clone().unwrap_or_default();
+            let request = ListVersionsRequest { prefix, delimiter: None, key_marker, version_marker, limit: PAGE_SIZE };
+            let page = self.frontend.store.listings().versions(snapshot, &request).await?;
+            let mut rows = Vec::new();
+            for listed in page.versions {
+                if self.inventory.has_all_versions || matches!(listed, Listed::Object { is_latest: true, .. }) {
+                    let version = Version::read(&self.frontend.store, snapshot, listed).await?;
+                    rows.push((version.values(self.inventory, &self.source)?, version.key));
+                    tokio::task::coop::consume_budget().await;
+                }
+            }
+            let compress = move || (rows.iter().filter_map(|(values, key)| report.add(key, values)).collect(), report);
+            let lists;
+            ((lists, report), next) = (self.frontend.env.blocking(compress).await, page.next);
+            self.put(lists).await?;
+        }
+        self.put(self.frontend.env.blocking(|| report.finish()).await).await
+    }
+
+    async fn put(&self, files: Vec<File>) -> Result<()> {
+        for File { key, content_type, body } in files {
+            let target = self.destination(&key).await?;
+            let put = PutRequest {
+                headers: BTreeMap::from([(CONTENT_TYPE.as_str().to_owned(), content_type.to_owned())]),
+                protection: protection(&self.headers, &target.settings)?,
+                ..PutRequest::default()
+            };
+            self.frontend.store.put_object(&target.bucket, &key, put, Box::new(Bytes::from(body))).await?;
+        }
+        Ok(())
+    }
+
+    /// The destination, if it takes a file under `key` at this moment.
+    async fn destination(&self, key: &str) -> Result<BucketAccess> {
+        let (wanted, Bucket { name, owner, .. }) = (&self.inventory.destination, &self.source.bucket);
+        let target = self.frontend.bucket_access(&wanted.bucket).await?;
+        let denied = |message| Error::with_message(ErrorCode::AccessDenied, message);
+        if wanted.account.is_some() && wanted.account != Account::account_id_of(&target.bucket.owner) {
+            return Err(denied("The destination does not belong to AccountId"));
+        }
+        let deliverer = Deliverer { service: SERVICE, headers: &self.headers };
+        check_delivery(deliverer, (name, owner), &target, key, self.frontend.env.clock.now())
+            .map_err(|_| denied("The policy of the destination does not let s3.amazonaws.com write for this source"))?;
+        Ok(target)
+    }
+}
+
+fn headers(inventory: &Inventory) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    let mut set = |name, value| response::set(&mut headers, HeaderName::from_static(name), value);
+    // The policy that AWS documents for a destination demands it.
+    set("x-amz-acl", "bucket-owner-full-control");
+    match &inventory.destination.encryption {
+        None => {}
+        Some(ReportEncryption::S3) => set("x-amz-server-side-encryption", "AES256"),
+        Some(ReportEncryption::Kms(key_id)) => {
+            set("x-amz-server-side-encryption", "aws:kms");
+            set("x-amz-server-side-encryption-aws-kms-key-id", key_id);
+        }
+    }
+    headers
+}

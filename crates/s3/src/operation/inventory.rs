@@ -1,0 +1,68 @@
+//! PutBucketInventoryConfiguration, and Get, List and Delete of the same.
+
+use std::ops::Bound;
+
+use bucket_config::inventory::Inventory;
+use http::StatusCode;
+use iam::Action;
+use s3_wire::xml::Writer;
+
+use crate::body::digest;
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::inventories;
+use crate::request::Request;
+use crate::response::{self, Response};
+
+/// Configurations in one answer, as on AWS.
+const PAGE_SIZE: usize = 100;
+
+/// PutBucketInventoryConfiguration. The destination is looked at when a report is due: its policy may be set later.
+pub(super) async fn put_inventory(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let inventory = decode(frontend, &mut request).await;
+    request.inventory_fields = inventory.iter().flat_map(|inventory| &inventory.fields).copied().collect();
+    frontend.check_described(&mut request, Action::PutInventoryConfiguration).await?;
+    let inventory = inventory?;
+    frontend.store.require_level(meta::level::INVENTORIES)?;
+    inventories::change(frontend, request.found(), |all| Ok(all.put(&inventory)?)).await?;
+    Ok(response::empty(StatusCode::OK))
+}
+
+async fn decode(frontend: &Frontend, request: &mut Request) -> Result<Inventory> {
+    let body = request.body.read_whole(&frontend.buffered_bodies, Inventory::SIZE_MAX).await?;
+    digest::check_declared(&request.headers, &mut request.body, &body)?;
+    let inventory = Inventory::parse(&body)?;
+    if inventory.id != request.required("id")? {
+        return Err(Error::invalid_argument("The Id of the document is not that of the request", "Id", inventory.id));
+    }
+    Ok(inventory)
+}
+
+/// DeleteBucketInventoryConfiguration.
+pub(super) async fn delete_inventory(frontend: &Frontend, request: Request) -> Result<Response> {
+    let id = request.required("id")?;
+    let missing = || ErrorCode::NoSuchConfiguration.into();
+    inventories::change(frontend, request.found(), |all| all.0.remove(id).map(drop).ok_or_else(missing)).await?;
+    Ok(response::empty(StatusCode::NO_CONTENT))
+}
+
+/// GetBucketInventoryConfiguration.
+pub(super) async fn get_inventory(frontend: &Frontend, request: Request) -> Result<Response> {
+    let all = inventories::read(frontend, request.found()).await?;
+    let found = request.query.get("id").and_then(|id| all.0.get(id)).ok_or(ErrorCode::NoSuchConfiguration)?;
+    Ok(response::xml_text(found.inventory.write()))
+}
+
+/// ListBucketInventoryConfigurations. A token is the first id of its page.
+pub(super) async fn list_inventories(frontend: &Frontend, request: Request) -> Result<Response> {
+    let all = inventories::read(frontend, request.found()).await?;
+    let token = request.query.get_non_empty("continuation-token");
+    let mut rest = all.0.range::<str, _>((Bound::Included(token.unwrap_or_default()), Bound::Unbounded));
+    let mut document = Writer::new("ListInventoryConfigurationsResult");
+    rest.by_ref().take(PAGE_SIZE).for_each(|(_, scheduled)| scheduled.inventory.write_into(&mut document));
+    let next = rest.next();
+    document.value("IsTruncated", next.is_some());
+    token.iter().for_each(|token| document.text("ContinuationToken", token));
+    next.iter().for_each(|(id, _)| document.text("NextContinuationToken", id));
+    Ok(response::xml(document))
+}
