@@ -121,7 +121,10 @@ fn resource(operation: Operation) -> Option<&'static str> {
         O::ListBucketAnalyticsConfigurations => "ANALYTICS",
         O::GetBucketEncryption | O::PutBucketEncryption | O::DeleteBucketEncryption => "ENCRYPTION",
         O::ListBucketIntelligentTieringConfigurations => "INTELLIGENT_TIERING",
-        O::ListBucketInventoryConfigurations => "INVENTORY",
+        O::ListBucketInventoryConfigurations
+        | O::GetBucketInventoryConfiguration
+        | O::PutBucketInventoryConfiguration
+        | O::DeleteBucketInventoryConfiguration => "INVENTORY",
         O::GetBucketLifecycleConfiguration | O::PutBucketLifecycleConfiguration | O::DeleteBucketLifecycle => {
             "LIFECYCLE"
         }
@@ -132,6 +135,7 @@ fn resource(operation: Operation) -> Option<&'static str> {
         O::GetBucketReplication => "REPLICATION",
         O::GetBucketAcl | O::PutBucketAcl | O::GetObjectAcl | O::PutObjectAcl => "ACL",
         O::ListObjectVersions => "BUCKETVERSIONS",
+        O::SelectObjectContent => "SELECT",
         O::GetObjectAttributes => "OBJECT_ATTRIBUTES",
         O::GetObjectTagging | O::PutObjectTagging | O::DeleteObjectTagging => "OBJECT_TAGGING",
         O::GetObjectAnnotation | O::PutObjectAnnotation | O::DeleteObjectAnnotation => "OBJECT_ANNOTATION",

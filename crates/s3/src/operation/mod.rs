@@ -18,6 +18,7 @@ mod fork;
 pub(crate) mod fuzzing;
 mod get_object;
 mod get_part;
+mod inventory;
 mod lifecycle;
 mod list_buckets;
 mod list_objects;
@@ -31,6 +32,7 @@ mod put_object;
 mod rename_object;
 mod replica;
 mod restore_object;
+mod select_object;
 mod smart_storage;
 mod snapshot;
 mod tagging;
@@ -128,7 +130,10 @@ operations! {
     PutBucketEncryption => bucket_configuration::put_bucket_encryption, PutEncryptionConfiguration;
     DeleteBucketEncryption => bucket_configuration::delete_bucket_encryption, PutEncryptionConfiguration;
     ListBucketIntelligentTieringConfigurations => bucket_configuration::get_unset, GetIntelligentTieringConfiguration;
-    ListBucketInventoryConfigurations => bucket_configuration::get_unset, GetInventoryConfiguration;
+    ListBucketInventoryConfigurations => inventory::list_inventories, GetInventoryConfiguration;
+    GetBucketInventoryConfiguration => inventory::get_inventory, GetInventoryConfiguration;
+    PutBucketInventoryConfiguration => inventory::put_inventory, PutInventoryConfiguration;
+    DeleteBucketInventoryConfiguration => inventory::delete_inventory, PutInventoryConfiguration;
     GetBucketLifecycleConfiguration => lifecycle::get_bucket_lifecycle_configuration, GetLifecycleConfiguration;
     PutBucketLifecycleConfiguration => lifecycle::put_bucket_lifecycle_configuration, PutLifecycleConfiguration;
     DeleteBucketLifecycle => lifecycle::delete_bucket_lifecycle, PutLifecycleConfiguration;
@@ -149,6 +154,7 @@ operations! {
     ListObjectVersions => list_versions::list_object_versions, ListBucketVersions;
     GetObject => get_object::get_object, GetObject or GetObjectVersion;
     HeadObject => get_object::head_object, GetObject or GetObjectVersion;
+    SelectObjectContent => select_object::select_object_content, GetObject or GetObjectVersion;
     GetObjectAttributes => object_attributes::get_object_attributes, GetObjectAttributes or GetObjectVersionAttributes;
     GetObjectTagging => tagging::get_object_tagging, GetObjectTagging or GetObjectVersionTagging;
     PutObjectTagging => tagging::put_object_tagging, PutObjectTagging or PutObjectVersionTagging;
@@ -196,6 +202,7 @@ impl Operation {
             self,
             Self::GetObject
                 | Self::HeadObject
+                | Self::SelectObjectContent
                 | Self::GetObjectAttributes
                 | Self::GetObjectAcl
                 | Self::GetObjectTagging
@@ -232,6 +239,7 @@ impl Operation {
                 | Self::PutObjectRetention
                 | Self::PutObjectLegalHold
                 | Self::TagResource
+                | Self::PutBucketInventoryConfiguration
                 | Self::GetPart
         )
     }

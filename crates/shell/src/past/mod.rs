@@ -5,6 +5,7 @@ mod deleted;
 mod feed;
 mod fork;
 mod renames;
+mod report;
 mod restore;
 mod snapshot;
 
