@@ -1,0 +1,88 @@
+//! [`Sum`]: a homomorphic hash of a set of records.
+//!
+//! This is LtHash with 1024 lanes of 16 bits (Lewi et al., "Securing Update Propagation with Homomorphic Hashing",
+//! 2019). A sum of 256-bit hashes would be smaller, but whoever can write objects could construct collisions.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Change, Record};
+
+const CONTEXT: &str = "stonecrop canonical record 1";
+
+/// The sum of some records minus that of others. Counts wrap around, as a difference may be negative.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sum {
+    lanes: Box<[[u16; 32]; 32]>,
+    versions: u64,
+    bytes: u64,
+    skipped: u64,
+}
+
+/// The sum of a bucket, for people.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Digest {
+    /// 64 hexadecimal digits.
+    pub digest: String,
+    /// Versions and delete markers.
+    pub versions: u64,
+    /// The size of their bodies.
+    pub bytes: u64,
+    /// Versions under customers' keys, which are in none of the other figures.
+    pub skipped: u64,
+}
+
+impl Sum {
+    /// What `changes` add to the sum of a bucket.
+    pub fn of(changes: &[Change]) -> Self {
+        let mut sum = Self::default();
+        for Change { before, after } in changes {
+            before.iter().for_each(|record| sum.remove(record));
+            after.iter().for_each(|record| sum.insert(record));
+        }
+        sum
+    }
+
+    /// Adds a record.
+    pub fn insert(&mut self, record: &Record) {
+        self.count(record, 1);
+    }
+
+    /// Subtracts a record.
+    pub fn remove(&mut self, record: &Record) {
+        self.count(record, -1);
+    }
+
+    /// Adds another sum.
+    pub fn add(&mut self, other: &Self) {
+        for (lane, other) in self.lanes.as_flattened_mut().iter_mut().zip(other.lanes.as_flattened()) {
+            *lane = lane.wrapping_add(*other);
+        }
+        self.versions = self.versions.wrapping_add(other.versions);
+        self.bytes = self.bytes.wrapping_add(other.bytes);
+        self.skipped = self.skipped.wrapping_add(other.skipped);
+    }
+
+    /// Its short form.
+    pub fn digest(&self) -> Digest {
+        let lanes: Vec<u8> = self.lanes.as_flattened().iter().flat_map(|lane| lane.to_le_bytes()).collect();
+        let Self { versions, bytes, skipped, .. } = *self;
+        Digest { digest: blake3::hash(&lanes).to_string(), versions, bytes, skipped }
+    }
+
+    fn count(&mut self, record: &Record, times: i16) {
+        let factor = i64::from(times).cast_unsigned();
+        if !record.is_readable() {
+            self.skipped = self.skipped.wrapping_add(factor);
+            return;
+        }
+        let encoded = postcard::to_stdvec(&record.hashed()).expect("records are plain values");
+        let mut hash = [[0; 2]; 1024];
+        blake3::Hasher::new_derive_key(CONTEXT).update(&encoded).finalize_xof().fill(hash.as_flattened_mut());
+        for (lane, hash) in self.lanes.as_flattened_mut().iter_mut().zip(&hash) {
+            *lane = lane.wrapping_add(u16::from_le_bytes(*hash).wrapping_mul(times.cast_unsigned()));
+        }
+        let size = record.object.as_ref().map_or(0, |object| object.content.size);
+        self.versions = self.versions.wrapping_add(factor);
+        self.bytes = self.bytes.wrapping_add(size.wrapping_mul(factor));
+    }
+}
