@@ -9,7 +9,7 @@ use crate::view::BucketId;
 pub const PREFIX: &str = "deleted_";
 
 /// What a bucket is called once it is deleted.
-pub(crate) fn name(former: &str, id: BucketId) -> String {
+pub fn name(former: &str, id: BucketId) -> String {
     format!("{PREFIX}{former}_{}", id.0)
 }
 

@@ -11,7 +11,7 @@
 //! | 2 | 0.2 | the command `RaiseLevel`; field 6 of the state record; what has certainly passed, in entries of the log |
 //! | 3 | 0.3 | manifests in the index by write; snapshots, restores and forks of buckets; copies of records |
 //! | 4 | 0.4 | lasting addresses of pages; snapshots of deleted buckets; parts that share a write; replicas and shadows |
-//! | 5 | 0.5 | change feeds |
+//! | 5 | 0.5 | change feeds; bound buckets and sites |
 //!
 //! The first change after a release adds a level: a row here, and [`HIGHEST`]. Further ones join its row until that
 //! release is published; then the row never changes. How each kind of change is made, `docs/formats/compatibility.md`
@@ -54,6 +54,9 @@ pub const SHARED_PARTS: Level = 4;
 
 /// From this level on there are replicas of versions, and shadows.
 pub const REPLICAS: Level = 4;
+
+/// From this level on there are sites, and buckets that are bound to a source.
+pub const SITES: Level = 5;
 
 /// Tree and key of the record that says the level of a state.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);

@@ -222,6 +222,15 @@ pub enum Refusal {
     /// The key was written here, another copy was faster, or the shadow has ended.
     #[error("the copy from the old store is not needed any more")]
     Superseded,
+    /// Only its source changes the versions of the bucket.
+    #[error("the bucket is a replica")]
+    Bound,
+    /// The bucket does not have the binding that the command names.
+    #[error("the bucket has another source, or none")]
+    OtherSource,
+    /// Lifecycle rules would change the versions of a bound bucket.
+    #[error("the bucket has lifecycle rules")]
+    HasLifecycle,
 }
 
 impl Refusal {
@@ -242,6 +251,9 @@ impl Refusal {
             | Self::NotVersioned
             | Self::NotDue
             | Self::Shadowing
+            | Self::Bound
+            | Self::OtherSource
+            | Self::HasLifecycle
             | Self::BaseChanged { .. }
             | Self::TooManyParts
             | Self::TokenReused

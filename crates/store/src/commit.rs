@@ -1,6 +1,6 @@
 //! Commits: the metadata names what writes have stored, by the placement of that moment.
 
-use meta::command::ReplicaWrite;
+use meta::command::{Received, ReplicaWrite};
 use meta::record::{Body, ObjectRecord, Segment};
 use meta::{Command, Refusal, Reply};
 use placement::Group;
@@ -61,6 +61,13 @@ fn segments_mut(command: &mut Command) -> Vec<&mut Segment> {
         Command::PutReplica(put) => match &mut put.write {
             ReplicaWrite::Put(put) => segments_of(&mut put.object),
             ReplicaWrite::Complete(_) | ReplicaWrite::Delete(_) => Vec::new(),
+        },
+        Command::ReceiveVersion(version) => match &mut version.received {
+            Received::Object(object) => {
+                let annotations = object.annotations.values_mut().flatten().map(|annotation| &mut annotation.record);
+                std::iter::once(&mut object.record).chain(annotations).flat_map(segments_of).collect()
+            }
+            Received::Nothing | Received::Marker(_) => Vec::new(),
         },
         Command::PutPart(put) => vec![&mut put.part.segment],
         Command::StripeBody(striped) => vec![&mut striped.body.segment],

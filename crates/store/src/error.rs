@@ -292,6 +292,11 @@ impl From<Refusal> for Error {
             Refusal::Locked => Self::Locked,
             Refusal::Superseded => Self::Superseded,
             Refusal::Shadowing => Self::InvalidBucketState("The bucket shadows another one: wait until that has ended"),
+            Refusal::Bound => {
+                Self::InvalidBucketState("The bucket is a read-only replica: `stonecrop replicate promote` ends that")
+            }
+            Refusal::OtherSource => Self::InvalidBucketState("The bucket was promoted, or has another source now"),
+            Refusal::HasLifecycle => Self::InvalidBucketState("A bucket with lifecycle rules cannot become a replica"),
             Refusal::NoObjectLock => Self::NoObjectLock,
             Refusal::QuotaExceeded => Self::QuotaExceeded,
             Refusal::BaseChanged { .. } | Refusal::VersionChanged { .. } => Self::ConcurrentChange,

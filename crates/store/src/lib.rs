@@ -12,6 +12,7 @@
 //! (`upload`, `complete_upload`, `get_part`), `Listings` (`list`, `version`), `Annotations` (`annotation`),
 //! `ObjectSettings` (`object_settings`) and `Past` (`past`). They read and change records through `metadata`; bytes
 //! pass through `body_store`. `Shadows` (`shadow`) has what a bucket lacks brought from an old store.
+//! `Records` (`records`) reads and writes versions for sites and backups.
 //!
 //! Invariants: an acknowledged object is durable on at least `k + ⌈m/2⌉` disks; a body is byte-identical to one
 //! committed version or it ends in an error; memory grows with stripes in flight, never with object size; a shard
@@ -23,6 +24,7 @@ pub mod bucket;
 pub mod complete_upload;
 pub mod copy;
 pub mod delete;
+pub mod documents;
 pub mod get;
 pub mod get_part;
 pub mod lifecycle;
@@ -31,6 +33,7 @@ pub mod object;
 pub mod object_settings;
 pub mod past;
 pub mod put;
+pub mod records;
 pub mod rename;
 pub mod shadow;
 pub mod upload;

@@ -160,7 +160,13 @@ pub(super) fn attach(
 }
 
 /// Deletes an annotation.
-fn retire(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: Vec<u8>, name: &str, record: &ObjectRecord) -> Result<()> {
+pub(super) fn retire(
+    draft: &mut Draft<'_>,
+    key: &Key<'_>,
+    tree_key: Vec<u8>,
+    name: &str,
+    record: &ObjectRecord,
+) -> Result<()> {
     record.segments().iter().try_for_each(|segment| manifest::drop_name(draft, segment, key.copied))?;
     if record.body == Body::Apart {
         draft.remove(key.tree(), keys::annotation_body(record.modified, name));

@@ -55,6 +55,7 @@ pub(super) fn enter(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<(
         lock: command.has_lock.then(BucketLock::default),
         quota: None,
         lifecycle: None,
+        binding: None,
         shadow: None,
         copied: None,
         snapshot_of: None,

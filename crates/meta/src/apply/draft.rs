@@ -79,6 +79,8 @@ pub(super) struct Draft<'a> {
     pub(super) replica: Option<Replica>,
     /// The bucket that the command changes and its shadow, if it has one.
     pub(super) shadowed: Cell<Option<(BucketId, Hlc)>>,
+    /// The bucket that the command changes, if it is bound to a source.
+    pub(super) bound: Cell<Option<BucketId>>,
     /// Writes that this command has marked as shared, which its reads do not see.
     pub(super) shared: BTreeSet<WriteId>,
 }
@@ -97,6 +99,7 @@ impl<'a> Draft<'a> {
             growth: None,
             replica: None,
             shadowed: Cell::new(None),
+            bound: Cell::new(None),
             shared: BTreeSet::new(),
         })
     }
@@ -169,6 +172,15 @@ impl<'a> Draft<'a> {
 
     pub(super) fn drop_tree(&mut self, tree: TreeId) {
         self.edits.push(Edit::DropTree { tree });
+    }
+
+    /// Whether any edit so far is one of `tree`.
+    pub(super) fn changes(&self, tree: TreeId) -> bool {
+        let edited = self.edits.iter().map(|edit| match edit {
+            Edit::Put { tree, .. } | Edit::Remove { tree, .. } | Edit::DropTree { tree } => tree,
+            Edit::CopyTree { to, .. } => to,
+        });
+        edited.chain(self.annotations.keys().map(|(tree, _)| tree)).any(|edited| *edited == tree)
     }
 
     /// Enters what will be due. Each entry is as it was left by the last call about it.
@@ -248,6 +260,7 @@ impl<'a> Draft<'a> {
         match query::bucket_by_id(self.view, bucket)? {
             Some(record) if record.snapshot_of.is_some() => Err(Refusal::IsSnapshot.into()),
             Some(record) => {
+                self.bound.set(record.binding.map(|_| bucket).or(self.bound.get()));
                 self.shadowed.set(record.shadow.map(|shadow| (bucket, shadow)));
                 Ok(if self.replica.is_some() { replica::without_defaults(record) } else { record })
             }

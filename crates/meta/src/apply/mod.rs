@@ -7,9 +7,11 @@
 //! removed; `lifecycle` what expires them when their time has come; `quota` how many there may be. `snapshot`,
 //! `restore` and `fork` copy trees, `copy` single records, and `unnamed` retires what nothing names any more when the
 //! copies are gone. `replica` writes what comes from another store, `shadow` notes what still is only there.
+//! `binding` gives a bucket to a site or a backup, whose versions `receive` writes.
 
 mod annotation;
 mod append;
+mod binding;
 mod bucket;
 mod copy;
 mod deleted_bucket;
@@ -22,6 +24,7 @@ mod lock;
 mod manifest;
 mod object;
 mod quota;
+mod receive;
 mod rename;
 mod repair;
 mod replica;
@@ -91,6 +94,8 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::PutAnnotation(command) => annotation::put(&mut draft, command),
         Command::DeleteAnnotation(command) => annotation::delete(&mut draft, command),
         Command::PutAnnotated(command) => object::put(&mut draft, &command.put, &command.annotations),
+        Command::BindBucket(command) => binding::bind(&mut draft, command),
+        Command::ReceiveVersion(command) => receive::receive(&mut draft, command),
         Command::PutReplica(command) => replica::put(&mut draft, command),
         Command::SetShadow(command) => shadow::set(&mut draft, command),
         Command::DrainShadow(command) => shadow::drain(&mut draft, command),
@@ -108,6 +113,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::CopyPart(command) => copy::part(&mut draft, command),
         Command::CopyKey(command) => copy::key(&mut draft, command),
     };
+    let decision = decision.and_then(|reply| binding::settle(&draft, command).map(|()| reply));
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));
     let decision = decision.and_then(|reply| shadow::settle(&mut draft, command, &reply).map(|()| reply));
     match decision {

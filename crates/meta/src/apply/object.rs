@@ -13,6 +13,7 @@ use crate::command::{
     DeleteObject, DeleteVersion, EtagCondition, NewAnnotation, ObjectDetail, Precondition, PutObject, SetObjectDetail,
 };
 use crate::keys;
+use crate::level;
 use crate::outcome::{InvalidManifest, ObjectDeleted, ObjectPut, Refusal, Reply};
 use crate::query;
 use crate::record::{
@@ -103,6 +104,8 @@ pub(super) fn supersede(
     mut object: ObjectRecord,
 ) -> Decision<(ObjectPut, Option<ObjectRecord>)> {
     object.version = new_id(draft, key);
+    // A received null version that is renamed or appended to leaves its place.
+    object.noncurrent_since.take_if(|_| level::SITES <= draft.view().level());
     draft.grow(key, signed(object.size), i64::from(current.is_none()));
     let Replaced { object: removed, was_noted } = version::displace_current(draft, key, current)?;
     if was_noted {

@@ -41,6 +41,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
         Command::PutObject(_)
             | Command::CompleteUpload(_)
             | Command::PutReplica(_)
+            | Command::ReceiveVersion(_)
             | Command::AppendObject(_)
             | Command::PutAnnotation(_)
             | Command::PutAnnotated(_)

@@ -102,6 +102,7 @@ fn needed_complete(command: &Command) -> Vec<BucketId> {
     match command {
         Command::DeleteBucket(command) | Command::RemoveBucket(command) => vec![command.bucket],
         Command::TakeSnapshot(command) => vec![command.bucket],
+        Command::BindBucket(command) => vec![command.bucket],
         Command::RestoreBucket(command) => vec![command.bucket],
         Command::ForkBucket(command) => vec![command.from],
         Command::CopyKey(command) => vec![command.from, command.bucket],

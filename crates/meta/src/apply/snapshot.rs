@@ -61,6 +61,7 @@ pub(super) fn enter(
         lock: None,
         quota: None,
         lifecycle: None,
+        binding: None,
         copied: None,
         snapshot_of: Some(command.bucket),
         origin: bucket.origin.or(Some(command.bucket)),

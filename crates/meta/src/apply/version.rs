@@ -125,7 +125,7 @@ fn remove_null_version(draft: &mut Draft<'_>, key: &Key<'_>) -> Decision<Replace
 }
 
 /// Notes where the null version is, which is not current.
-fn note_null_version(draft: &mut Draft<'_>, key: &Key<'_>, place: VersionId) {
+pub(super) fn note_null_version(draft: &mut Draft<'_>, key: &Key<'_>, place: VersionId) {
     let record = NullVersionRecord { place, unknown: UnknownFields::default() };
     draft.put(key.tree(), keys::null_version(key.name), &record);
 }

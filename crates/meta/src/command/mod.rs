@@ -7,6 +7,7 @@ mod bucket;
 mod copy;
 mod internal;
 mod object;
+mod receive;
 mod replica;
 mod snapshot;
 mod upload;
@@ -33,6 +34,7 @@ pub use self::object::{
     AppendObject, DeleteObject, DeleteVersion, EtagCondition, ObjectBase, ObjectDetail, Precondition, PutObject,
     RenameCondition, RenameObject, SetObjectDetail, StripeBody,
 };
+pub use self::receive::{BindBucket, ReceiveVersion, Received, ReceivedObject};
 pub use self::replica::{DrainShadow, Fill, PutReplica, Replica, ReplicaWrite, SetShadow};
 pub use self::snapshot::{
     DropReason, DropSnapshot, EndWalk, FORK_BASE, ForkBucket, GatherManifests, RestoreBucket, RetireUnnamed,
@@ -144,6 +146,10 @@ pub enum Command {
     SetShadow(Box<SetShadow>),
     /// Answers [`Reply::Drained`](crate::Reply::Drained).
     DrainShadow(DrainShadow),
+    /// Answers [`Reply::Done`](crate::Reply::Done).
+    BindBucket(BindBucket),
+    /// Answers an empty [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), which can be remembered.
+    ReceiveVersion(Box<ReceiveVersion>),
 }
 
 impl Command {
@@ -157,6 +163,7 @@ impl Command {
             Self::SetObjectDetail(_) | Self::StripeBody(_) | Self::AppendObject(_) | Self::RenameObject(_) => true,
             Self::PutAnnotation(_) | Self::PutAnnotated(_) | Self::TakeSnapshot(_) => true,
             Self::ForkBucket(_) | Self::CopyObject(_) | Self::CopyPart(_) => true,
+            Self::ReceiveVersion(command) => matches!(command.received, Received::Object(_)),
             Self::CopyKey(command) => command.source.is_some(),
             Self::SetLifecycle(command) => command.lifecycle.is_some(),
             Self::PutReplica(command) => matches!(command.write, ReplicaWrite::Put(_)),
@@ -169,6 +176,7 @@ impl Command {
         match self {
             // Whoever reads it must be able to go on at the new level.
             Self::RaiseLevel(command) => command.to.max(2),
+            Self::BindBucket(_) | Self::ReceiveVersion(_) => level::SITES,
             Self::CopyPart(_) => level::SHARED_PARTS,
             Self::PutReplica(_) | Self::SetShadow(_) | Self::DrainShadow(_) => level::REPLICAS,
             Self::TakeSnapshot(_)
@@ -247,6 +255,7 @@ impl Command {
             | Self::PutAnnotation(_)
             | Self::DeleteAnnotation(_)
             | Self::PutAnnotated(_)
+            | Self::ReceiveVersion(_)
             | Self::PutReplica(_)
             | Self::DrainShadow(_)
             | Self::RaiseLevel(_)
@@ -274,6 +283,7 @@ impl Command {
             | Self::SetBucketLock(_)
             | Self::SetLifecycle(_)
             | Self::SetShadow(_)
+            | Self::BindBucket(_)
             | Self::SetBucketQuota(_)
             | Self::SetSnapshot(_)
             // Another snapshot or bucket may have the name meanwhile.

@@ -17,6 +17,7 @@ mod snapshot;
 mod tests;
 mod upload;
 mod version;
+mod version_changes;
 #[cfg(test)]
 mod version_tests;
 
@@ -50,6 +51,7 @@ pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshot_count, 
 pub use upload::{PartPage, completed_upload, list_parts, part, parts, upload};
 pub(crate) use version::{decode_version, locate_null_version, locate_version, newest_versions, visit_versions};
 pub use version::{hiding_marker, version, version_without_body};
+pub use version_changes::{PlacedVersion, VersionChanges, VersionKey, changed_versions, placed_version};
 
 /// The start of `key` up to and with the first delimiter behind `prefix`; `None` when there is none, when the delimiter
 /// is empty, or when `key` does not start with `prefix`.

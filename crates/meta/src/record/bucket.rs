@@ -5,7 +5,7 @@ use std::num::NonZeroU8;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{BucketLock, Hlc, Quota, Record, UnknownFields};
+use super::{Binding, BucketLock, Hlc, Quota, Record, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
 use crate::view::BucketId;
@@ -41,6 +41,8 @@ pub struct BucketRecord {
     /// The bucket that it descends from by snapshots and forks, which may be gone; `None` if it was created empty.
     /// Buckets of one origin are *relatives*.
     pub origin: Option<BucketId>,
+    /// The source that alone changes its versions; `None` for an ordinary bucket.
+    pub binding: Option<Binding>,
     /// Fields that newer software wrote.
     pub unknown: UnknownFields,
 }
@@ -65,6 +67,7 @@ const COPIED: u8 = 9;
 const SNAPSHOT_OF: u8 = 10;
 const ORIGIN: u8 = 11;
 const SHADOW: u8 = 20;
+const BINDING: u8 = 24;
 
 impl Record for BucketRecord {
     const KIND: u8 = 0x02;
@@ -84,6 +87,7 @@ impl Record for BucketRecord {
         fields.option(SNAPSHOT_OF, self.snapshot_of.as_ref().map(|bucket| &bucket.0));
         fields.option(ORIGIN, self.origin.as_ref().map(|bucket| &bucket.0));
         fields.option(SHADOW, self.shadow.as_ref());
+        fields.option(BINDING, self.binding.as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -105,6 +109,7 @@ impl Record for BucketRecord {
         let snapshot_of = fields.option(SNAPSHOT_OF)?.map(BucketId);
         let origin = fields.option(ORIGIN)?.map(BucketId);
         let shadow = fields.option(SHADOW)?;
+        let binding = fields.option(BINDING)?;
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             name,
@@ -120,6 +125,7 @@ impl Record for BucketRecord {
             copied,
             snapshot_of,
             origin,
+            binding,
             unknown,
         })
     }

@@ -3,6 +3,7 @@
 //! The same record has the same bytes on every replica and in every version of the software. Fields that this version
 //! does not know are kept and written back unchanged.
 
+mod binding;
 mod bucket;
 mod checksum;
 mod encryption;
@@ -27,6 +28,7 @@ mod upload;
 mod version;
 mod wire;
 
+pub use binding::Binding;
 pub(crate) use bucket::LIFECYCLE_RULES;
 pub(crate) use bucket::{BucketNameRecord, ConfigurationRecord};
 pub use bucket::{BucketRecord, ConfigurationKind, LIFECYCLE_DOCUMENT, Versioning};

@@ -41,6 +41,7 @@ pub struct ObjectRecord {
     /// What keeps it from being removed.
     pub lock: VersionLock,
     /// Since when it is not current; absent of current versions, and where there were no lifecycle rules then.
+    /// A null version that is current in a replica, but not at its source, has its place here.
     pub noncurrent_since: Option<Hlc>,
     /// Whether it was put whole and the parts behind the first were appended: its first segment is encrypted as that of
     /// an object without parts.

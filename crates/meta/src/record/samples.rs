@@ -163,6 +163,7 @@ pub(crate) fn bucket() -> impl Strategy<Value = BucketRecord> {
                 lock,
                 quota,
                 lifecycle,
+                binding: copied.map(|time| super::Binding { source: created.bits().into(), round: time.bits() }),
                 shadow: lifecycle.map(Hlc::next),
                 copied,
                 snapshot_of,

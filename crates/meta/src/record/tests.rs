@@ -358,6 +358,7 @@ fn golden_records() {
         lock: None,
         quota: None,
         lifecycle: None,
+        binding: None,
         shadow: None,
         copied: None,
         snapshot_of: None,

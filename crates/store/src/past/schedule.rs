@@ -61,10 +61,10 @@ impl Period {
 
 impl Schedule {
     /// Which configuration of a bucket it is.
-    pub(crate) const KIND: ConfigurationKind = ConfigurationKind::new(29).expect("not zero");
+    pub const KIND: ConfigurationKind = ConfigurationKind::new(29).expect("not zero");
 
     /// What a bucket has in its place that wants none, whatever the default.
-    pub(crate) const OFF: &str = "off";
+    pub const OFF: &str = "off";
 
     /// Reads rules between spaces.
     ///
@@ -140,7 +140,7 @@ impl Schedule {
     }
 
     /// Which of the snapshots stay that were taken at these times, in this order. The last one always does.
-    pub(crate) fn keeps(&self, taken: &[UnixMillis]) -> Vec<bool> {
+    pub fn keeps(&self, taken: &[UnixMillis]) -> Vec<bool> {
         let mut kept: Vec<bool> = (1..=taken.len()).map(|count| count == taken.len()).collect();
         for (period, count) in &self.rules {
             let is_first = |position: &usize| {

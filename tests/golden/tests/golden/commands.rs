@@ -286,6 +286,12 @@ fn commands() -> Vec<(String, Command)> {
         CopyObject: [copy_object()],
         CopyPart: [copy_part()],
         CopyKey: [copy_key()],
+        BindBucket: [replica_commands::bind()],
+        ReceiveVersion: [
+            replica_commands::receive(Received::Nothing),
+            replica_commands::receive(Received::Marker(TIME)),
+            replica_commands::receive_object(),
+        ],
         PutReplica: [replica_commands::put(), replica_commands::complete(), replica_commands::delete()],
         SetShadow: [replica_commands::set_shadow()],
         DrainShadow: [Command::DrainShadow(DrainShadow { bucket, shadow: TIME, limit: 300 })],

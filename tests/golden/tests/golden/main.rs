@@ -7,6 +7,7 @@
 mod commands;
 mod history;
 mod past_commands;
+mod peer_messages;
 mod replica_commands;
 mod replies;
 mod values;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use meta::BucketId;
 use meta::command::*;
-use meta::record::{Body, Etag, HistoryPosition, IntentEpoch, ObjectRecord};
+use meta::record::{Binding, Body, Etag, HistoryPosition, IntentEpoch, ObjectRecord, VersionName};
 
 use crate::values::{TIME, UPLOAD, WRITE};
 
@@ -35,4 +35,23 @@ pub(crate) fn delete() -> Command {
 pub(crate) fn set_shadow() -> Command {
     let (source, progress) = (Some(b"source".to_vec()), Some(b"progress".to_vec()));
     Command::SetShadow(Box::new(SetShadow { bucket: BUCKET, shadow: Some(TIME), source, progress, ends: true }))
+}
+
+const BINDING: Binding = Binding { source: 7, round: 300 };
+
+pub(crate) fn bind() -> Command {
+    let undo = Some("undo".to_owned());
+    Command::BindBucket(BindBucket { bucket: BUCKET, expected: None, binding: Some(BINDING), undo })
+}
+
+pub(crate) fn receive(received: Received) -> Command {
+    let (key, name, place) = ("key".to_owned(), VersionName::Null, Some(TIME));
+    let command = ReceiveVersion { bucket: BUCKET, binding: BINDING, key, name, place, received, write_id: WRITE };
+    Command::ReceiveVersion(Box::new(command))
+}
+
+pub(crate) fn receive_object() -> Command {
+    let (record, annotations) =
+        (ObjectRecord::plain(1, Etag::Md5([1; 16]), Body::Apart), [("note".to_owned(), None)].into());
+    receive(Received::Object(Box::new(ReceivedObject { record, intent_epochs: vec![IntentEpoch(7)], annotations })))
 }

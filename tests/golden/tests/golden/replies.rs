@@ -39,6 +39,7 @@ fn refusals() -> Vec<(String, Refusal)> {
         lock: Some(BucketLock::default()),
         quota: Some(Quota { bytes: Some(300), objects: None }),
         lifecycle: Some(TIME),
+        binding: None,
         shadow: None,
         copied: None,
         snapshot_of: None,
@@ -88,6 +89,9 @@ fn refusals() -> Vec<(String, Refusal)> {
         Unrelated: [Refusal::Unrelated],
         Shadowing: [Refusal::Shadowing],
         Superseded: [Refusal::Superseded],
+        Bound: [Refusal::Bound],
+        OtherSource: [Refusal::OtherSource],
+        HasLifecycle: [Refusal::HasLifecycle],
     })
 }
 
@@ -103,6 +107,7 @@ fn since(refusal: &Refusal) -> u16 {
         | Refusal::Unrelated
         | Refusal::StillNamed(_) => 3,
         Refusal::Shadowing | Refusal::Superseded => 4,
+        Refusal::Bound | Refusal::OtherSource | Refusal::HasLifecycle => 5,
         _ => 1,
     }
 }

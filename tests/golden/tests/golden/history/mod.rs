@@ -7,6 +7,7 @@
 mod buckets;
 mod objects;
 mod past;
+mod received;
 mod replicas;
 mod upkeep;
 mod uploads;
@@ -180,4 +181,9 @@ fn a_log_of_level_3_has_the_effects_that_it_had() {
 #[test]
 fn a_log_of_level_4_has_the_effects_that_it_had() {
     check(4);
+}
+
+#[test]
+fn a_log_of_level_5_has_the_effects_that_it_had() {
+    check(5);
 }

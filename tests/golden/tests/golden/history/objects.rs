@@ -19,7 +19,7 @@ const DAY: u64 = 24 * 3_600_000;
 
 impl Writer {
     /// An object to be, small or striped.
-    fn new_object(&mut self, view: &dyn View, write_id: WriteId, is_striped: bool) -> ObjectRecord {
+    pub(super) fn new_object(&mut self, view: &dyn View, write_id: WriteId, is_striped: bool) -> ObjectRecord {
         let etag = Self::etag(write_id);
         if !is_striped {
             let body = Bytes::from(vec![b'x'; usize::try_from(self.below(12)).unwrap()]);
@@ -67,7 +67,7 @@ impl Writer {
         Some(Command::PutAnnotated(Box::new(PutAnnotated { put, annotations })))
     }
 
-    fn annotation(&mut self, view: &dyn View) -> NewAnnotation {
+    pub(super) fn annotation(&mut self, view: &dyn View) -> NewAnnotation {
         let write_id = self.write_id();
         let body = Bytes::from(vec![b'y'; 1 + usize::try_from(self.below(8)).unwrap()]);
         let mut record = ObjectRecord::plain(body.len() as u64, Self::etag(write_id), Body::Inline(body));

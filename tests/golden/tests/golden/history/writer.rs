@@ -128,7 +128,8 @@ impl Writer {
         let newer: &[_] = if self.level < 3 { &[] } else { &MAKERS_OF_LEVEL_3 };
         let newest: &[_] = if self.level < 4 { &[] } else { &MAKERS_OF_LEVEL_4 };
         let replicas: &[_] = if self.level < 4 { &[] } else { &super::replicas::MAKERS };
-        let makers = || MAKERS.iter().chain(newer).chain(newest).chain(replicas);
+        let received: &[_] = if self.level < 5 { &[] } else { &super::received::MAKERS };
+        let makers = || MAKERS.iter().chain(newer).chain(newest).chain(replicas).chain(received);
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
         while (commands.len() as u64) < count {
@@ -164,7 +165,7 @@ impl Writer {
     /// A bucket that is there to stay.
     pub(super) fn bucket(&mut self, view: &dyn View) -> Bucket {
         let mut buckets = query::list_buckets(view, "", "", 100).unwrap().buckets;
-        buckets.retain(|bucket| !bucket.record.name.starts_with(SHORT));
+        buckets.retain(|bucket| !bucket.record.name.starts_with(SHORT) && bucket.record.name != super::received::BOUND);
         self.pick(buckets).expect("some are made first")
     }
 

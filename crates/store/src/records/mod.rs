@@ -1,0 +1,200 @@
+//! [`Records`]: the versions of a bucket as canonical records, for sites and backups.
+//!
+//! This file reads them, `receive` writes them into a replica, `convert` translates, and `payload` cuts the bytes of a
+//! request into pieces.
+
+mod convert;
+mod payload;
+mod receive;
+
+use canonical::protocol::{Binding, Description, Excerpt, Hold, Versioning};
+use canonical::{Change, Name, Page, Piece, Record, Span, Sum};
+use futures_util::stream;
+use meta::{View, level, query};
+
+pub use self::payload::Payload;
+use crate::annotation::AnnotationTarget;
+use crate::bucket::{self, Bucket, BucketId};
+use crate::error::{Error, Result};
+use crate::get::{ByteRange, GetRequest, ObjectBody};
+use crate::past::TakeSnapshot;
+use crate::store::Store;
+
+/// Most changes of a page.
+const PAGE_COUNT_MAX: usize = 1000;
+/// A page ends once its records have so many annotations.
+const PAGE_ANNOTATIONS_MAX: usize = 4000;
+/// Pages that one request sums up.
+const SUMMED_PAGES_MAX: usize = 20;
+/// An id that no bucket has, whose tree is therefore empty.
+const NO_BUCKET: BucketId = BucketId(u64::MAX);
+
+/// Reads and writes canonical records.
+#[derive(Clone, Copy)]
+pub struct Records<'a> {
+    store: &'a Store,
+}
+
+impl Store {
+    /// Where versions are read and written as canonical records.
+    pub fn records(&self) -> Records<'_> {
+        Records { store: self }
+    }
+}
+
+impl Records<'_> {
+    /// Checks that the data has the level of sites.
+    ///
+    /// # Errors
+    ///
+    /// `UpgradeUnfinished`.
+    pub fn require_level(self) -> Result<()> {
+        Ok(level::require(self.store.cluster().consensus().newest().view.as_ref(), level::SITES)?)
+    }
+
+    /// A bucket as it is now.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn describe(self, bucket: &Bucket) -> Result<Description> {
+        let id = bucket.id;
+        let record = self.store.metadata().query(move |view| query::bucket_by_id(view, id)).await?;
+        let record = record.ok_or(Error::NoSuchBucket)?;
+        let versioning = match record.versioning {
+            _ if record.lock.is_some() => Versioning::Locked,
+            Some(bucket::Versioning::Enabled) => Versioning::Enabled,
+            Some(bucket::Versioning::Suspended) => Versioning::Suspended,
+            None => Versioning::Never,
+        };
+        let binding = record.binding.map(|binding| Binding { source: binding.source, round: binding.round });
+        Ok(Description { fingerprint: bucket.fingerprint(), binding, versioning })
+    }
+
+    /// Takes the snapshot of a hold, unless it is there.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `TooManySnapshots`.
+    pub async fn hold(self, bucket: &Bucket, hold: Hold, expiry_millis: u64) -> Result<()> {
+        let snapshot =
+            TakeSnapshot { expiry_millis: Some(expiry_millis), ..TakeSnapshot::manual(bucket.id, hold.name()) };
+        match self.store.past().take(snapshot).await {
+            Err(Error::BucketExists) => Ok(()),
+            taken => taken,
+        }
+    }
+
+    /// Deletes the snapshots of `holder`, but for the one with the tag `kept` and those that somebody has locked.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn release(self, bucket: &Bucket, holder: u64, kept: Option<u64>) -> Result<()> {
+        let (prefix, kept) = (Hold::prefix(holder), kept.map(|tag| Hold { holder, tag }.name()));
+        for snapshot in self.store.past().list(bucket).await? {
+            if snapshot.name().starts_with(&prefix) && Some(snapshot.name()) != kept.as_deref() {
+                match self.store.buckets().delete(&snapshot.bucket).await {
+                    Err(Error::NoSuchBucket | Error::SnapshotLocked) => {}
+                    deleted => deleted?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The first changes of a span. Costs what has changed.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `NoSuchSnapshot`.
+    pub async fn changes(self, bucket: &Bucket, span: Span) -> Result<Page> {
+        let id = bucket.id;
+        self.store.metadata().query(move |view| Ok(page(view, id, &span))).await?
+    }
+
+    /// The sum of the first changes of a span, and the name after which to go on.
+    ///
+    /// # Errors
+    ///
+    /// As [`Records::changes`].
+    pub async fn sum(self, bucket: &Bucket, mut span: Span) -> Result<(Sum, Option<Name>)> {
+        let id = bucket.id;
+        let sum = move |view: &dyn View| {
+            let mut sum = Sum::default();
+            for _ in 0..SUMMED_PAGES_MAX {
+                let Page { changes, next } = page(view, id, &span)?;
+                sum.add(&Sum::of(&changes));
+                span.after = next;
+                if span.after.is_none() {
+                    break;
+                }
+            }
+            Ok((sum, span.after))
+        };
+        self.store.metadata().query(move |view| Ok(sum(view))).await?
+    }
+
+    /// One version of a snapshot.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchSnapshot`.
+    pub async fn find(self, snapshot: &Bucket, name: &Name) -> Result<Option<Record>> {
+        let (id, (key, version)) = (snapshot.id, convert::version_key(name));
+        let find = move |view: &dyn View| {
+            query::bucket_by_id(view, id)?.ok_or(Error::NoSuchSnapshot)?;
+            query::placed_version(view, id, &key, version)?.map(|it| convert::record(view, id, &key, it)).transpose()
+        };
+        self.store.metadata().query(move |view| Ok(find(view))).await?
+    }
+
+    /// Opens an excerpt, decrypted.
+    ///
+    /// # Errors
+    ///
+    /// As [`Store::get_object`].
+    pub async fn read(self, snapshot: &Bucket, excerpt: Excerpt) -> Result<ObjectBody> {
+        let ((key, version), range) = (convert::version_key(&excerpt.name), excerpt.range);
+        let version = Some(version);
+        match excerpt.piece {
+            Piece::Body if range.is_empty() => Ok(Box::pin(stream::empty())),
+            Piece::Body => {
+                let range = Some(ByteRange::Between(range.start, range.end - 1));
+                let request = GetRequest { version, range, ..GetRequest::default() };
+                Ok(self.store.get_object(snapshot, &key, request).await?.body)
+            }
+            Piece::Annotation(name) => {
+                Ok(self.store.annotations().get(snapshot, &AnnotationTarget { key, version, name }).await?.body)
+            }
+        }
+    }
+}
+
+fn page(view: &dyn View, bucket: BucketId, span: &Span) -> Result<Page> {
+    // What is gone would look empty, and have a replica emptied.
+    query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?;
+    let state = |name: &Option<String>, otherwise| match name {
+        Some(name) => Ok(query::snapshot_by_name(view, bucket, name)?.ok_or(Error::NoSuchSnapshot)?.bucket.id),
+        None => Ok::<_, Error>(otherwise),
+    };
+    let sides = [state(&span.from, NO_BUCKET)?, state(&span.to, bucket)?];
+    let [after, until] = [&span.after, &span.until].map(|name| name.as_ref().map(convert::version_key));
+    let found = query::changed_versions(view, sides, [after.as_ref(), until.as_ref()], PAGE_COUNT_MAX)?;
+    let (mut page, mut annotations) = (Page::default(), 0);
+    for ((key, _), [before, after]) in found.changes {
+        let record = |side, it: Option<_>| it.map(|it| convert::record(view, side, &key, it)).transpose();
+        let change = Change { before: record(sides[0], before)?, after: record(sides[1], after)? };
+        let objects = change.before.iter().chain(&change.after).flat_map(|record| &record.object);
+        annotations += objects.map(|object| object.annotations.len()).sum::<usize>();
+        page.next = Some(change.name().ok_or(meta::Error::Inconsistent("an annotation has no version"))?.clone());
+        if change.before != change.after {
+            page.changes.push(change);
+        }
+        if PAGE_ANNOTATIONS_MAX <= annotations {
+            return Ok(page);
+        }
+    }
+    page.next.take_if(|_| found.rest.is_none());
+    Ok(page)
+}

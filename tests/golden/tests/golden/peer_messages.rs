@@ -1,0 +1,74 @@
+//! Samples of what clusters of different releases say to each other, and of the digest that they compare.
+
+use canonical::protocol::*;
+use canonical::*;
+use golden::{Samples, variants};
+
+use crate::values::texts;
+
+fn record() -> Record {
+    let checksum = Some(Checksum { algorithm: 1, is_composite: false, value: vec![1, 2, 3, 4] });
+    let content = Content {
+        size: 300,
+        etag: "etag".to_owned(),
+        checksum: checksum.clone(),
+        parts: vec![Part { number: 2, size: 300, checksum: checksum.clone() }],
+        storage_class: Some("STANDARD_IA".to_owned()),
+        headers: texts([("content-type", "text/plain")]),
+        metadata: texts([("who", "ann")]),
+    };
+    let annotations = [("note".to_owned(), Annotation { size: 5, etag: "other".to_owned(), checksum })].into();
+    let retention = Some(Retention { is_compliance: true, until: 600 });
+    let object = Some(Object { content, tags: texts([("tag", "value")]), retention, hold: Some(false), annotations });
+    let local = Local { encryption: Encryption::Server, acl: Some("acl".to_owned()), body_id: Some([9; 16]) };
+    Record { name: Name { key: "key".to_owned(), id: Some((400, 1)) }, place: Some(3), modified: 500, object, local }
+}
+
+#[test]
+fn messages_between_clusters_are_as_they_were() {
+    let (hold, binding, name) = (Hold { holder: 1, tag: 2 }, Binding { source: 3, round: 4 }, || record().name);
+    let span = || Span { from: Some(hold.name()), to: None, after: Some(name()), until: None };
+    let settings = || Settings {
+        owner: "owner".to_owned(),
+        region: Some("region".to_owned()),
+        configurations: [(1, "policy".to_owned())].into(),
+        retention: Some((true, false, 5)),
+        quota: Some((Some(6), None)),
+    };
+    let put = || Write::Put(Box::new(record()), record().pieces_beyond(None));
+    let mut samples = Samples::new("peer-messages");
+    let exports = variants!(Export {
+        Describe: [Export::Describe],
+        Settings: [Export::Settings],
+        Hold: [Export::Hold(hold, 300)],
+        Release: [Export::Release(1, Some(2))],
+        Changes: [Export::Changes(span())],
+        Sum: [Export::Sum(span())],
+        Read: [Export::Read(hold, vec![Excerpt { name: name(), piece: Piece::Body, range: 1..300 }])],
+    });
+    exports.iter().for_each(|(name, value)| samples.add_postcard(5, name, value));
+    let orders = variants!(Receive {
+        Claim: [Receive::Claim(Claim { expected: None, binding, versioning: Versioning::Locked, overwrites: true })],
+        Write: [Receive::Write(binding, vec![Write::Remove(name()), put()])],
+        Promote: [Receive::Promote],
+        Protect: [Receive::Protect(settings())],
+        Finish: [Receive::Finish(settings(), LifecycleRules::Kept)],
+    });
+    orders.iter().for_each(|(name, value)| samples.add_postcard(5, name, value));
+    let questions = variants!(Cluster {
+        Buckets: [Cluster::Buckets("after".to_owned())],
+        CreateBucket: [Cluster::CreateBucket("name".to_owned(), settings())],
+        Identities: [Cluster::Identities(Secrets::With)],
+        ReceivedIdentities: [Cluster::ReceivedIdentities(3)],
+        PutIdentities: [Cluster::PutIdentities(Some(3), "{}".to_owned())],
+    });
+    questions.iter().for_each(|(name, value)| samples.add_postcard(5, name, value));
+    let page = Page { changes: vec![Change { before: None, after: Some(record()) }], next: Some(name()) };
+    let description =
+        Description { fingerprint: "1-2".to_owned(), binding: Some(binding), versioning: Versioning::Suspended };
+    samples.add_postcard(5, "Page", &page);
+    samples.add_postcard(5, "Digest", &Sum::of(&page.changes).digest());
+    samples.add(5, "hash-of-Sum", *blake3::hash(&message::encode(&Sum::of(&page.changes))).as_bytes());
+    samples.add(5, "message-of-Description", message::encode_with(&description, &["payload".into()]));
+    samples.check();
+}
