@@ -7,6 +7,7 @@ use http::{HeaderMap, Uri};
 use https::{Reach, Roots};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use crate::skew::Skew;
 use crate::{Error, Result};
 
 /// What AWS leaves unescaped in a path: unreserved characters and the slash.
@@ -26,6 +27,8 @@ pub struct Endpoint {
     pub(crate) reach: Reach,
     /// What every request says besides, unsigned.
     pub(crate) headers: HeaderMap,
+    /// Set if requests are signed with the time of the server.
+    pub(crate) skew: Option<Skew>,
 }
 
 impl Endpoint {
@@ -49,8 +52,15 @@ impl Endpoint {
         let server = url.trim_end_matches('/').parse().ok().filter(is_server);
         let server: Uri = server.ok_or_else(|| Error::Endpoint { endpoint: url.to_owned() })?;
         let (reach, headers) = (Reach::Everywhere, HeaderMap::new());
-        let endpoint =
-            Self { server, reach, headers, roots: Roots::none(), region: region.to_owned(), credentials: None };
+        let endpoint = Self {
+            server,
+            reach,
+            headers,
+            roots: Roots::none(),
+            region: region.to_owned(),
+            credentials: None,
+            skew: None,
+        };
         Ok(if endpoint.is_encrypted() { Self { roots: Roots::of_system(), ..endpoint } } else { endpoint })
     }
 
@@ -66,6 +76,16 @@ impl Endpoint {
     /// The same endpoint, which is connected to only at an address within `reach`.
     pub fn within(self, reach: Reach) -> Self {
         Self { reach, ..self }
+    }
+
+    /// The same, which signs with the server's time once that has refused ours.
+    pub fn following_its_clock(self) -> Self {
+        Self { skew: Some(Skew::default()), ..self }
+    }
+
+    /// The path of a bucket.
+    pub fn bucket_path(bucket: &str) -> String {
+        crate::service::bucket_path(bucket)
     }
 
     /// The same endpoint with one more header in every request.

@@ -19,6 +19,8 @@ mod pool;
 mod replicas;
 mod service;
 mod sign;
+mod skew;
+mod streamed;
 mod uploads;
 
 pub use checksum::{Checksum, ChecksumKind, Summing};

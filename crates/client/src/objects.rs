@@ -108,6 +108,19 @@ impl Service {
         Ok((Description::of(download.headers.clone()), download))
     }
 
+    /// An object or a range of it, of up to 64 MiB. Unlike a download, it is asked for again if it breaks off.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn fetch(&self, name: ObjectName<'_>, range: Option<Range<u64>>) -> Result<Bytes> {
+        let mut call = Call::new(Method::GET, object_path(name.bucket, name.key, name.version));
+        if let Some(range) = range {
+            call = call.with_header("range", &format!("bytes={}-{}", range.start, range.end - 1))?;
+        }
+        Ok(self.pool.ask(&call).await?.into_body())
+    }
+
     /// Writes an object whole, and has the server compare its checksum. Returns its entity tag.
     ///
     /// # Errors

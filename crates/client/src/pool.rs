@@ -13,6 +13,7 @@ use hyper::body::Incoming;
 use parking_lot::Mutex;
 
 use crate::sign::Call;
+use crate::skew::Skew;
 use crate::{Connection, Endpoint, Error, Result};
 
 /// How often a request is sent before its failure counts.
@@ -22,7 +23,7 @@ const ATTEMPTS_MAX: u32 = 6;
 const PAUSE: Duration = Duration::from_millis(150);
 
 /// For an answer to begin, and for each further piece of it. Completing a large upload takes some stores minutes.
-const SILENCE_MAX: Duration = Duration::from_secs(300);
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(300);
 
 /// No answer that is kept whole is larger: a listing of 1000 long keys is a tenth of it.
 const ANSWER_SIZE_MAX: usize = 64 << 20;
@@ -121,6 +122,9 @@ impl Pool {
             return Ok(download);
         }
         let refusal = download.finish().await?;
+        if let Some(skew) = self.0.endpoint.skew.as_ref().filter(|_| status == StatusCode::FORBIDDEN) {
+            skew.learn(refusal.headers(), self.0.env.clock.now());
+        }
         Err(Error::refused(call.method.clone(), call.path.clone(), status, refusal.body()))
     }
 
@@ -137,6 +141,7 @@ impl Pool {
             // What is wrong with certificates stays wrong.
             Error::Connect { .. } => self.0.has_answered.load(Ordering::Relaxed) && !error.is_untrusted(),
             Error::Http(_) | Error::Silent => true,
+            _ if self.0.endpoint.skew.is_some() && error.has_code(&[Skew::CODE]) => true,
             Error::Refused { status, .. } => matches!(
                 *status,
                 StatusCode::INTERNAL_SERVER_ERROR

@@ -129,6 +129,7 @@ impl Endpoint {
         request: &mut Request<Full<Bytes>>,
     ) -> Result<()> {
         let Some(credentials) = &self.credentials else { return Ok(()) };
+        let now = self.skew.as_ref().map_or(now, |skew| skew.applied_to(now));
         let sign_error = |error: &dyn std::fmt::Display| Error::Sign { reason: error.to_string() };
         settings.percent_encoding_mode = PercentEncodingMode::Single;
         settings.uri_path_normalization_mode = UriPathNormalizationMode::Disabled;

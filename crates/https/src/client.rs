@@ -18,6 +18,7 @@ use env::Env;
 use http::header::HOST;
 use http::{HeaderValue, Request, Response, Uri};
 use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::Body;
 use hyper::client::conn::http1::{Connection, SendRequest, handshake};
 use hyper_rustls::{DefaultServerNameResolver, HttpsConnector, MaybeHttpsStream};
 use rustls::ClientConfig;
@@ -60,6 +61,18 @@ impl Client {
     /// [`io::ErrorKind::PermissionDenied`] for a server out of reach, [`io::ErrorKind::TimedOut`] after 30 seconds, and
     /// whatever network and TLS say.
     pub async fn connect(&self, server: &Uri) -> io::Result<SendRequest<Full<Bytes>>> {
+        self.connect_for(server).await
+    }
+
+    /// As [`Client::connect`], for requests with any kind of body.
+    ///
+    /// # Errors
+    ///
+    /// As [`Client::connect`].
+    pub async fn connect_for<B>(&self, server: &Uri) -> io::Result<SendRequest<B>>
+    where
+        B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
+    {
         let (sender, connection) = self.within(CONNECT_TIME_MAX, self.open(server)).await?;
         // What goes wrong with the connection reaches the request under way.
         self.env.spawn.task("https-connection", Box::pin(async move { drop(connection.await) }));
@@ -87,7 +100,10 @@ impl Client {
         .await
     }
 
-    async fn open(&self, server: &Uri) -> io::Result<(SendRequest<Full<Bytes>>, Connection<Wire, Full<Bytes>>)> {
+    async fn open<B>(&self, server: &Uri) -> io::Result<(SendRequest<B>, Connection<Wire, B>)>
+    where
+        B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + 'static,
+    {
         let dial = service_fn(|server: Uri| dial::connect(self.env.net.clone(), self.reach, server));
         let names = Arc::new(DefaultServerNameResolver::default());
         let connector = HttpsConnector::new(dial, self.tls.clone(), false, names);

@@ -1,0 +1,57 @@
+//! A request whose body is too large for memory.
+
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use futures_util::stream::BoxStream;
+use http::Method;
+use http_body_util::{BodyExt, Limited, StreamBody};
+use https::Client;
+use hyper::body::Frame;
+use tokio::sync::Notify;
+
+use crate::pool::SILENCE_MAX;
+use crate::sign::{Call, Cover};
+use crate::{Error, Result, Service};
+
+/// Most bytes of a refusal that are read.
+const REFUSAL_SIZE_MAX: usize = 64 << 10;
+
+impl Service {
+    /// Posts `size` bytes to `path`, once, on a connection of its own.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`]; [`Error::Http`] also when `body` fails.
+    pub async fn post_stream(&self, path: &str, size: u64, body: BoxStream<'static, io::Result<Bytes>>) -> Result<()> {
+        let (env, endpoint, progress) = (self.pool.env(), self.endpoint(), Arc::new(Notify::new()));
+        let connect_error = |source| Error::Connect { authority: endpoint.authority().to_owned(), source };
+        let client = Client::new(env, endpoint.reach, &endpoint.roots);
+        let mut sender = client.connect_for(&endpoint.server).await.map_err(connect_error)?;
+        let noted = progress.clone();
+        let frames = StreamBody::new(body.inspect_ok(move |_| noted.notify_one()).map_ok(Frame::data)).boxed_unsync();
+        let mut request =
+            endpoint.signed(&Call::new(Method::POST, path), Cover::Head, env.clock.now())?.map(|_| frames);
+        request.headers_mut().insert("content-length", size.into());
+        let mut answered = pin!(async {
+            sender.ready().await?;
+            let (head, body) = sender.send_request(request).await?.into_parts();
+            if head.status.is_success() {
+                return Ok(());
+            }
+            let body = Limited::new(body, REFUSAL_SIZE_MAX).collect().await.unwrap_or_default().to_bytes();
+            Err(Error::refused(Method::POST, path.to_owned(), head.status, &body))
+        });
+        loop {
+            tokio::select! {
+                biased;
+                answer = &mut answered => return answer,
+                () = progress.notified() => {}
+                () = env.clock.sleep(SILENCE_MAX) => return Err(Error::Silent),
+            }
+        }
+    }
+}

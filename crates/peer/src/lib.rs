@@ -1,0 +1,16 @@
+//! Another Stonecrop, as replication and backup talk to it.
+//!
+//! [`Peer`] has a function for each request about a bucket, [`ask_cluster`] sends those about a whole cluster.
+//! [`Mirror`] makes a peer's bucket hold what a [`Source`] has, and proves that it does; `send` carries its writes.
+//!
+//! Invariant: nothing is remembered of what was sent. What is left to do follows from comparing both sides, so work
+//! goes on after any break. This crate knows neither where a source keeps its records nor when a mirror runs.
+
+mod error;
+mod mirror;
+mod peer;
+mod send;
+
+pub use error::{Error, Failures, Result};
+pub use mirror::{Bytestream, Mirror, Source};
+pub use peer::{Peer, ask_cluster, is_stonecrop};

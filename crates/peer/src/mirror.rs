@@ -1,0 +1,157 @@
+//! [`Mirror`]: compares a source with a replica range by range, and sends what differs.
+//!
+//! Both sides tell what has changed since a *base*: two snapshots that were proven to match, or two empty buckets. Each
+//! page of the source's changes is a range of names. Where the replica's changes in that range have the same sum,
+//! nothing else crosses the link.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use canonical::protocol::{Binding, Excerpt, Hold, Write};
+use canonical::{Change, Name, Page, Record, Span, Sum};
+use env::Env;
+use futures_util::stream::BoxStream;
+
+use crate::error::{Failures, Result};
+use crate::peer::Peer;
+
+/// The bytes of a piece.
+pub type Bytestream = BoxStream<'static, Result<Bytes>>;
+
+/// One state of a bucket, which does not change.
+pub trait Source: Sync {
+    /// The next changes since the base, of those records that the replica is to have.
+    fn page(&self, after: Option<Name>) -> impl Future<Output = Result<Page>> + Send;
+
+    /// Such a record within the range of the last page.
+    fn find(&self, name: &Name) -> impl Future<Output = Result<Option<Record>>> + Send;
+
+    /// A whole piece of such a record. Nothing is read before the stream is polled.
+    fn read(&self, excerpt: Excerpt) -> Bytestream;
+
+    /// Whether the replica loses a version that the source lacks.
+    fn removes(&self, name: &Name) -> bool;
+
+    /// Whether access control lists go along. Without the settings of their bucket they might let the public in.
+    fn has_acls(&self) -> bool {
+        false
+    }
+}
+
+/// Makes a replica hold what a source has.
+pub struct Mirror<'a, S> {
+    /// The outside world.
+    pub env: &'a Env,
+    /// What to copy.
+    pub source: &'a S,
+    /// The replica.
+    pub target: &'a Peer,
+    /// The binding that the replica has.
+    pub binding: Binding,
+    /// The replica's snapshot of the base.
+    pub base: Option<Hold>,
+}
+
+/// What a pass over all ranges does about differences.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    Put,
+    Remove,
+    /// Nothing, and it looks at this snapshot of the replica.
+    Prove(Hold),
+}
+
+impl<S: Source> Mirror<'_, S> {
+    /// Sends what differs. Removals come last: the replica keeps a renamed object until its new name was tried.
+    ///
+    /// # Errors
+    ///
+    /// What concerns more than one version.
+    pub async fn send(&self) -> Result<Failures> {
+        let mut failures = Failures::default();
+        if 0 < self.pass(Pass::Put, &mut failures).await? {
+            self.pass(Pass::Remove, &mut failures).await?;
+        }
+        Ok(failures)
+    }
+
+    /// How many versions differ in a snapshot of the replica.
+    ///
+    /// # Errors
+    ///
+    /// As either side cannot be read.
+    pub async fn differences(&self, snapshot: Hold) -> Result<usize> {
+        self.pass(Pass::Prove(snapshot), &mut Failures::default()).await
+    }
+
+    /// Returns the number of differences that are left to other passes.
+    async fn pass(&self, pass: Pass, failures: &mut Failures) -> Result<usize> {
+        let to = if let Pass::Prove(snapshot) = pass { Some(snapshot.name()) } else { None };
+        let (mut span, mut left) = (Span { from: self.base.map(Hold::name), to, ..Span::default() }, 0);
+        loop {
+            let Page { changes, next } = self.source.page(span.after.clone()).await?.filtered(Record::is_readable);
+            span.until = next;
+            let (sum, changes) = self.env.blocking(move || (Sum::of(&changes), changes)).await;
+            if self.target.sum(span.clone()).await? != sum {
+                left += self.range(pass, span.clone(), changes, failures).await?;
+            }
+            span.after = span.until.take();
+            if span.after.is_none() {
+                return Ok(left);
+            }
+        }
+    }
+
+    /// As [`Mirror::pass`], for one range that differs.
+    async fn range(&self, pass: Pass, mut span: Span, mut ours: Vec<Change>, failures: &mut Failures) -> Result<usize> {
+        let mut left = 0;
+        loop {
+            let Page { changes: theirs, next } = self.target.changes(&span).await?;
+            let count = ours.partition_point(|change| next.is_none() || change.name() <= next.as_ref());
+            let rest = ours.split_off(count);
+            let writes = self.writes(ours, theirs).await?;
+            let (now, later): (Vec<_>, Vec<_>) = writes.into_iter().partition(|write| match write {
+                Write::Put(..) => pass == Pass::Put,
+                Write::Remove(_) => pass == Pass::Remove,
+            });
+            left += later.len();
+            self.send_all(now, failures).await?;
+            (ours, span.after) = (rest, next);
+            if span.after.is_none() {
+                return Ok(left);
+            }
+        }
+    }
+
+    /// What makes the replica match, given the changes of both sides in one range.
+    async fn writes(&self, ours: Vec<Change>, theirs: Vec<Change>) -> Result<Vec<Write>> {
+        // From what the replica has to what it should have. Unless it says otherwise, it has what the base has.
+        let mut needed: BTreeMap<_, _> = ours.into_iter().filter_map(|it| Some((it.name()?.clone(), it))).collect();
+        for change in theirs {
+            let Some(name) = change.name().cloned() else { continue };
+            let wanted = match needed.remove(&name) {
+                Some(ours) => ours.after,
+                None => self.source.find(&name).await?.filter(Record::is_readable),
+            };
+            needed.insert(name, Change { before: change.after, after: wanted });
+        }
+        Ok(needed.into_values().filter_map(|change| self.write(change)).collect())
+    }
+
+    fn write(&self, change: Change) -> Option<Write> {
+        match (change.before, change.after) {
+            (Some(had), Some(wanted)) if had.is_same(&wanted) => None,
+            (had, Some(mut wanted)) => {
+                wanted.local.acl.take_if(|_| !self.source.has_acls());
+                let pieces = wanted.pieces_beyond(had.as_ref());
+                Some(Write::Put(Box::new(wanted), pieces))
+            }
+            (Some(had), None) if self.source.removes(&had.name) => Some(Write::Remove(had.name)),
+            // A null version that stays must not lie above the versions that come later.
+            (Some(had), None) if had.name.id.is_none() && had.place.is_none() => {
+                Some(Write::Put(Box::new(Record { place: Some(had.modified << 16 | 0xffff), ..had }), Vec::new()))
+            }
+            (_, None) => None,
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Sends the writes of a mirror: small ones in batches, each large one as a stream.
+
+use std::io;
+
+use bytes::Bytes;
+use canonical::message;
+use canonical::protocol::{Excerpt, Outcomes, Receive, Write, batches};
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+
+use crate::error::{Error, Failures, Result};
+use crate::mirror::{Bytestream, Mirror, Source};
+
+/// Most bytes of the pieces of a batch.
+const BATCH_SIZE_MAX: u64 = 2 << 20;
+/// Requests under way.
+const REQUESTS_AT_ONCE: usize = 4;
+/// Versions of one batch that are read at once.
+const READS_AT_ONCE: usize = 8;
+
+/// Keys, and why they have failed.
+type Failed = Vec<(String, String)>;
+
+impl<S: Source> Mirror<'_, S> {
+    pub(crate) async fn send_all(&self, writes: Vec<Write>, failures: &mut Failures) -> Result<()> {
+        let send = |batch: Vec<Write>| match &batch[..] {
+            [large] if BATCH_SIZE_MAX < large.size() => self.send_large(large.clone()).boxed(),
+            _ => self.send_batch(batch).boxed(),
+        };
+        let requests: Vec<_> = batches(writes, BATCH_SIZE_MAX, Write::size).into_iter().map(send).collect();
+        let mut answers = stream::iter(requests).buffer_unordered(REQUESTS_AT_ONCE);
+        while let Some(failed) = answers.try_next().await? {
+            failed.iter().for_each(|(key, reason)| failures.add(key, reason));
+        }
+        Ok(())
+    }
+
+    async fn send_batch(&self, batch: Vec<Write>) -> Result<Failed> {
+        let reads: Vec<_> = batch.iter().map(|write| gather(self.payload(write))).collect();
+        let read: Vec<_> = stream::iter(reads).buffered(READS_AT_ONCE).collect().await;
+        let (mut writes, mut payload, mut failed) = (Vec::new(), Vec::new(), Failed::new());
+        for (write, read) in batch.into_iter().zip(read) {
+            match read {
+                Ok(bytes) => {
+                    writes.push(write);
+                    payload.push(bytes);
+                }
+                Err(error) => failed.push((write.name().key.clone(), error.to_string())),
+            }
+        }
+        let keys: Vec<_> = writes.iter().map(|write| write.name().key.clone()).collect();
+        let request = message::encode_with(&Receive::Write(self.binding, writes), &payload);
+        drop(payload);
+        let outcomes: Outcomes = message::decode(&self.target.post("receive", request).await?)?;
+        failed.extend(keys.into_iter().zip(outcomes).filter_map(|(key, reason)| Some((key, reason?))));
+        self.unless_fatal(failed).await
+    }
+
+    async fn send_large(&self, write: Write) -> Result<Failed> {
+        let head = message::encode(&(self.binding, &write));
+        let head = Bytes::from([&(head.len() as u64).to_be_bytes()[..], &head].concat());
+        let size = head.len() as u64 + write.size();
+        let body = stream::iter([Ok(head)]).chain(self.payload(&write)).map_err(io::Error::other).boxed();
+        match self.target.service.post_stream(&self.target.path("version"), size, body).await {
+            Ok(()) => Ok(Failed::new()),
+            Err(error) => self.unless_fatal(vec![(write.name().key.clone(), Error::from(error).to_string())]).await,
+        }
+    }
+
+    /// Gives up if all other versions would fail as these have.
+    async fn unless_fatal(&self, failed: Failed) -> Result<Failed> {
+        let goes_on = failed.is_empty() || self.target.describe().await?.binding == Some(self.binding);
+        if goes_on { Ok(failed) } else { Err(Error::Unbound) }
+    }
+
+    fn payload(&self, write: &Write) -> Bytestream {
+        let read = |(piece, size)| self.source.read(Excerpt { name: write.name().clone(), piece, range: 0..size });
+        stream::iter(write.pieces().iter().cloned().map(read).collect::<Vec<_>>()).flatten().boxed()
+    }
+}
+
+/// Copies the chunks, which may hold a share of their store's memory.
+async fn gather(mut chunks: Bytestream) -> Result<Bytes> {
+    let mut bytes = Vec::new();
+    while let Some(chunk) = chunks.try_next().await? {
+        bytes.extend_from_slice(&chunk);
+    }
+    Ok(bytes.into())
+}
