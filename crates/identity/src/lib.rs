@@ -42,6 +42,7 @@ mod seal;
 mod session;
 mod tags;
 mod transaction;
+mod transfer;
 mod user;
 
 pub use access_key::{AccessKeyEntry, KeyHolder, NewAccessKey};
@@ -62,4 +63,5 @@ pub use provision::NewIdentity;
 pub use role::{NewRole, Role, RoleChange, Roles};
 pub use session::{SessionOrder, SessionSubject, TemporaryCredential};
 pub use transaction::Page;
+pub use transfer::Identities;
 pub use user::{User, Users};
