@@ -14,6 +14,7 @@ mod error_code;
 pub mod fuzzing;
 pub mod past;
 pub mod replica;
+pub mod sites;
 pub mod timestamp;
 pub mod uri;
 pub mod xml;

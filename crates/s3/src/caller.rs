@@ -7,6 +7,7 @@ use iam::{AccessKey, Account, IdentityPolicies, Principal};
 use identity::Known;
 
 use crate::auth::Signature;
+use crate::error::{Error, ErrorCode, Result};
 
 /// The sender of a request.
 pub(crate) struct Caller {
@@ -47,6 +48,17 @@ impl Caller {
             proof: if *presigned { Proof::Query(*signed_at) } else { Proof::Header },
             known: Some(known.clone()),
         }
+    }
+
+    /// Whether it is the root user of the cluster's own account.
+    pub(crate) fn is_operator(&self) -> bool {
+        self.principal.is_root() && self.account == Account::root()
+    }
+
+    /// Refuses everybody else.
+    pub(crate) fn require_operator(&self) -> Result<()> {
+        let message = "Only the root user of the cluster may do this.";
+        if self.is_operator() { Ok(()) } else { Err(Error::with_message(ErrorCode::AccessDenied, message)) }
     }
 
     /// What its account says about what it may.

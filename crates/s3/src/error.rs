@@ -220,6 +220,23 @@ impl From<LookUpError> for Error {
     }
 }
 
+impl From<sites::Error> for Error {
+    fn from(error: sites::Error) -> Self {
+        match error {
+            sites::Error::Store(error) => error.into(),
+            sites::Error::Identity(error) => error.into(),
+            sites::Error::Peer(error) => Self::with_message(ErrorCode::InvalidRequest, format!("at the site: {error}")),
+            error => Self::with_message(ErrorCode::InvalidRequest, error.to_string()),
+        }
+    }
+}
+
+impl From<canonical::message::Malformed> for Error {
+    fn from(error: canonical::message::Malformed) -> Self {
+        Self::with_message(ErrorCode::InvalidRequest, error.to_string())
+    }
+}
+
 impl From<identity::Error> for Error {
     /// Of look-ups: S3's operations change no identities.
     fn from(error: identity::Error) -> Self {

@@ -16,6 +16,7 @@ use identity::{Directory, Found, Known, LookUpError};
 use oidc::Issuers;
 use s3_wire::timestamp;
 use s3_wire::uri::Query;
+use sites::Sites;
 use store::Store;
 use tracing::Instrument;
 
@@ -54,6 +55,8 @@ pub struct Frontend {
     pub(crate) settings: SettingsCache,
     pub(crate) directory: Arc<Directory>,
     pub(crate) iam_api: IamApi,
+    /// Where buckets are replicated to. Whoever serves requests also runs it.
+    pub sites: Arc<Sites>,
     pub(crate) authenticator: Authenticator,
     /// What the logs of buckets are to get.
     pub(crate) logs: Arc<BucketLogs>,
@@ -77,6 +80,7 @@ impl Frontend {
         let limits = &config.limits;
         let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_patience, env.clock.clone());
         let settings = SettingsCache::default();
+        let sites = Arc::new(Sites::new(env.clone(), store.clone(), directory.clone(), &config.authorities));
         let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
         let iam_api = IamApi::new(env.clone(), directory.clone(), issuers, config.region.clone());
         let tag_changes = tokio::sync::Mutex::default();
@@ -87,6 +91,7 @@ impl Frontend {
             settings,
             directory,
             iam_api,
+            sites,
             authenticator,
             logs,
             trace,

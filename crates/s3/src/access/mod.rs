@@ -8,6 +8,7 @@
 mod acceleration;
 mod added_actions;
 mod condition_context;
+mod operator;
 mod relative;
 mod shadow;
 mod snapshot;
@@ -141,6 +142,9 @@ impl Frontend {
     /// `AccessDenied`, `NoSuchBucket`.
     pub(crate) async fn authorize(&self, request: &mut Request) -> Result<Authorization> {
         let operation = request.operation;
+        if self.authorize_operator(request).await? {
+            return Ok(Authorization { may_list: true, charged: false });
+        }
         let action = operation.action(&request.query);
         let (Some(name), false) = (request.target.bucket(), operation == Operation::CreateBucket) else {
             if request.is_accelerated {

@@ -132,6 +132,20 @@ pub(crate) fn storage_class_name(class: Option<&str>) -> &str {
     class.unwrap_or(STORAGE_CLASS_DEFAULT)
 }
 
+/// Refuses headers and metadata from another site that no object has. Other stores allow more metadata than we do.
+///
+/// # Errors
+///
+/// `InvalidArgument`.
+pub(crate) fn check_received(content: &canonical::Content) -> Result<()> {
+    let size: usize =
+        content.headers.iter().chain(&content.metadata).map(|(name, value)| name.len() + value.len()).sum();
+    let is_valid = size <= 16 * USER_SIZE_MAX
+        && content.headers.keys().all(|name| STANDARD.contains(&name.as_str()))
+        && content.storage_class.as_deref().is_none_or(|class| STORAGE_CLASSES.contains(&class));
+    if is_valid { Ok(()) } else { Err(Error::with_message(ErrorCode::InvalidArgument, "No object has such headers")) }
+}
+
 /// Writes what is kept with `object` into the headers of a response.
 pub(crate) fn write(object: &Object, headers: &mut HeaderMap) {
     for (name, value) in &object.headers {

@@ -222,8 +222,6 @@ pub(super) async fn remove<D: Document>(frontend: &Frontend, access: &BucketAcce
 /// What a bucket without a configuration answers.
 #[derive(Clone, Copy)]
 enum Unset {
-    /// This error.
-    Error(ErrorCode),
     /// An empty document with this root.
     Empty(&'static str),
     /// A document with this root and one element of this name and text.
@@ -238,7 +236,6 @@ pub(super) async fn get_unset(_: &Frontend, request: Request) -> Result<Response
     }
     match unset(request.operation) {
         None => Err(ErrorCode::NotImplemented.into()),
-        Some(Unset::Error(code)) => Err(code.into()),
         Some(Unset::Empty(root)) => Ok(response::xml(Writer::new(root))),
         Some(Unset::Fixed(root, name, text)) => {
             let mut document = Writer::new(root);
@@ -257,7 +254,6 @@ fn unset(operation: Operation) -> Option<Unset> {
         O::ListBucketInventoryConfigurations => listing("ListInventoryConfigurationsResult"),
         O::ListBucketMetricsConfigurations => listing("ListMetricsConfigurationsResult"),
         O::GetBucketNotificationConfiguration => Unset::Empty("NotificationConfiguration"),
-        O::GetBucketReplication => Unset::Error(ErrorCode::ReplicationConfigurationNotFound),
         _ => return None,
     })
 }

@@ -70,7 +70,10 @@ const CONFIGURATIONS: [(&str, [Option<Operation>; 3]); 24] = {
             "publicAccessBlock",
             [Some(O::GetPublicAccessBlock), Some(O::PutPublicAccessBlock), Some(O::DeletePublicAccessBlock)],
         ),
-        ("replication", [Some(O::GetBucketReplication), None, None]),
+        (
+            "replication",
+            [Some(O::GetBucketReplication), Some(O::PutBucketReplication), Some(O::DeleteBucketReplication)],
+        ),
         ("requestPayment", [Some(O::GetBucketRequestPayment), Some(O::PutBucketRequestPayment), None]),
         ("tagging", [Some(O::GetBucketTagging), Some(O::PutBucketTagging), Some(O::DeleteBucketTagging)]),
         ("versioning", [Some(O::GetBucketVersioning), Some(O::PutBucketVersioning), None]),
@@ -86,12 +89,22 @@ impl Operation {
     /// `NotImplemented` for what S3 has and this server has not, `MethodNotAllowed` for what nobody has.
     pub(crate) fn choose(call: &Call<'_>) -> Result<Self> {
         match call.target {
-            Target::Service if *call.method == Method::GET => Ok(Self::ListBuckets),
-            Target::Service => Err(method_not_allowed(call.method, "SERVICE")),
+            Target::Service => choose_for_service(call),
             Target::Bucket(_) => choose_for_bucket(call),
             Target::Tags(_) => choose_for_tags(call.method),
             Target::Object { .. } => choose_for_object(call),
         }
+    }
+}
+
+fn choose_for_service(Call { method, query, .. }: &Call<'_>) -> Result<Operation> {
+    match method.as_str() {
+        "GET" if query.has("stonecrop-hello") => Ok(Operation::GreetPeer),
+        "GET" if query.has("stonecrop-sites") => Ok(Operation::ListSites),
+        "GET" => Ok(Operation::ListBuckets),
+        "POST" if query.has("stonecrop-sites") => Ok(Operation::ChangeSite),
+        "POST" if query.has("stonecrop-cluster") => Ok(Operation::AskCluster),
+        _ => Err(method_not_allowed(method, "SERVICE")),
     }
 }
 
@@ -149,6 +162,11 @@ fn choose_own(method: &Method, name: &str) -> Result<Operation> {
         ("POST", "lock") => Ok(Operation::LockSnapshot),
         ("POST", "expiry") => Ok(Operation::PutSnapshotExpiry),
         ("POST", "schedule") => Ok(Operation::PutSnapshotSchedule),
+        ("GET", "replication") => Ok(Operation::GetReplicationStatus),
+        ("POST", "replication") => Ok(Operation::ChangeReplication),
+        ("POST", "export") => Ok(Operation::ExportBucket),
+        ("POST", "receive") => Ok(Operation::ReceiveReplica),
+        ("POST", "version") => Ok(Operation::ReceiveVersion),
         ("POST", "restore") => Ok(Operation::RestoreBucket),
         ("POST", "fork") => Ok(Operation::ForkBucket),
         ("POST", "merge") => Ok(Operation::MergeBucket),
@@ -247,7 +265,7 @@ mod tests {
             ("POST", "policy", Err(ErrorCode::MethodNotAllowed)),
             ("DELETE", "acl", Err(ErrorCode::NotImplemented)),
             ("DELETE", "lifecycle", Ok(Operation::DeleteBucketLifecycle)),
-            ("DELETE", "replication", Err(ErrorCode::NotImplemented)),
+            ("DELETE", "replication", Ok(Operation::DeleteBucketReplication)),
             ("PUT", "versioning", Ok(Operation::PutBucketVersioning)),
             ("PUT", "", Ok(Operation::CreateBucket)),
             ("DELETE", "", Ok(Operation::DeleteBucket)),

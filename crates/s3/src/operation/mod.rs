@@ -12,6 +12,7 @@ mod choice;
 mod complete_upload;
 mod copy_object;
 mod delete_object;
+mod export;
 mod fork;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
@@ -27,8 +28,10 @@ mod object_encryption;
 mod object_lock;
 mod preflight;
 mod put_object;
+mod receive;
 mod rename_object;
 mod replica;
+mod replication;
 mod restore_object;
 mod smart_storage;
 mod snapshot;
@@ -137,7 +140,18 @@ operations! {
     GetBucketNotificationConfiguration => bucket_configuration::get_unset, GetBucketNotification;
     GetObjectLockConfiguration => object_lock::get_object_lock_configuration, GetBucketObjectLockConfiguration;
     PutObjectLockConfiguration => object_lock::put_object_lock_configuration, PutBucketObjectLockConfiguration;
-    GetBucketReplication => bucket_configuration::get_unset, GetReplicationConfiguration;
+    GetBucketReplication => replication::get_bucket_replication, GetReplicationConfiguration;
+    PutBucketReplication => replication::put_bucket_replication, PutReplicationConfiguration;
+    DeleteBucketReplication => replication::delete_bucket_replication, PutReplicationConfiguration;
+    GetReplicationStatus => replication::get_replication_status, GetReplicationConfiguration;
+    ChangeReplication => replication::change_replication, PutReplicationConfiguration;
+    ListSites => replication::list_sites, GetReplicationConfiguration;
+    ChangeSite => replication::change_site, PutReplicationConfiguration;
+    GreetPeer => export::greet_peer, ExportBucket;
+    AskCluster => export::ask_cluster, ExportBucket;
+    ExportBucket => export::export_bucket, ExportBucket;
+    ReceiveReplica => receive::receive_replica, ReceiveReplica;
+    ReceiveVersion => receive::receive_version, ReceiveReplica;
     GetBucketAcl => acl::get_bucket_acl, GetBucketAcl;
     PutBucketAcl => acl::put_bucket_acl, PutBucketAcl;
     GetObjectAcl => acl::get_object_acl, GetObjectAcl or GetObjectVersionAcl;
@@ -201,6 +215,17 @@ impl Operation {
                 | Self::GetObjectAnnotation
                 | Self::ListObjectAnnotations
         )
+    }
+
+    /// Whether it is about the whole cluster, and for its operator alone.
+    pub(crate) fn needs_operator(self) -> bool {
+        matches!(self, Self::ListSites | Self::ChangeSite | Self::AskCluster)
+    }
+
+    /// Whether the operator may do it to the buckets of all accounts, whatever their policies say.
+    pub(crate) fn admits_operator(self) -> bool {
+        let replicates = matches!(self, Self::GetReplicationStatus | Self::ChangeReplication);
+        replicates || matches!(self, Self::ExportBucket | Self::ReceiveReplica | Self::ReceiveVersion)
     }
 
     /// Whether it is about an object that is there already.

@@ -3,6 +3,7 @@
 //! The metadata has each as a document, which `bucket-config` reads. [`SettingsCache`] keeps them for the requests that
 //! follow.
 
+pub(crate) mod backup;
 mod defaults;
 
 use std::collections::BTreeMap;

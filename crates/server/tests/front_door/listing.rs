@@ -179,10 +179,10 @@ async fn configurations_that_were_never_set_answer_so() {
         assert_eq!(door.get(&format!("/bucket?{query}")).send().await.error(), expected, "{query}");
         assert_eq!(door.get(&format!("/missing?{query}")).send().await.error(), (404, "NoSuchBucket"), "{query}");
     }
-    for query in ["website", "replication", "notification"] {
+    for query in ["website", "notification"] {
         assert_eq!(door.put(&format!("/bucket?{query}")).send().await.error(), (501, "NotImplemented"), "{query}");
     }
-    for query in ["lifecycle", "encryption"] {
+    for query in ["lifecycle", "encryption", "replication"] {
         assert_eq!(door.put(&format!("/bucket?{query}")).send().await.error(), (400, "MalformedXML"), "{query}");
     }
 }

@@ -1,0 +1,150 @@
+//! Where a bucket is replicated to.
+
+use std::collections::BTreeSet;
+
+use s3_wire::xml::{Element, Writer};
+use s3_wire::{Error, ErrorCode, Result, is_valid_bucket_name};
+
+use crate::Document;
+
+const RULES_MAX: usize = 1000;
+const TEXT_SIZE_MAX: usize = 1024;
+
+/// A `ReplicationConfiguration`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Replication {
+    /// Only told back: the keys of the site are used.
+    pub role: String,
+    /// At least one.
+    pub rules: Vec<ReplicationRule>,
+}
+
+/// Which keys go where.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicationRule {
+    /// Its name.
+    pub id: String,
+    /// Of the rules for a key and a destination, the highest counts.
+    pub priority: u32,
+    /// Whether it acts.
+    pub is_enabled: bool,
+    /// What its keys start with.
+    pub prefix: String,
+    /// The site; empty in an ARN of AWS, which names none.
+    pub site: String,
+    /// The bucket there.
+    pub bucket: String,
+    /// Whether delete markers are sent.
+    pub sends_markers: bool,
+    /// Whether versions that are gone here are removed there: MinIO's `DeleteReplication`.
+    pub removes: bool,
+}
+
+impl Document for Replication {
+    const KIND: u8 = 44;
+    const SIZE_MAX: usize = 256 * 1024;
+
+    fn parse(body: &[u8], _: &str) -> Result<Self> {
+        let document = Element::parse(body, "ReplicationConfiguration")?;
+        let rules = document.children("Rule").zip(1..).map(parse_rule).collect::<Result<Vec<_>>>()?;
+        if !(1..=RULES_MAX).contains(&rules.len()) {
+            return Err(ErrorCode::MalformedXml.into());
+        }
+        if rules.iter().map(|rule| &rule.id).collect::<BTreeSet<_>>().len() < rules.len() {
+            return Err(Error::with_message(ErrorCode::InvalidArgument, "Rule Id must be unique"));
+        }
+        Ok(Self { role: text(&document, "Role")?.unwrap_or_default(), rules })
+    }
+
+    fn write(&self) -> String {
+        let status = |is_enabled| if is_enabled { "Enabled" } else { "Disabled" };
+        let mut document = Writer::new("ReplicationConfiguration");
+        document.text("Role", &self.role);
+        for rule in &self.rules {
+            document.open("Rule");
+            document.text("ID", &rule.id);
+            document.value("Priority", rule.priority);
+            document.text("Status", status(rule.is_enabled));
+            for (outer, inner, text) in [
+                ("Filter", "Prefix", rule.prefix.as_str()),
+                ("Destination", "Bucket", &format!("arn:stonecrop:replication::{}:{}", rule.site, rule.bucket)),
+                ("DeleteMarkerReplication", "Status", status(rule.sends_markers)),
+                ("DeleteReplication", "Status", status(rule.removes)),
+            ] {
+                document.open(outer);
+                document.text(inner, text);
+                document.close();
+            }
+            document.close();
+        }
+        document.finish()
+    }
+}
+
+fn parse_rule((rule, number): (&Element, u32)) -> Result<ReplicationRule> {
+    let (filter, destination) = (rule.child("Filter")?, rule.child("Destination")?.ok_or(ErrorCode::MalformedXml)?);
+    only(destination, "Bucket")?;
+    filter.map(|filter| only(filter, "Prefix")).transpose()?;
+    if filter.is_some() && rule.child("Prefix")?.is_some() {
+        return Err(ErrorCode::MalformedXml.into());
+    }
+    // These are always sent.
+    let criteria = rule.children("SourceSelectionCriteria").flat_map(Element::all_children);
+    for always in criteria.chain(rule.children("ExistingObjectReplication")) {
+        if !is_enabled(always)? {
+            return Err(Error::with_message(
+                ErrorCode::NotImplemented,
+                format!("{} cannot be disabled", always.name()),
+            ));
+        }
+    }
+    let switch = |name| rule.child(name)?.map(is_enabled).transpose();
+    let priority = rule.child_text("Priority")?.map_or(Ok(0), |text| text.trim().parse());
+    let (site, bucket) = parse_arn(&text(destination, "Bucket")?.ok_or(ErrorCode::MalformedXml)?)?;
+    Ok(ReplicationRule {
+        id: text(rule, "ID")?.unwrap_or_else(|| format!("rule-{number}")),
+        priority: priority.map_err(|_| ErrorCode::MalformedXml)?,
+        is_enabled: is_enabled(rule)?,
+        prefix: text(filter.unwrap_or(rule), "Prefix")?.unwrap_or_default(),
+        site,
+        bucket,
+        // The first form of the document, which has no filter, sends them.
+        sends_markers: switch("DeleteMarkerReplication")?.unwrap_or(filter.is_none()),
+        removes: switch("DeleteReplication")?.unwrap_or(false),
+    })
+}
+
+fn parse_arn(arn: &str) -> Result<(String, String)> {
+    match arn.trim().split(':').collect::<Vec<_>>()[..] {
+        ["arn", "stonecrop" | "minio", "replication", _, site, bucket]
+        | ["arn", "aws", "s3", "", site @ "", bucket]
+            if is_valid_bucket_name(bucket) =>
+        {
+            Ok((site.to_owned(), bucket.to_owned()))
+        }
+        _ => Err(Error::invalid_argument("A destination is arn:stonecrop:replication::SITE:BUCKET", "Bucket", arn)),
+    }
+}
+
+fn only(element: &Element, known: &str) -> Result<()> {
+    let Some(other) = element.all_children().iter().find(|child| child.name() != known) else { return Ok(()) };
+    Err(Error::with_message(
+        ErrorCode::NotImplemented,
+        format!("{} is not supported in {}", other.name(), element.name()),
+    ))
+}
+
+fn is_enabled(element: &Element) -> Result<bool> {
+    match element.child_text("Status")?.map(str::trim) {
+        Some("Enabled") => Ok(true),
+        Some("Disabled") => Ok(false),
+        _ => Err(ErrorCode::MalformedXml.into()),
+    }
+}
+
+fn text(element: &Element, name: &'static str) -> Result<Option<String>> {
+    match element.child_text(name)? {
+        Some(text) if TEXT_SIZE_MAX < text.len() => Err(Error::invalid_argument("It is too long", name, text)),
+        text => Ok(text.map(str::to_owned)),
+    }
+}

@@ -1,0 +1,32 @@
+//! What no policy decides: the operator replicates, backs up and restores the buckets of all accounts.
+
+use super::snapshot;
+use crate::error::Result;
+use crate::frontend::Frontend;
+use crate::operation::Operation;
+use crate::request::Request;
+
+impl Frontend {
+    /// Whether `request` is let in without asking any policy.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied` for what only the operator may do; `NoSuchBucket`.
+    pub(super) async fn authorize_operator(&self, request: &mut Request) -> Result<bool> {
+        let operation = request.operation;
+        if operation.needs_operator() {
+            return request.caller.require_operator().map(|()| true);
+        }
+        if !operation.admits_operator() || !request.caller.is_operator() {
+            return Ok(operation == Operation::GreetPeer && !request.caller.principal.is_anonymous());
+        }
+        let name = request.bucket();
+        let access = self.bucket_access_since(name, request.seen_at).await?;
+        if access.bucket.snapshot_of.is_some() {
+            snapshot::check_unchanged(operation.action(&request.query))?;
+        }
+        request.context.bucket(&access);
+        request.access = Some(access);
+        Ok(true)
+    }
+}

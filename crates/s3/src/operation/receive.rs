@@ -1,0 +1,123 @@
+//! What the source of a replica, or a restore, sends to a bucket (`docs/formats/canonical.md`).
+
+use bucket_config::{BucketEncryption, acl, tags};
+use bytes::Bytes;
+use canonical::Record;
+use canonical::message::{self, Malformed};
+use canonical::protocol::{BATCH_COUNT_MAX, Binding, Claim, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
+use futures_util::{FutureExt, StreamExt, stream};
+use iam::Action;
+use store::bucket::Hlc;
+use store::records::Payload;
+
+use crate::access::BucketAccess;
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::header::metadata;
+use crate::operation::export::answer;
+use crate::request::Request;
+use crate::response::Response;
+use crate::settings::backup;
+
+/// The record of 10,000 parts and 1000 annotations fits.
+const HEAD_SIZE_MAX: u64 = 2 << 20;
+const WRITES_AT_ONCE: usize = 64;
+/// How far ahead a version id may be, unless the operator sends it: the log's clock follows it, for all accounts.
+const AHEAD_MILLIS_MAX: u64 = 3_600_000;
+
+/// Who writes into which bucket.
+struct Receiver<'a> {
+    frontend: &'a Frontend,
+    access: BucketAccess,
+    is_operator: bool,
+}
+
+/// `POST ?stonecrop-receive`.
+pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let body = request.body.read_whole(&frontend.buffered_bodies, MESSAGE_SIZE_MAX).await?;
+    let (order, payload) = message::decode_with(&body)?;
+    let (store, bucket) = (&frontend.store, request.found());
+    match order {
+        Receive::Write(binding, writes) => {
+            return Ok(answer(&Receiver::of(frontend, &request).write_all(binding, writes, payload).await?));
+        }
+        Receive::Claim(claim) => {
+            check_claim(frontend, &request, &claim)?;
+            store.records().claim(bucket, claim).await?;
+        }
+        Receive::Promote => store.records().promote(bucket).await?,
+        Receive::Protect(settings) => {
+            request.caller.require_operator()?;
+            backup::protect(store, bucket, &settings).await?;
+        }
+        Receive::Finish(settings, rules) => {
+            request.caller.require_operator()?;
+            backup::finish(frontend, bucket, &settings, rules).await?;
+        }
+    }
+    Ok(answer(&()))
+}
+
+/// `POST ?stonecrop-version`: one write, of any size.
+pub(super) async fn receive_version(frontend: &Frontend, request: Request) -> Result<Response> {
+    let receiver = Receiver::of(frontend, &request);
+    let payload = Payload::new(request.into_body());
+    let size = payload.read(8).await?.try_into().map(u64::from_be_bytes).ok().filter(|size| *size <= HEAD_SIZE_MAX);
+    let (binding, write) = message::decode(&payload.read(size.ok_or(Malformed)?).await?)?;
+    Box::pin(receiver.write(binding, write, payload)).await?;
+    Ok(answer(&()))
+}
+
+/// Taking a bucket over replaces all that it holds, and lifts what locks can be lifted.
+fn check_claim(frontend: &Frontend, request: &Request, claim: &Claim) -> Result<()> {
+    if !claim.overwrites || request.caller.is_operator() {
+        return Ok(());
+    }
+    if request.found().lock.is_some() {
+        request.caller.require_operator()?;
+    }
+    frontend.check_bucket(request, request.access(), Action::RestoreBucket)
+}
+
+impl<'a> Receiver<'a> {
+    fn of(frontend: &'a Frontend, request: &Request) -> Self {
+        Self { frontend, access: request.access().clone(), is_operator: request.caller.is_operator() }
+    }
+
+    async fn write_all(&self, binding: Binding, writes: Vec<Write>, mut payload: &[u8]) -> Result<Outcomes> {
+        if BATCH_COUNT_MAX < writes.len() {
+            return Err(ErrorCode::MaxMessageLengthExceeded.into());
+        }
+        let mut work = Vec::new();
+        for write in writes {
+            let own = usize::try_from(write.size()).ok().and_then(|size| payload.split_off(..size)).ok_or(Malformed)?;
+            work.push(self.write(binding, write, Payload::new(Box::new(Bytes::copy_from_slice(own)))).boxed());
+        }
+        let written: Vec<_> = stream::iter(work).buffered(WRITES_AT_ONCE).collect().await;
+        Ok(written.into_iter().map(|written| Some(written.err()?.message().to_owned())).collect())
+    }
+
+    async fn write(&self, binding: Binding, write: Write, payload: Payload) -> Result<()> {
+        if let Write::Put(record, _) = &write {
+            self.check(record)?;
+        }
+        let protection = self.access.settings.encryption.as_ref().and_then(BucketEncryption::protection);
+        Ok(self.frontend.store.records().receive((&self.access.bucket, binding), &write, protection, payload).await?)
+    }
+
+    /// Refuses what no PutObject of this sender could have stored.
+    fn check(&self, record: &Record) -> Result<()> {
+        let place = Hlc::from_bits(record.name.id.map(|(time, _)| time).or(record.place).unwrap_or_default());
+        let is_ahead = self.frontend.env.clock.now().0 + AHEAD_MILLIS_MAX < place.millis().0;
+        if (is_ahead || record.local.acl.is_some()) && !self.is_operator {
+            let message = "Only the root user may send an ACL, or a version id that is more than an hour ahead.";
+            return Err(Error::with_message(ErrorCode::AccessDenied, message));
+        }
+        record.local.acl.as_deref().map(acl::of_object).transpose()?;
+        let Some(object) = &record.object else { return Ok(()) };
+        if tags::OBJECT_SIZE_MAX < object.tags.iter().map(|(name, value)| 1 + name.len() + value.len()).sum() {
+            return Err(ErrorCode::MetadataTooLarge.into());
+        }
+        metadata::check_received(&object.content)
+    }
+}

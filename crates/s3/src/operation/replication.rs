@@ -1,0 +1,102 @@
+//! Sites, and the replication of a bucket to them: in the words of S3, and in those of `stonecrop replicate`.
+
+use bucket_config::{Replication, ReplicationRule};
+use http::StatusCode;
+use iam::{Account, Action};
+use sites::Existing;
+use store::bucket::Versioning;
+
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::operation::bucket_configuration;
+use crate::request::Request;
+use crate::response::{self, Response};
+
+const SITE_SIZE_MAX: usize = 16 * 1024;
+
+/// GetBucketReplication.
+pub(super) async fn get_bucket_replication(frontend: &Frontend, request: Request) -> Result<Response> {
+    let rules = frontend.sites.rules(request.found()).await?;
+    bucket_configuration::found(rules.as_ref(), ErrorCode::ReplicationConfigurationNotFound)
+}
+
+/// PutBucketReplication.
+pub(super) async fn put_bucket_replication(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    check_uses_sites(frontend, &request)?;
+    let replication = bucket_configuration::read::<Replication>(frontend, &mut request).await?;
+    if request.found().versioning != Some(Versioning::Enabled) {
+        let message = "Versioning must be 'Enabled' on the bucket to apply a replication configuration";
+        return Err(Error::with_message(ErrorCode::InvalidRequest, message));
+    }
+    frontend.sites.set_rules(request.found(), replication).await?;
+    Ok(response::empty(StatusCode::OK))
+}
+
+/// DeleteBucketReplication.
+pub(super) async fn delete_bucket_replication(frontend: &Frontend, request: Request) -> Result<Response> {
+    frontend.sites.set_rules(request.found(), Replication::default()).await?;
+    Ok(response::empty(StatusCode::NO_CONTENT))
+}
+
+/// `GET ?stonecrop-replication`.
+pub(super) async fn get_replication_status(frontend: &Frontend, request: Request) -> Result<Response> {
+    request.check_parameters(&[])?;
+    // It names keys.
+    if !request.caller.is_operator() {
+        frontend.check_bucket(&request, request.access(), Action::ListBucketVersions)?;
+    }
+    Ok(response::json(&Box::pin(frontend.sites.status(request.found())).await?))
+}
+
+/// `POST ?stonecrop-replication`.
+pub(super) async fn change_replication(frontend: &Frontend, request: Request) -> Result<Response> {
+    request.check_parameters(&["site", "to", "keep-deleted", "overwrite", "stop"])?;
+    let site = request.required("site")?.to_owned();
+    if request.flag("stop")? {
+        frontend.sites.stop(request.found(), &site).await?;
+        return Ok(response::empty(StatusCode::NO_CONTENT));
+    }
+    check_uses_sites(frontend, &request)?;
+    let existing = if request.flag("overwrite")? { Existing::Overwrite } else { Existing::Refuse };
+    if existing == Existing::Overwrite {
+        request.caller.require_operator()?;
+    }
+    let (bucket, removes) =
+        (request.query.get("to").unwrap_or(request.bucket()).to_owned(), !request.flag("keep-deleted")?);
+    let (id, prefix) = (format!("{site}/{bucket}"), String::new());
+    let rule =
+        ReplicationRule { id, priority: 0, is_enabled: true, prefix, site, bucket, sends_markers: removes, removes };
+    Box::pin(frontend.sites.start(request.found(), rule, existing)).await?;
+    Ok(response::empty(StatusCode::NO_CONTENT))
+}
+
+/// `GET /?stonecrop-sites`.
+pub(super) async fn list_sites(frontend: &Frontend, request: Request) -> Result<Response> {
+    request.check_parameters(&[])?;
+    Ok(response::json(&frontend.sites.list().await?))
+}
+
+/// `POST /?stonecrop-sites`.
+pub(super) async fn change_site(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    request.check_parameters(&["remove"])?;
+    if let Some(name) = request.query.get("remove") {
+        frontend.sites.remove(name).await?;
+        return Ok(response::empty(StatusCode::NO_CONTENT));
+    }
+    let body = request.body.read_whole(&frontend.buffered_bodies, SITE_SIZE_MAX).await?;
+    // What the parser says may quote the secret.
+    let malformed = |_| Error::with_message(ErrorCode::InvalidRequest, "The body is not the JSON of a site");
+    Ok(response::json(&Box::pin(frontend.sites.add(serde_json::from_slice(&body).map_err(malformed)?)).await?))
+}
+
+/// A rule has the server write with the operator's keys, and takes all objects to where other policies hold.
+fn check_uses_sites(frontend: &Frontend, request: &Request) -> Result<()> {
+    if request.caller.is_operator() {
+        return Ok(());
+    }
+    if request.caller.account != Account::root() {
+        return Err(Error::with_message(ErrorCode::AccessDenied, "Only the account of the cluster may use its sites."));
+    }
+    frontend.check_bucket(request, request.access(), Action::ExportBucket)?;
+    frontend.check_reads_all(request, request.access())
+}

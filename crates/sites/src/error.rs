@@ -1,0 +1,47 @@
+//! Why a site or a rule is refused, or a round fails.
+
+/// Why a site or a rule is refused, or a round fails.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// Correct the request.
+    #[error("{0}")]
+    Invalid(&'static str),
+    /// Add it.
+    #[error("there is no site {name:?}: `stonecrop site add` makes one")]
+    NoSite {
+        /// What was given.
+        name: String,
+    },
+    /// Stop that replication first.
+    #[error("the bucket {bucket} is replicated to this site")]
+    InUse {
+        /// One of the buckets.
+        bucket: String,
+    },
+    /// Decide which side is right.
+    #[error(
+        "{0}, so nothing is sent. `stonecrop replicate --overwrite` makes it a replica of this bucket all the same"
+    )]
+    Occupied(&'static str),
+    /// Nothing: the next round compares all.
+    #[error("the target differs after all was sent, and is compared from the beginning")]
+    Unproven,
+    /// Check the site.
+    #[error(transparent)]
+    Peer(#[from] peer::Error),
+    /// Check this cluster.
+    #[error(transparent)]
+    Store(#[from] store::Error),
+    /// Check this cluster.
+    #[error(transparent)]
+    Identity(#[from] identity::Error),
+}
+
+/// Result of this crate.
+pub type Result<T> = std::result::Result<T, Error>;
+
+impl From<client::Error> for Error {
+    fn from(error: client::Error) -> Self {
+        Self::Peer(error.into())
+    }
+}

@@ -1,0 +1,45 @@
+//! The documents of sites and links, byte by byte.
+
+use canonical::protocol::{Binding, Hold};
+use golden::Samples;
+use peer::Failures;
+use s3_wire::sites::{Limit, SiteOptions};
+use store::bucket::BucketId;
+
+use crate::link::{Base, Existing, Link};
+use crate::site::Site;
+
+#[test]
+fn golden_documents() {
+    let options = SiteOptions {
+        url: "https://site".into(),
+        region: "region".into(),
+        plain: false,
+        identities: true,
+        every_seconds: 10,
+        hold_seconds: 3600,
+        limits: vec![Limit { rate: 70_000, minutes: Some((1320, 360)) }],
+    };
+    let site =
+        Site { name: "site".into(), options, access_key: "key".into(), sealed_secret: "sealed".into(), source: 1 };
+    let (here, there) = (Hold { holder: 2, tag: 3 }, Some(Hold { holder: 4, tag: 5 }));
+    let link = Link {
+        bucket_id: BucketId(300),
+        bucket: "bucket".into(),
+        site: "site".into(),
+        target: "target".into(),
+        configuration: Some("rules".into()),
+        existing: Existing::Overwrite,
+        holder: 2,
+        binding: Binding { source: 6, round: 8 },
+        has_claimed: true,
+        has_kept: false,
+        base: Some(Base { here, there, round: 7, taken: 400, checked: 500, sum: canonical::Sum::default() }),
+        error: Some("error".into()),
+        failures: Failures { count: 9, named: vec![("key".into(), "reason".into())] },
+    };
+    let mut samples = Samples::new("sites");
+    samples.add_postcard(5, "site", &site);
+    samples.add_postcard(5, "link", &link);
+    samples.check();
+}

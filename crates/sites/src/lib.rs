@@ -1,0 +1,27 @@
+//! Sites: other stores that buckets and identities are replicated to.
+//!
+//! [`Sites`] keeps the sites (`site`) and, for each bucket that goes to one, a `link`; both are documents of the
+//! metadata (`stored`). On the leader, `scheduler` starts a `round` for each link now and then: it takes a snapshot
+//! (`source`) and has `peer`'s mirror send it to another Stonecrop, or `plain` to any other S3 service, within `limit`.
+//! `status` asks both sides how they stand.
+//!
+//! Invariants (decision 0028): nothing at a target is replaced or removed unless this link has put it there, or an
+//! operator has said so. A source that is older than what it has sent sends nothing. No link-local or metadata address
+//! is connected to, no redirection is followed, and secrets are stored sealed only.
+
+mod error;
+#[cfg(test)]
+mod golden_tests;
+mod limit;
+mod link;
+mod plain;
+mod round;
+mod scheduler;
+mod site;
+mod source;
+mod status;
+mod stored;
+
+pub use error::{Error, Result};
+pub use link::Existing;
+pub use site::Sites;

@@ -1,0 +1,263 @@
+//! One round of a link: look at the target, take a snapshot, claim, send, prove.
+//!
+//! A round may end anywhere. Only one that has sent everything moves the base, and the next one compares from there.
+
+use std::time::Duration;
+
+use canonical::Span;
+use canonical::protocol::{Binding, Claim, Hold, Receive};
+use http::HeaderMap;
+use peer::{Failures, Mirror, Peer};
+use store::bucket::{Bucket, deleted};
+
+use crate::error::{Error, Result};
+use crate::link::{Base, Existing, Link};
+use crate::plain::{self, PlainCopy};
+use crate::site::{Connection, Sites};
+use crate::source::{Rules, Selection};
+use crate::stored::Stored;
+
+const DAY_MILLIS: u64 = 24 * 3_600_000;
+
+/// The bucket that a link leads to.
+pub(crate) struct Target {
+    peer: Peer,
+    pub(crate) is_plain: bool,
+}
+
+/// How a target was found that may be written to.
+pub(crate) struct Found {
+    exists: bool,
+    binding: Option<Binding>,
+    /// Whether it may be written to only because the operator has said so.
+    is_occupied: bool,
+    /// Whether it is as it was at the base; `None` if it does not know the base.
+    pub(crate) is_unchanged: Option<bool>,
+}
+
+struct Round<'a> {
+    sites: &'a Sites,
+    connection: &'a Connection,
+    target: Target,
+    bucket: &'a Bucket,
+    link: &'a mut Stored<Link>,
+}
+
+impl Target {
+    pub(crate) fn of(connection: &Connection, link: &Link) -> Self {
+        let peer = Peer { service: connection.service.clone(), bucket: link.target.clone() };
+        Self { peer, is_plain: connection.site.options.plain }
+    }
+
+    /// Decides whether `link` may write here. Changes nothing.
+    pub(crate) async fn inspect(&self, bucket: &Bucket, link: &Link) -> Result<Found> {
+        let binding = match self.binding(bucket).await {
+            Err(Error::Peer(error)) if error.has_code("NoSuchBucket") => {
+                return Ok(Found { exists: false, binding: None, is_occupied: false, is_unchanged: None });
+            }
+            binding => binding?,
+        };
+        let obstacle = match binding {
+            Some(found) if found.source != link.binding.source => Some("the target is a replica of another bucket"),
+            Some(found) if link.binding.round < found.round => {
+                Some("the target has newer data: this cluster was restored from an old copy, or another has taken over")
+            }
+            Some(_) if link.has_kept && Rules::of(link)?.are_exact() => {
+                Some("the target may have kept what was deleted here, and would lose that")
+            }
+            None if link.has_claimed => Some("the target was promoted or replaced"),
+            None if !self.is_plain && !self.peer.changes(&Span::default()).await?.is_empty() => {
+                Some("the target is not empty")
+            }
+            _ => None,
+        };
+        let is_unchanged = match (obstacle, &link.base, binding) {
+            (Some(obstacle), ..) if link.existing == Existing::Refuse => return Err(Error::Occupied(obstacle)),
+            (None, Some(Base { there: Some(there), .. }), Some(_)) => self.peer.is_unchanged(*there).await?,
+            (None, Some(base), Some(found)) if base.round <= found.round => Some(base.round == found.round),
+            _ => None,
+        };
+        Ok(Found { exists: true, binding, is_occupied: obstacle.is_some(), is_unchanged })
+    }
+
+    async fn binding(&self, bucket: &Bucket) -> Result<Option<Binding>> {
+        if self.is_plain {
+            return plain::read_binding(&self.peer).await;
+        }
+        let found = self.peer.describe().await?;
+        if found.fingerprint == bucket.fingerprint() && self.peer.bucket == bucket.name {
+            return Err(Error::Invalid("a bucket cannot be replicated to itself"));
+        }
+        Ok(found.binding)
+    }
+}
+
+impl Sites {
+    /// Runs a round of the link with this name, and notes how it has ended. Returns whether all has arrived.
+    pub(crate) async fn round(&self, name: &str) -> Result<bool> {
+        let Some(mut link) = Stored::<Link>::find(&self.store, name).await? else { return Ok(true) };
+        let Some(bucket) = self.bucket_of(&link).await? else { return Ok(true) };
+        let before = link.value.clone();
+        if !Rules::of(&before)?.is_empty() {
+            let connection = &self.connect(&before.site).await?;
+            let target = Target::of(connection, &before);
+            let outcome = Round { sites: self, connection, target, bucket: &bucket, link: &mut link }.run().await;
+            link.value.error = outcome.as_ref().err().map(Error::to_string);
+            link.value.failures = outcome.unwrap_or_default();
+        }
+        if link.value != before {
+            link.save(&self.store).await?;
+        }
+        let Link { site, holder, base, error, failures, .. } = link.value;
+        self.store.records().release(&bucket, holder, base.map(|base| base.here.tag)).await?;
+        let is_whole = error.is_none() && failures.count == 0;
+        if !is_whole && (&error, failures.count) != (&before.error, before.failures.count) {
+            tracing::warn!(bucket = bucket.name, site, error, failed = failures.count, "replication is incomplete");
+        }
+        Ok(is_whole)
+    }
+
+    /// The bucket of a link. If that was deleted, so is the link.
+    async fn bucket_of(&self, link: &Stored<Link>) -> Result<Option<Bucket>> {
+        let Link { bucket_id, bucket: name, holder, .. } = &link.value;
+        match self.store.buckets().find(name).await {
+            Ok(bucket) if bucket.id == *bucket_id => return Ok(Some(bucket)),
+            Ok(_) | Err(store::Error::NoSuchBucket) => {}
+            Err(error) => return Err(error.into()),
+        }
+        match self.store.buckets().find(&deleted::name(name, *bucket_id)).await {
+            Err(store::Error::NoSuchBucket) => {}
+            left => self.store.records().release(&left?, *holder, None).await?,
+        }
+        link.remove(&self.store).await.map(|()| None)
+    }
+}
+
+impl Round<'_> {
+    async fn run(mut self) -> Result<Failures> {
+        let Sites { env, store, .. } = self.sites;
+        let mut found = self.target.inspect(self.bucket, &self.link.value).await?;
+        // Others can write to a plain target, which only its listing shows.
+        let is_old = |base: &Base| base.checked / DAY_MILLIS != env.clock.now().0 / DAY_MILLIS;
+        if self.target.is_plain && self.link.value.base.as_ref().is_some_and(is_old) {
+            found.is_unchanged = found.is_unchanged.and(Some(false));
+        }
+        match (self.is_unchanged_here().await?, found.is_unchanged) {
+            (Some(true), Some(true)) => {
+                self.link.value.existing = Existing::Refuse;
+                return Ok(Failures::default());
+            }
+            (Some(_), Some(_)) => {}
+            _ => self.link.value.base = None,
+        }
+        // Before the round is counted: a copy of these disks that knows of the round has all that it sends.
+        let here = Hold::new(self.link.value.holder, env.random_u128());
+        store.records().hold(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
+        self.claim(&found).await?;
+        self.send(here, &found).await
+    }
+
+    /// Sends a snapshot, and makes it the base if all has arrived.
+    async fn send(&mut self, here: Hold, found: &Found) -> Result<Failures> {
+        let Sites { env, store, .. } = self.sites;
+        let (Link { binding, base, .. }, selection) = (self.link.value.clone(), self.selection(here).await?);
+        let sum = selection.sum(env, base.as_ref().map(|base| base.sum.clone()).unwrap_or_default()).await?;
+        let (there, failures) = if self.target.is_plain {
+            let copy = PlainCopy::new(&selection, &self.target.peer, binding);
+            let has_base = found.is_unchanged == Some(true) && base.is_some();
+            (None, if has_base { copy.changes().await? } else { copy.all().await? })
+        } else {
+            self.mirror(&selection, base.and_then(|base| base.there)).await?
+        };
+        let taken = selection.snapshot.created.0;
+        if failures.count == 0 {
+            if !self.target.is_plain && there.is_none() {
+                self.link.value.base = None;
+                return Err(Error::Unproven);
+            }
+            let checked = env.clock.now().0;
+            self.link.value.base = Some(Base { here, there, round: binding.round, taken, checked, sum });
+            (self.link.value.error, self.link.value.failures) = (None, Failures::default());
+            self.link.save(store).await?;
+        }
+        self.release_there().await?;
+        Ok(failures)
+    }
+
+    /// Whether the bucket is as it was at the base; `None` if that is gone.
+    async fn is_unchanged_here(&self) -> Result<Option<bool>> {
+        let Some(base) = &self.link.value.base else { return Ok(None) };
+        let span = Span { from: Some(base.here.name()), ..Span::default() };
+        match self.sites.store.records().changes(self.bucket, span).await {
+            Err(store::Error::NoSuchSnapshot) => Ok(None),
+            page => Ok(Some(page?.is_empty())),
+        }
+    }
+
+    /// Counts the round, here first, and so shuts out whatever still runs of an earlier one.
+    async fn claim(&mut self, found: &Found) -> Result<()> {
+        let (store, Target { peer, is_plain }, link) = (&self.sites.store, &self.target, &mut self.link.value);
+        match found.binding.filter(|_| found.is_occupied) {
+            // The objects there are known by this number.
+            Some(other) if *is_plain => link.binding = other,
+            // Should the claim fail, the target must still look occupied.
+            Some(_) => link.binding.source = self.sites.env.random_u128(),
+            None => link.has_claimed &= found.exists,
+        }
+        link.binding.round = link.binding.round.saturating_add(1);
+        let binding = link.binding;
+        self.link.save(store).await?;
+        if !found.exists {
+            peer.service.create_bucket(&peer.bucket, HeaderMap::new()).await?;
+        }
+        if *is_plain {
+            plain::write_binding(peer, binding).await?;
+        } else {
+            let versioning = store.records().describe(self.bucket).await?.versioning;
+            let claim = Claim { expected: found.binding, binding, versioning, overwrites: found.is_occupied };
+            peer.order(&Receive::Claim(claim)).await?;
+        }
+        let link = &mut self.link.value;
+        let claimed = (true, !Rules::of(link)?.are_exact(), Existing::Refuse, None);
+        if (link.has_claimed, link.has_kept, link.existing, link.error.clone()) != claimed {
+            (link.has_claimed, link.has_kept, link.existing, link.error) = claimed;
+            self.link.save(store).await?;
+        }
+        Ok(())
+    }
+
+    async fn selection(&self, here: Hold) -> Result<Selection<'_>> {
+        let (store, bucket, link) = (&self.sites.store, self.bucket, &self.link.value);
+        let snapshot = store.past().find(bucket, &here.name()).await?.bucket;
+        let span =
+            Span { from: link.base.as_ref().map(|base| base.here.name()), to: Some(here.name()), ..Span::default() };
+        Ok(Selection {
+            store,
+            bucket,
+            snapshot,
+            span,
+            rules: Rules::of(link)?,
+            limiter: self.connection.limiter.clone(),
+        })
+    }
+
+    /// Sends to another Stonecrop. Returns its snapshot that is proven to have all, or what has failed.
+    async fn mirror(&self, source: &Selection<'_>, base: Option<Hold>) -> Result<(Option<Hold>, Failures)> {
+        let (env, target, binding) = (&self.sites.env, &self.target.peer, self.link.value.binding);
+        let mirror = Mirror { env, source, target, binding, base };
+        self.release_there().await?;
+        let failures = mirror.send().await?;
+        let there = Hold::new(binding.holder(), env.random_u128());
+        target.hold(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
+        Ok(if mirror.differences(there).await? == 0 { (Some(there), Failures::default()) } else { (None, failures) })
+    }
+
+    /// Deletes the target's snapshots but for that of the base.
+    async fn release_there(&self) -> Result<()> {
+        let Link { binding, base, .. } = &self.link.value;
+        if !self.target.is_plain {
+            self.target.peer.release(binding.holder(), base.as_ref().and_then(|base| base.there)).await?;
+        }
+        Ok(())
+    }
+}

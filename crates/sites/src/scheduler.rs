@@ -1,0 +1,107 @@
+//! Keeps one loop running for each link, and one for each site that gets identities, while this node is the leader.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::Task;
+use tokio::sync::Semaphore;
+
+use crate::error::Result;
+use crate::link::{Existing, Link};
+use crate::site::{Site, Sites};
+use crate::stored::Stored;
+
+/// How often sites and rules are looked at.
+const TICK: Duration = Duration::from_secs(1);
+/// Rounds to one site at a time. A site that is slow holds up no other.
+const ROUNDS_AT_ONCE: usize = 8;
+/// After failures the pause grows to so many times its usual length.
+const BACKOFF_MAX: u32 = 4;
+/// The pause of a link whose site was removed.
+const IDLE_SECONDS: u64 = 3600;
+
+/// What a loop does. When this changes, the loop begins anew.
+#[derive(Clone, PartialEq)]
+enum Job {
+    Identities(Site),
+    Link { name: String, site: Option<Site>, configuration: Option<String>, existing: Existing },
+}
+
+/// A loop, which ends when this is dropped.
+struct Running {
+    job: Job,
+    task: Task,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Job {
+    fn site(&self) -> Option<&Site> {
+        match self {
+            Self::Identities(site) => Some(site),
+            Self::Link { site, .. } => site.as_ref(),
+        }
+    }
+}
+
+impl Sites {
+    /// Replicates until it is dropped.
+    pub async fn run(self: Arc<Self>) {
+        let (mut running, mut turns) = (BTreeMap::<String, Running>::new(), BTreeMap::new());
+        loop {
+            self.env.clock.sleep(TICK).await;
+            let Ok(jobs) = self.jobs().await.inspect_err(|error| tracing::warn!(%error, "sites cannot be read")) else {
+                continue;
+            };
+            running.retain(|name, running| jobs.get(name) == Some(&running.job));
+            for (name, job) in jobs {
+                let site = job.site().map(|site| site.name.clone());
+                let turns = turns.entry(site).or_insert_with(|| Arc::new(Semaphore::new(ROUNDS_AT_ONCE)));
+                running.entry(name).or_insert_with(|| {
+                    let task =
+                        self.env.spawn.task("replication", Box::pin(self.clone().repeat(job.clone(), turns.clone())));
+                    Running { job, task }
+                });
+            }
+        }
+    }
+
+    async fn jobs(&self) -> Result<BTreeMap<String, Job>> {
+        if !self.store.documents().is_leader() || !self.store.documents().knows_any("sites/").await? {
+            return Ok(BTreeMap::new());
+        }
+        let (sites, links) = (self.all().await?, Stored::<Link>::list(&self.store, Link::PREFIX).await?);
+        let links =
+            links.into_iter().map(|Stored { name, value: Link { site, configuration, existing, .. }, .. }| {
+                (name.clone(), Job::Link { name, site: sites.get(&site).cloned(), configuration, existing })
+            });
+        let identities = sites.values().filter(|site| site.options.identities);
+        Ok(links.chain(identities.map(|site| (site.name.clone(), Job::Identities(site.clone())))).collect())
+    }
+
+    async fn repeat(self: Arc<Self>, job: Job, turns: Arc<Semaphore>) {
+        let pause = Duration::from_secs(job.site().map_or(IDLE_SECONDS, |site| site.options.every_seconds));
+        let mut backoff = 0;
+        loop {
+            let outcome = match &job {
+                Job::Identities(site) => self.send_identities(&site.name).await.map(|()| true),
+                Job::Link { name, .. } => {
+                    let _turn = turns.acquire().await;
+                    self.round(name).await
+                }
+            };
+            if let (Err(error), 0) = (&outcome, backoff) {
+                tracing::warn!(site = job.site().map(|site| &site.name), %error, "replication has failed");
+            }
+            let has_failed = !outcome.unwrap_or(false);
+            metrics::counter!("stonecrop_replication_failed_rounds_total").increment(has_failed.into());
+            backoff = if has_failed { BACKOFF_MAX.min(backoff + 1) } else { 0 };
+            self.env.clock.sleep(pause * backoff.max(1)).await;
+        }
+    }
+}

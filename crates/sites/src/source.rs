@@ -1,0 +1,89 @@
+//! [`Selection`]: what the rules of a link select of a snapshot.
+
+use std::sync::Arc;
+
+use bucket_config::ReplicationRule;
+use canonical::protocol::Excerpt;
+use canonical::{Name, Page, Record, Span, Sum};
+use env::Env;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use peer::{Bytestream, Error, Result, Source};
+use store::Store;
+use store::bucket::Bucket;
+
+use crate::limit::Limiter;
+use crate::link::Link;
+
+/// The enabled rules of a link.
+pub(crate) struct Rules(Vec<ReplicationRule>);
+
+/// What is sent in one round.
+pub(crate) struct Selection<'a> {
+    pub(crate) store: &'a Store,
+    pub(crate) bucket: &'a Bucket,
+    pub(crate) snapshot: Bucket,
+    /// From the base to the snapshot.
+    pub(crate) span: Span,
+    pub(crate) rules: Rules,
+    pub(crate) limiter: Arc<Limiter>,
+}
+
+impl Rules {
+    pub(crate) fn of(link: &Link) -> crate::Result<Self> {
+        Ok(Self(link.replication()?.rules.into_iter().filter(|rule| rule.is_enabled).collect()))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether they ask for all versions, and no others.
+    pub(crate) fn are_exact(&self) -> bool {
+        self.of_key("").is_some() && self.0.iter().all(|rule| rule.sends_markers && rule.removes)
+    }
+
+    pub(crate) fn of_key(&self, key: &str) -> Option<&ReplicationRule> {
+        self.0.iter().filter(|rule| key.starts_with(&rule.prefix)).max_by_key(|rule| rule.priority)
+    }
+
+    pub(crate) fn select(&self, record: &Record) -> bool {
+        self.of_key(&record.name.key).is_some_and(|rule| record.object.is_some() || rule.sends_markers)
+    }
+}
+
+impl Selection<'_> {
+    /// The sum of all of it, given that of the base.
+    pub(crate) async fn sum(&self, env: &Env, mut sum: Sum) -> Result<Sum> {
+        let mut after = None;
+        loop {
+            let Page { changes, next } = self.page(after).await?;
+            sum.add(&env.blocking(move || Sum::of(&changes)).await);
+            after = next;
+            if after.is_none() {
+                return Ok(sum);
+            }
+        }
+    }
+}
+
+impl Source for Selection<'_> {
+    async fn page(&self, after: Option<Name>) -> Result<Page> {
+        let page = self.store.records().changes(self.bucket, Span { after, ..self.span.clone() }).await;
+        Ok(page.map_err(Error::of_source)?.filtered(|record| self.rules.select(record)))
+    }
+
+    async fn find(&self, name: &Name) -> Result<Option<Record>> {
+        let found = self.store.records().find(&self.snapshot, name).await.map_err(Error::of_source)?;
+        Ok(found.filter(|record| self.rules.select(record)))
+    }
+
+    fn read(&self, excerpt: Excerpt) -> Bytestream {
+        let (store, snapshot) = (self.store.clone(), self.snapshot.clone());
+        let chunks = stream::once(async move { store.records().read(&snapshot, excerpt).await }).try_flatten();
+        self.limiter.clone().slow(chunks.map_err(Error::of_source).boxed())
+    }
+
+    fn removes(&self, name: &Name) -> bool {
+        self.rules.of_key(&name.key).is_some_and(|rule| rule.removes)
+    }
+}

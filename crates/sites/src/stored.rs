@@ -1,0 +1,51 @@
+//! [`Stored`]: a value in a document of the metadata (`docs/formats/sites.md`).
+
+use canonical::message;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use store::Store;
+use store::documents::Document;
+
+use crate::error::Result;
+
+/// A value as it was read. It is written only if nobody else has written it since.
+#[derive(Clone)]
+pub(crate) struct Stored<T> {
+    pub(crate) name: String,
+    version: u64,
+    pub(crate) value: T,
+}
+
+impl<T: Serialize + DeserializeOwned> Stored<T> {
+    /// One that is not there yet.
+    pub(crate) fn new(name: String, value: T) -> Self {
+        Self { name, version: 0, value }
+    }
+
+    /// All whose names start with `prefix`.
+    pub(crate) async fn list(store: &Store, prefix: &str) -> Result<Vec<Self>> {
+        let decode = |Document { name, version, value }| match message::decode(&value) {
+            Ok(value) => Ok(Self { name, version, value }),
+            Err(error) => Err(store::Error::Unavailable { reason: format!("{name}: {error}") }.into()),
+        };
+        store.documents().list(prefix.to_owned()).await?.into_iter().map(decode).collect()
+    }
+
+    pub(crate) async fn find(store: &Store, name: &str) -> Result<Option<Self>> {
+        Ok(Self::list(store, name).await?.into_iter().find(|found| found.name == name))
+    }
+
+    pub(crate) fn document(&self) -> Document {
+        Document { name: self.name.clone(), version: self.version, value: message::encode(&self.value).into() }
+    }
+
+    pub(crate) async fn save(&mut self, store: &Store) -> Result<()> {
+        store.documents().replace(vec![self.document()]).await?;
+        self.version += 1;
+        Ok(())
+    }
+
+    pub(crate) async fn remove(&self, store: &Store) -> Result<()> {
+        Ok(store.documents().replace(vec![Document { value: bytes::Bytes::new(), ..self.document() }]).await?)
+    }
+}
