@@ -1,0 +1,81 @@
+//! [`Key`]: AES-256-GCM under a key of its own for each file.
+
+use std::io::Read;
+use std::path::Path;
+
+use env::{Env, OpenMode, UserFiles};
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use zeroize::Zeroizing;
+
+use crate::error::{Error, Result};
+
+/// More than any key file has.
+const FILE_SIZE_MAX: u64 = 4096;
+
+/// The key in a key file, or that of a repository, which the first one wraps.
+pub struct Key(pub(crate) Zeroizing<[u8; 32]>);
+
+impl Key {
+    /// Reads a key file.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::File`], [`Error::NoKey`].
+    pub fn read(path: &Path) -> Result<Self> {
+        let (mut bytes, mut key) = (Zeroizing::new(Vec::new()), Zeroizing::new([0; 32]));
+        let read = UserFiles.open(path).and_then(|file| file.take(FILE_SIZE_MAX).read_to_end(&mut bytes));
+        read.map_err(|source| Error::File { path: path.to_owned(), source })?;
+        let text = s3_wire::read_text(&bytes).ok_or(Error::NoKey)?;
+        hex::decode_to_slice(text.trim(), key.as_mut_slice()).map_err(|_| Error::NoKey)?;
+        Ok(Self(key))
+    }
+
+    /// Writes a new key into a new file that only its owner can read.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::File`].
+    pub fn create(env: &Env, path: &Path) -> Result<Self> {
+        let key = Self::random(env);
+        let write = || {
+            let file = env.files.open(path, OpenMode::CreateNew)?;
+            file.write_all_at(&[Zeroizing::new(hex::encode(key.0.as_slice())).as_bytes(), b"\n"], 0)?;
+            file.sync_data()?;
+            env.files.sync_directory(env.files.canonical(path)?.parent().unwrap_or(path))
+        };
+        write().map_err(|source| Error::File { path: path.to_owned(), source })?;
+        Ok(key)
+    }
+
+    pub(crate) fn random(env: &Env) -> Self {
+        let mut key = Zeroizing::new([0; 32]);
+        env.entropy.fill(key.as_mut_slice());
+        Self(key)
+    }
+
+    /// Appends `plain`, encrypted, to the content of the file `name`. It opens only at this place of this file.
+    pub(crate) fn seal(&self, env: &Env, name: &str, plain: &[u8], file: &mut Vec<u8>) {
+        let (offset, mut nonce) = (file.len(), [0; NONCE_LEN]);
+        env.entropy.fill(&mut nonce);
+        file.extend_from_slice(&nonce);
+        file.extend_from_slice(plain);
+        let (nonce, place) = (Nonce::assume_unique_for_key(nonce), Aad::from((offset as u64).to_be_bytes()));
+        let tag = self.of_file(name).seal_in_place_separate_tag(nonce, place, &mut file[offset + NONCE_LEN..]);
+        file.extend_from_slice(tag.expect("far shorter than AES-GCM can seal").as_ref());
+    }
+
+    /// Decrypts what was read at `offset` of the file `name`.
+    pub(crate) fn open(&self, name: &str, offset: u64, sealed: &[u8]) -> Result<Vec<u8>> {
+        let (nonce, sealed) = sealed.split_first_chunk().ok_or_else(|| Error::damaged(name))?;
+        let (nonce, mut plain) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());
+        let opened = self.of_file(name).open_in_place(nonce, Aad::from(offset.to_be_bytes()), &mut plain);
+        let size = opened.map_err(|_| Error::damaged(name))?.len();
+        plain.truncate(size);
+        Ok(plain)
+    }
+
+    fn of_file(&self, name: &str) -> LessSafeKey {
+        let derived = blake3::keyed_hash(&self.0, name.as_bytes());
+        LessSafeKey::new(UnboundKey::new(&AES_256_GCM, derived.as_bytes()).expect("a hash is as long as a key"))
+    }
+}

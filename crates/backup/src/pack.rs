@@ -1,0 +1,82 @@
+//! Packs: files of chunks that are encrypted one by one.
+
+use canonical::protocol::READ_SIZE_MAX;
+use serde::{Deserialize, Serialize};
+
+use crate::error::Result;
+use crate::repository::Repository;
+
+/// A pack is written once it has so many bytes.
+const PACK_SIZE: usize = 16 << 20;
+/// Most plain bytes of a chunk.
+pub(crate) const CHUNK_SIZE: usize = 4 << 20;
+const _: () = assert!(CHUNK_SIZE as u64 <= READ_SIZE_MAX);
+
+/// Names a pack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct PackId {
+    /// The number of the point that its run was to make.
+    pub(crate) generation: u64,
+    random: u64,
+}
+
+/// Where an encrypted chunk is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Chunk {
+    pub(crate) pack: PackId,
+    pub(crate) offset: u64,
+    pub(crate) size: u64,
+}
+
+/// Any number of bytes, as their chunks.
+pub(crate) type Blob = Vec<Chunk>;
+
+/// Fills one pack after the other.
+pub(crate) struct PackWriter<'a> {
+    repository: &'a Repository,
+    id: PackId,
+    content: Vec<u8>,
+    /// Bytes of all its packs so far.
+    pub(crate) written: u64,
+}
+
+impl PackId {
+    pub(crate) const FOLDER: &str = "packs";
+
+    fn new(repository: &Repository, generation: u64) -> Self {
+        Self { generation, random: (repository.env.random_u128() >> 64) as u64 }
+    }
+
+    pub(crate) fn name(self) -> String {
+        format!("{}/{:02x}/{:010}-{:016x}", Self::FOLDER, self.random >> 56, self.generation, self.random)
+    }
+}
+
+impl<'a> PackWriter<'a> {
+    pub(crate) fn new(repository: &'a Repository, generation: u64) -> Self {
+        Self { repository, id: PackId::new(repository, generation), content: Vec::new(), written: 0 }
+    }
+
+    /// Adds bytes, which can be read after the next [`PackWriter::flush`].
+    pub(crate) async fn append(&mut self, plain: &[u8]) -> Result<Blob> {
+        let mut blob = Blob::new();
+        for chunk in plain.chunks(CHUNK_SIZE) {
+            let offset = self.content.len() as u64;
+            self.repository.key.seal(&self.repository.env, &self.id.name(), chunk, &mut self.content);
+            blob.push(Chunk { pack: self.id, offset, size: self.content.len() as u64 - offset });
+            if PACK_SIZE <= self.content.len() {
+                self.flush().await?;
+            }
+        }
+        Ok(blob)
+    }
+
+    pub(crate) async fn flush(&mut self) -> Result<()> {
+        if !self.content.is_empty() {
+            self.written += self.content.len() as u64;
+            self.repository.storage.write(&self.id.name(), std::mem::take(&mut self.content).into()).await?;
+            self.id = PackId::new(self.repository, self.id.generation);
+        }
+        Ok(())
+    }
+}

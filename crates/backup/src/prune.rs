@@ -1,0 +1,85 @@
+//! Deletes restore points, and the packs that only they need. A run may go on meanwhile.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use env::UnixMillis;
+
+use crate::bodies::Bodies;
+use crate::error::Result;
+use crate::pack::PackId;
+use crate::point::{Index, Point};
+use crate::repository::{Repository, generation};
+
+/// What pruning would delete.
+pub struct Pruning {
+    /// The numbers of the points that go.
+    pub removed: Vec<u64>,
+    /// How many stay.
+    pub kept: usize,
+    /// Bytes that become free.
+    pub freed: u64,
+    newest: u64,
+    needed: BTreeSet<PackId>,
+    unneeded: Vec<String>,
+}
+
+impl Repository {
+    /// Finds what can go. `keeps` says for the times of one series, the oldest first, which stay; its newest point
+    /// stays anyway, and so does its newest one without failures.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Damaged`](crate::Error::Damaged) if it is unknown what a point needs, and as the storage fails.
+    pub async fn plan_pruning(&self, keeps: impl Fn(&[UnixMillis]) -> Vec<bool>) -> Result<Pruning> {
+        let mut points = self.points().await?;
+        points.damaged.pop().map_or(Ok(()), Err)?;
+        let (mut all_series, mut kept) = (BTreeMap::<_, Vec<&Point>>::new(), BTreeMap::new());
+        points.intact.iter().for_each(|point| all_series.entry(&point.selection).or_default().push(point));
+        for series in all_series.values() {
+            let stays = keeps(&series.iter().map(|point| UnixMillis(point.taken)).collect::<Vec<_>>());
+            let by_rule = series.iter().zip(stays).filter_map(|(point, stays)| stays.then_some(point));
+            let always = series.last().into_iter().chain(series.iter().rfind(|point| point.failed == 0));
+            kept.extend(by_rule.chain(always).map(|point| (point.number, *point)));
+        }
+        let indexes: BTreeSet<_> = kept.values().flat_map(|point| point.buckets.values()).map(|it| &it.index).collect();
+        let blobs = kept.values().flat_map(|point| &point.identities).chain(indexes.iter().copied());
+        let mut needed: BTreeSet<PackId> = blobs.flatten().map(|chunk| chunk.pack).collect();
+        for index in indexes {
+            needed.extend(self.read::<Index>(index).await?.packs());
+        }
+        let mut unneeded = self.files_up_to(PackId::FOLDER, points.newest).await?;
+        for pack in &needed {
+            unneeded.remove(&pack.name());
+        }
+        let removed = points.intact.iter().map(|point| point.number).filter(|it| !kept.contains_key(it)).collect();
+        let (freed, unneeded) = (unneeded.values().sum(), unneeded.into_keys().collect());
+        Ok(Pruning { removed, kept: kept.len(), freed, newest: points.newest, needed, unneeded })
+    }
+
+    /// Deletes it. Points go first, so that none is ever left without its packs.
+    ///
+    /// # Errors
+    ///
+    /// As the storage fails.
+    pub async fn prune(&self, pruning: &Pruning) -> Result<()> {
+        for name in pruning.removed.iter().copied().map(Point::file_name).chain(pruning.unneeded.iter().cloned()) {
+            self.storage.remove(&name).await?;
+        }
+        if pruning.removed.is_empty() {
+            return Ok(());
+        }
+        let files: Vec<_> = self.files_up_to(Bodies::FOLDER, pruning.newest).await?.into_keys().collect();
+        Bodies::load(self, &files, |pack| pruning.needed.contains(&pack)).await?.save_all(self, pruning.newest).await?;
+        for name in &files {
+            self.storage.remove(name).await?;
+        }
+        Ok(())
+    }
+
+    /// Leaves out those of a run that may still add its point.
+    async fn files_up_to(&self, folder: &'static str, newest: u64) -> Result<BTreeMap<String, u64>> {
+        let mut files = self.storage.list(folder).await?;
+        files.retain(|name, _| generation(name).is_some_and(|generation| generation <= newest));
+        Ok(files)
+    }
+}
