@@ -9,6 +9,7 @@
 mod acme;
 mod admin;
 mod authorities;
+mod backup;
 mod banner;
 mod bench;
 mod browser;
@@ -28,6 +29,7 @@ mod mc;
 mod memory;
 mod observers;
 mod recover;
+mod replicate;
 mod serve;
 mod shell;
 mod stack;
@@ -64,6 +66,10 @@ fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Fsck(arguments) => fsck::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::Admin(arguments) => admin::run(&arguments),
+        Command::Site(command) => replicate::site(*command),
+        Command::Replicate(arguments) => replicate::run(*arguments),
+        Command::Digest(arguments) => replicate::digest(*arguments),
+        Command::Backup(command) => backup::run(*command),
         Command::Reclaim(arguments) => admin::run(&arguments.into()),
         Command::Login(arguments) => login::run(&arguments),
         Command::Key(arguments) => keys::run(&arguments),

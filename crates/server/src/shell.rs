@@ -55,6 +55,14 @@ pub(crate) fn with_shell(
     })
 }
 
+/// As [`with_shell`], for work that has no exit code of its own.
+pub(crate) fn just(
+    service: &ServiceArguments,
+    work: impl AsyncFnOnce(&Shell) -> shell::Result<()>,
+) -> anyhow::Result<ExitCode> {
+    with_shell(service, async |shell| work(shell).await.map(|()| ExitCode::SUCCESS))
+}
+
 /// A shell with what the arguments of a command and the environment say.
 pub(crate) fn open(service: &ServiceArguments) -> Shell {
     let env = Env::real();
@@ -261,11 +269,11 @@ async fn remove(shell: &Shell, own: RemoveArguments) -> shell::Result<()> {
     shell.telling(own.verbose).remove(&own.places, &options).await
 }
 
-fn consent(yes: bool) -> Consent {
+pub(crate) fn consent(yes: bool) -> Consent {
     if yes { Consent::Given } else { Consent::Ask }
 }
 
-fn mode(dry_run: bool) -> Mode {
+pub(crate) fn mode(dry_run: bool) -> Mode {
     if dry_run { Mode::DryRun } else { Mode::Act }
 }
 

@@ -141,7 +141,7 @@ impl Shell {
 }
 
 /// Asks at the terminal, or reads the next line of standard input.
-fn ask(what: &str) -> Result<String> {
+pub(crate) fn ask(what: &str) -> Result<String> {
     let read = || {
         let mut line = String::new();
         stdin().lock().read_line(&mut line).map(|_| line)

@@ -5,9 +5,11 @@
 //! (`tree`, `compare`) and has a `run` carry it out, whose `transfer` moves single files. `import` moves a whole store.
 //!
 //! Invariants: a name stands for all of the bytes or for nothing, whenever the command is killed. No key leads out of
-//! the folder that it is copied into. Any S3 service will do, but for snapshots, restores and forks (`past`).
+//! the folder that it is copied into. Any S3 service will do, but for snapshots, restores and forks (`past`),
+//! `sites` and `backups`.
 
 mod alias;
+mod backups;
 mod buckets;
 mod compare;
 mod content;
@@ -31,6 +33,7 @@ mod remove;
 mod run;
 mod services;
 mod show;
+mod sites;
 mod stat;
 mod sync;
 mod text;
@@ -44,7 +47,10 @@ use std::sync::Arc;
 use env::Env;
 
 pub use alias::NewAlias;
+pub use backup::RunOptions;
+pub use backups::{Backups, RecoveryOptions};
 pub use buckets::{BucketOptions, Remains};
+pub use canonical::protocol::Secrets;
 pub use copy::{CopyOptions, FolderNames};
 pub use diff::Compared;
 pub use error::{Error, Result};
@@ -59,6 +65,7 @@ pub use public::Openness;
 pub use remove::RemoveOptions;
 pub use run::{Afterwards, Mode};
 pub use services::{Keys, OldStore, Surroundings};
+pub use sites::{ReplicateOptions, Replication};
 pub use sync::{Existing, SyncOptions};
 pub use text::{count, number, printable, printable_json, size};
 pub use undo::UndoOptions;

@@ -34,6 +34,9 @@ pub(crate) use shell::{
     AliasAction, CopyArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
     RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
+pub(crate) use shell::{
+    BackupCommand, DigestArguments, In, ReplicateArguments, ReplicateCommand, Repository, SiteCommand,
+};
 
 use crate::config;
 use crate::keys::read_text;
@@ -81,6 +84,16 @@ pub(crate) enum Command {
     Bench(Box<BenchArguments>),
     #[command(flatten)]
     Shell(Box<ShellCommand>),
+    /// Name other stores that buckets are replicated to.
+    #[command(subcommand)]
+    Site(Box<SiteCommand>),
+    /// Keep a copy of a bucket at a site, and tell how it stands.
+    Replicate(Box<ReplicateArguments>),
+    /// Print a hash of all versions of a bucket. Replicas and restored backups have the same.
+    Digest(Box<With<DigestArguments>>),
+    /// Save buckets and identities into a directory or any S3 service, and restore them.
+    #[command(subcommand)]
+    Backup(Box<BackupCommand>),
     /// Free the space that only deleted snapshots took, now and not within minutes.
     Reclaim(admin::ReclaimArguments),
     /// Print what a shell needs to complete commands and flags.

@@ -10,7 +10,7 @@ const PREFIX: &str = "STONECROP_";
 
 /// Variables of `stonecrop admin` and `import`, and of the scripts and tests of this project.
 const OTHERS: [&str; 6] = ["ADMIN_URL", "BINARY", "OLDER_BINARY", "CLUSTER_DIR", "CLUSTER_ERASURE", "CLUSTER_PORT"];
-const OTHER_GROUPS: [&str; 5] = ["BENCH_", "FUZZ_", "GOLDEN_", "SOURCE_", "TEST_"];
+const OTHER_GROUPS: [&str; 6] = ["BACKUP_", "BENCH_", "FUZZ_", "GOLDEN_", "SOURCE_", "TEST_"];
 
 /// Refuses the first of `names` that was meant to be a setting, and is none.
 pub(super) fn check<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<(), Error> {

@@ -114,7 +114,9 @@ impl Import {
             Ok::<_, Error>(setting.content(found.as_deref()))
         };
         let mut found = if pair.exists { read().await? } else { Vec::new() };
-        if found != wanted && self.acts() && (found.is_empty() || self.options.is_exact) {
+        // Rules of replication name the targets of the old store, which are not the sites of this one.
+        let may_set = self.acts() && setting.name != "replication";
+        if found != wanted && may_set && (found.is_empty() || self.options.is_exact) {
             target.service.set_bucket_document(bucket, setting.name, document).await.map_err(target.error())?;
             found = read().await?;
         }

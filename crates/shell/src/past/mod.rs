@@ -17,6 +17,7 @@ use s3_wire::timestamp;
 use serde::de::DeserializeOwned;
 
 pub use self::restore::RestoreOptions;
+pub(crate) use self::restore::read_time;
 use crate::place::{Place, Remote};
 use crate::services::Services;
 use crate::text::{moment, printable};
@@ -57,7 +58,7 @@ impl Past {
         }
     }
 
-    fn bucket_named(&self, text: &str) -> Result<Remote> {
+    pub(crate) fn bucket_named(&self, text: &str) -> Result<Remote> {
         let bucket = self.keys_named(text)?;
         if bucket.key.is_empty() {
             Ok(bucket)
@@ -84,7 +85,7 @@ impl Past {
 
 impl Consent {
     /// Goes on only if the answer to `question` is yes.
-    fn confirm(self, question: &str) -> Result<()> {
+    pub(crate) fn confirm(self, question: &str) -> Result<()> {
         if self == Self::Given {
             return Ok(());
         }
@@ -99,7 +100,7 @@ impl Consent {
 }
 
 /// Sends the request `name` about a bucket, and reads its answer. An empty one is `()`.
-async fn ask<T: DeserializeOwned>(
+pub(crate) async fn ask<T: DeserializeOwned>(
     bucket: &Remote,
     method: Method,
     name: &str,
@@ -128,6 +129,6 @@ async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
 }
 
 /// A time of an answer as people read it.
-fn shown_time(time: &str) -> String {
+pub(crate) fn shown_time(time: &str) -> String {
     timestamp::parse_any(time).map(moment).unwrap_or_default()
 }

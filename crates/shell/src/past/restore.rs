@@ -116,6 +116,6 @@ fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result
 }
 
 /// Reads `2026-12-18 14:55`, the same with seconds, and ISO 8601. No snapshot has such a name.
-fn read_time(text: &str) -> Option<UnixMillis> {
+pub(crate) fn read_time(text: &str) -> Option<UnixMillis> {
     ["", "Z", ":00Z"].into_iter().find_map(|rest| timestamp::parse_any(&format!("{}{rest}", text.replace(' ', "T"))))
 }

@@ -1,15 +1,18 @@
 //! Flags of the commands for buckets and objects.
 
+mod backup;
 mod copies;
 mod import;
 mod objects;
 mod past;
+mod sites;
 mod span;
 
 use std::ffi::OsString;
 
 use clap::{Args, Subcommand};
 
+pub(crate) use backup::{BackupCommand, In, Repository};
 pub(crate) use copies::{CopyArguments, FilterArguments, MirrorArguments, SyncArguments};
 use import::ImportArguments;
 pub(crate) use objects::{
@@ -18,6 +21,7 @@ pub(crate) use objects::{
     ShareArguments, StatArguments, UndoArguments, UsageArguments, VersionsArguments,
 };
 pub(crate) use past::{PastCommand, SnapshotCommand};
+pub(crate) use sites::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand};
 
 /// What is done with buckets, objects and files. `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY` and paths name them.
 #[derive(Debug, Subcommand)]

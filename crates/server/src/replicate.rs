@@ -1,0 +1,56 @@
+//! `site`, `replicate` and `digest`, handed to the crate `shell`.
+
+use std::process::ExitCode;
+
+use s3_wire::sites::SiteOptions;
+use shell::ReplicateOptions;
+
+use crate::cli::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand, With};
+use crate::exit;
+use crate::shell::{consent, just, with_shell};
+
+pub(crate) fn site(command: SiteCommand) -> anyhow::Result<ExitCode> {
+    match command {
+        SiteCommand::Add(With { own, service }) => {
+            let options = SiteOptions {
+                url: own.url,
+                region: own.site_region,
+                plain: own.plain,
+                identities: own.identities,
+                every_seconds: own.every.as_secs(),
+                hold_seconds: own.hold.as_secs(),
+                limits: own.limit,
+            };
+            just(&service, async |shell| shell.replication().add_site(own.name, options, own.access_key).await)
+        }
+        SiteCommand::List(service) => just(&service, async |shell| shell.replication().list_sites().await),
+        SiteCommand::Remove(With { own, service }) => {
+            just(&service, async |shell| shell.replication().remove_site(&own.name).await)
+        }
+    }
+}
+
+pub(crate) fn run(arguments: ReplicateArguments) -> anyhow::Result<ExitCode> {
+    let ReplicateArguments { command, bucket, site, to, keep_deleted, overwrite, yes, service } = arguments;
+    match command {
+        None => {
+            let (bucket, site) = bucket.zip(site).expect("they are required without a subcommand");
+            let options =
+                ReplicateOptions { to, keeps_deleted: keep_deleted, overwrite: overwrite.then(|| consent(yes)) };
+            just(&service, async |shell| shell.replication().start(&bucket, &site, options).await)
+        }
+        Some(ReplicateCommand::Status(With { own, service })) => with_shell(&service, async |shell| {
+            shell.replication().status(&own.bucket, own.wait.unwrap_or_default()).await.map(exit::answer)
+        }),
+        Some(ReplicateCommand::Stop(With { own, service })) => {
+            just(&service, async |shell| shell.replication().stop(&own.bucket, &own.site).await)
+        }
+        Some(ReplicateCommand::Promote(With { own, service })) => {
+            just(&service, async |shell| shell.replication().promote(&own.bucket, consent(own.yes)).await)
+        }
+    }
+}
+
+pub(crate) fn digest(With { own, service }: With<DigestArguments>) -> anyhow::Result<ExitCode> {
+    just(&service, async |shell| shell.replication().digest(&own.bucket).await)
+}

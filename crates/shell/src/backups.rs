@@ -1,0 +1,255 @@
+//! [`Backups`]: `stonecrop backup`.
+
+use std::path::Path;
+use std::time::Duration;
+
+use backup::{Key, Point, Repository, Restored, RunOptions, RunReport, SavedBucket, Storage, Target, Verification};
+use canonical::protocol::LifecycleRules;
+use env::{UnixMillis, UserFiles};
+use peer::{Failures, Peer};
+use s3_wire::timestamp::iso_8601;
+use serde_json::{Value, json};
+
+use crate::past::read_time;
+use crate::place::Place;
+use crate::sites::contents;
+use crate::text::{count, moment, printable, size};
+use crate::{Error, Mode, Result, Shell};
+
+/// The commands for one repository.
+pub struct Backups<'a> {
+    shell: &'a Shell,
+    place: &'a str,
+    key_file: &'a Path,
+}
+
+/// What to bring back from a backup.
+#[derive(Clone, Debug)]
+pub struct RecoveryOptions {
+    /// None for all that the point has.
+    pub buckets: Vec<String>,
+    /// The number of a point, or a time; `None` is the newest.
+    pub at: Option<String>,
+    /// Another name for the one bucket.
+    pub into: Option<String>,
+    /// Whether lifecycle rules stay enabled.
+    pub keeps_lifecycle: bool,
+}
+
+impl Shell {
+    /// The commands for the repository at `place`.
+    pub fn backups<'a>(&'a self, place: &'a str, key_file: &'a Path) -> Backups<'a> {
+        Backups { shell: self, place, key_file }
+    }
+}
+
+#[expect(clippy::missing_errors_doc, reason = "all fail alike: as the key, the repository or the cluster does")]
+impl Backups<'_> {
+    /// Makes the repository, and the key file unless it is there.
+    pub async fn init(&self) -> Result<()> {
+        let (env, storage, is_new) = (&self.shell.env, self.storage()?, UserFiles.stat(self.key_file).is_err());
+        let create = async {
+            if !storage.is_empty().await? {
+                return Err(backup::Error::NotEmpty);
+            }
+            let key = if is_new { Key::create(env, self.key_file)? } else { Key::read(self.key_file)? };
+            Repository::create(env, &storage, &key).await
+        };
+        create.await.map_err(self.failed())?;
+        self.shell.output.tell(&json!({ "status": "success", "repository": self.place, "newKey": is_new }), || {
+            format!(
+                "made the repository {}\nkeep a copy of {:?} elsewhere: nothing can be restored without it",
+                self.place, self.key_file
+            )
+        })
+    }
+
+    /// Adds a restore point; with a `period`, one after the other until it is killed.
+    pub async fn run(&self, options: &RunOptions, period: Option<Duration>) -> Result<()> {
+        let (repository, cluster, clock) = (self.open().await?, self.shell.services.main()?, &self.shell.env.clock);
+        loop {
+            let begun = clock.monotonic();
+            match repository.run(&cluster, options).await {
+                Ok(RunReport { point, added, failures }) => {
+                    self.tell_failures("", &failures);
+                    let mut event = point_json(&point);
+                    event["added"] = added.into();
+                    self.shell.output.tell(&event, || format!("{}\nadded {}", point_text(&point), size(added)))?;
+                }
+                Err(error) => self.shell.fail(&self.failed()(error)),
+            }
+            let Some(period) = period else { return Ok(()) };
+            clock.sleep(period.max(Duration::from_secs(1)).saturating_sub(clock.monotonic() - begun)).await;
+        }
+    }
+
+    /// Lists the restore points.
+    pub async fn list(&self) -> Result<()> {
+        let points = self.points(&self.open().await?).await?;
+        points.iter().try_for_each(|point| self.shell.output.tell(&point_json(point), || point_text(point)))
+    }
+
+    /// Checks all points, and reads `percent` of their bytes.
+    pub async fn verify(&self, percent: u8) -> Result<()> {
+        let Verification { points, read, problems } =
+            self.open().await?.verify(percent).await.map_err(self.failed())?;
+        problems.iter().for_each(|problem| self.fail(self.place, problem));
+        let event = json!({ "status": "summary", "points": points, "read": read, "problems": problems.len() });
+        self.shell.output.tell(&event, || {
+            let (points, problems) = (count(points as u64, "restore point"), count(problems.len() as u64, "problem"));
+            format!("{points} checked, {} of objects read, {problems}", size(read))
+        })
+    }
+
+    /// Deletes the points that `keeps` does not keep.
+    pub async fn prune(&self, keeps: impl Fn(&[UnixMillis]) -> Vec<bool>, mode: Mode) -> Result<()> {
+        let repository = self.open().await?;
+        let pruning = repository.plan_pruning(keeps).await.map_err(self.failed())?;
+        if mode == Mode::Act {
+            repository.prune(&pruning).await.map_err(self.failed())?;
+        }
+        let (status, verb) = if mode == Mode::Act { ("success", "deleted") } else { ("would", "would delete") };
+        let event =
+            json!({ "status": status, "removed": pruning.removed, "kept": pruning.kept, "freed": pruning.freed });
+        let removed = count(pruning.removed.len() as u64, "restore point");
+        self.shell
+            .output
+            .tell(&event, || format!("{verb} {removed} and {}; {} kept", size(pruning.freed), pruning.kept))
+    }
+
+    /// Restores buckets, or all that a point has.
+    pub async fn restore(&self, options: &RecoveryOptions) -> Result<()> {
+        if options.into.is_some() && options.buckets.len() != 1 {
+            return Err(Error::Usage("--into takes one bucket"));
+        }
+        let (repository, service) = (self.open().await?, self.shell.services.main()?);
+        let point = self.choose(self.points(&repository).await?, options)?;
+        let (number, taken) = (point.number, moment(UnixMillis(point.taken)));
+        self.shell.output.notice(&format!("restoring point {number} of {taken} to {}", service.endpoint()));
+        if 0 < point.failed {
+            self.fail(self.place, "the run that made this point could not read everything");
+        }
+        if options.buckets.is_empty() && point.has_identities() {
+            let event = json!({ "status": "success", "identities": true });
+            match repository.restore_identities(&point, &service).await {
+                Ok(()) => self.shell.output.tell(&event, || "restored the identities".to_owned())?,
+                Err(error) => self.fail("the identities", &error.to_string()),
+            }
+        }
+        let rules = if options.keeps_lifecycle { LifecycleRules::Kept } else { LifecycleRules::Disabled };
+        let target = if options.into.is_some() { Target::Copy } else { Target::Original(rules) };
+        for (name, saved) in
+            point.buckets.iter().filter(|(name, _)| options.buckets.is_empty() || options.buckets.contains(name))
+        {
+            let bucket = Peer { service: service.clone(), bucket: options.into.as_ref().unwrap_or(name).clone() };
+            match repository.restore(saved, &bucket, target).await {
+                Ok(restored) => self.tell_restored(&bucket.bucket, saved, restored)?,
+                Err(error) => self.fail(&bucket.bucket, &error.to_string()),
+            }
+        }
+        if target == Target::Original(LifecycleRules::Disabled) {
+            self.shell.output.notice("lifecycle rules of restored buckets are disabled");
+        }
+        Ok(())
+    }
+
+    /// The newest point up to `--at` that has the buckets. Without any, one of everything comes before others.
+    fn choose(&self, mut points: Vec<Point>, RecoveryOptions { buckets, at, .. }: &RecoveryOptions) -> Result<Point> {
+        if let Some(number) = at.as_ref().and_then(|at| at.parse::<u64>().ok()) {
+            points.retain(|point| point.number == number);
+        } else if let Some(at) = at {
+            let time = read_time(at).or_else(|| read_time(&format!("{at} 23:59:59")));
+            let time = time.ok_or(Error::Usage(
+                "--at takes the number of a point, a day, or a time such as \"2026-12-18 14:55\"",
+            ))?;
+            points.retain(|point| point.taken / 1000 <= time.0 / 1000);
+        }
+        points.retain(|point| buckets.iter().all(|bucket| point.buckets.contains_key(bucket)));
+        let message = "there is no such restore point: `stonecrop backup list` shows them".to_owned();
+        let newest = points.into_iter().max_by_key(|point| buckets.is_empty() && point.selection.is_empty());
+        newest.ok_or_else(|| Error::Refused { place: self.place.to_owned(), message })
+    }
+
+    fn tell_restored(&self, bucket: &str, SavedBucket { digest, .. }: &SavedBucket, restored: Restored) -> Result<()> {
+        let (status, verb) = match restored {
+            Restored::Proven => ("success", "restored"),
+            Restored::AlreadyThere => ("unchanged", "found"),
+            Restored::Incomplete(failures) => {
+                self.tell_failures(&format!("{bucket}/"), &failures);
+                self.fail(
+                    bucket,
+                    "it is incomplete, and read-only: restore again, or `stonecrop replicate promote` it",
+                );
+                return Ok(());
+            }
+        };
+        let event = json!({ "status": status, "bucket": bucket, "digest": digest.digest });
+        self.shell
+            .output
+            .tell(&event, || format!("{verb} {bucket}: {}, digest {:.16}, proven", contents(digest), digest.digest))
+    }
+
+    fn tell_failures(&self, prefix: &str, Failures { count, named }: &Failures) {
+        named.iter().for_each(|(key, reason)| self.fail(&format!("{prefix}{key}"), reason));
+        if let more @ 1.. = count - named.len() as u64 {
+            self.fail(self.place, &format!("{more} more have failed"));
+        }
+    }
+
+    async fn points(&self, repository: &Repository) -> Result<Vec<Point>> {
+        let points = repository.points().await.map_err(self.failed())?;
+        points.damaged.iter().for_each(|error| self.fail(self.place, &error.to_string()));
+        Ok(points.intact)
+    }
+
+    async fn open(&self) -> Result<Repository> {
+        let key = Key::read(self.key_file).map_err(self.failed())?;
+        Repository::open(&self.shell.env, self.storage()?, &key).await.map_err(self.failed())
+    }
+
+    fn storage(&self) -> Result<Storage> {
+        match Place::parse(&self.shell.services, self.place)? {
+            Place::Local(_) if self.place.is_empty() || self.place.contains("://") => {
+                Err(Error::Usage("a repository is a directory, s3://BUCKET/FOLDER or ALIAS/BUCKET/FOLDER"))
+            }
+            Place::Local(path) => Ok(Storage::Directory(self.shell.env.clone(), path)),
+            Place::Remote(remote) => {
+                let folder = remote.in_bucket()?.as_folder();
+                Ok(Storage::Bucket(folder.service, folder.bucket, folder.key))
+            }
+        }
+    }
+
+    fn fail(&self, place: &str, message: &str) {
+        self.shell.fail(&Error::Refused { place: place.to_owned(), message: message.to_owned() });
+    }
+
+    fn failed(&self) -> impl FnOnce(backup::Error) -> Error {
+        |error| {
+            let place = if matches!(error, backup::Error::Cluster(_)) { "the cluster" } else { self.place };
+            Error::Refused { place: place.to_owned(), message: error.to_string() }
+        }
+    }
+}
+
+fn point_json(point: &Point) -> Value {
+    let bucket = |(name, saved): (&String, &SavedBucket)| {
+        let mut value = json!(saved.digest);
+        value["taken"] = iso_8601(UnixMillis(saved.taken)).into();
+        (name.clone(), value)
+    };
+    let (taken, buckets) =
+        (iso_8601(UnixMillis(point.taken)), Value::Object(point.buckets.iter().map(bucket).collect()));
+    json!({ "point": point.number, "taken": taken, "identities": point.has_identities(), "failed": point.failed, "buckets": buckets })
+}
+
+fn point_text(point: &Point) -> String {
+    let mut text = format!("point {}  {}", point.number, moment(UnixMillis(point.taken)));
+    text.push_str(if point.has_identities() { "  all buckets and identities" } else { "" });
+    text.extend((0 < point.failed).then(|| format!("  INCOMPLETE: {}", count(point.failed, "failure"))));
+    for (name, SavedBucket { taken, digest, .. }) in &point.buckets {
+        text.push_str(&format!("\n  {:.16}  {}  {}", digest.digest, printable(name), contents(digest)));
+        text.extend((*taken != point.taken).then(|| format!(", as of {}", moment(UnixMillis(*taken)))));
+    }
+    text
+}

@@ -1,0 +1,236 @@
+//! [`Replication`]: `site`, `replicate` and `digest`.
+
+use std::time::Duration;
+
+use canonical::protocol::{Hold, Receive};
+use canonical::{Digest, Span};
+use http::Method;
+use peer::Peer;
+use s3_wire::sites::{NewSite, ReplicationStatus, SiteEntry, SiteOptions, TargetState, TargetStatus};
+use s3_wire::uri::encode;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use crate::past::{ask, shown_time};
+use crate::place::Remote;
+use crate::text::{count, printable, size};
+use crate::{Consent, Error, Result, Shell, alias};
+
+const LOOK_PERIOD: Duration = Duration::from_millis(500);
+/// How long the snapshot of a `digest` stays if the command is killed.
+const DIGEST_HOLD_TIME: Duration = Duration::from_secs(24 * 3600);
+
+/// The commands for sites.
+pub struct Replication<'a>(&'a Shell);
+
+/// How a bucket is replicated.
+#[derive(Clone, Debug)]
+pub struct ReplicateOptions {
+    /// The bucket at the site, if it has another name.
+    pub to: Option<String>,
+    /// Whether what is deleted here stays there.
+    pub keeps_deleted: bool,
+    /// Set to take over a bucket that has other objects.
+    pub overwrite: Option<Consent>,
+}
+
+impl Shell {
+    /// The commands for sites.
+    pub fn replication(&self) -> Replication<'_> {
+        Replication(self)
+    }
+}
+
+#[expect(clippy::missing_errors_doc, reason = "all fail alike: as a name is wrong, or the service refuses")]
+impl Replication<'_> {
+    /// Adds a site. Its address may be an alias; keys that are not known are asked for.
+    pub async fn add_site(&self, name: String, mut options: SiteOptions, access_key: Option<String>) -> Result<()> {
+        let mut keys = None;
+        if !options.url.contains("://") {
+            let usage = Error::Usage("a site is http(s)://HOST:PORT, or an alias");
+            let (alias, _) = self.0.services.aliases()?.remove(&options.url).ok_or(usage)?;
+            (options.url, options.region) = (alias.url, alias.region.unwrap_or(options.region));
+            keys = alias.keys.filter(|keys| access_key.is_none() && keys.session_token.is_none());
+        }
+        let read = |what| alias::ask(what).map_err(|_| Error::Usage("the keys of a site are read from standard input"));
+        let (access_key, secret_key) = match keys {
+            Some(keys) => (keys.access_key, keys.secret_key),
+            None => (access_key.map_or_else(|| read("Access key of the site"), Ok)?, read("Secret key of the site")?),
+        };
+        let body = serde_json::to_vec(&NewSite { name, access_key, secret_key, options }).expect("plain values encode");
+        self.tell_site(&self.ask_sites(Method::POST, "", body).await?)
+    }
+
+    /// Lists the sites, each as it answers now.
+    pub async fn list_sites(&self) -> Result<()> {
+        self.ask_sites::<Vec<_>>(Method::GET, "", Vec::new()).await?.iter().try_for_each(|site| self.tell_site(site))
+    }
+
+    /// Forgets a site.
+    pub async fn remove_site(&self, name: &str) -> Result<()> {
+        self.ask_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
+        self.0.output.tell(&json!({ "status": "success", "site": name }), || format!("removed the site {name}"))
+    }
+
+    /// Has a bucket replicated.
+    pub async fn start(&self, bucket: &str, site: &str, options: ReplicateOptions) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        let (name, to) = (&bucket.bucket, options.to.unwrap_or_else(|| bucket.bucket.clone()));
+        let mut parameters = vec![("site", site.to_owned()), ("to", to.clone())];
+        parameters.extend(options.keeps_deleted.then(|| ("keep-deleted", String::new())));
+        if let Some(consent) = options.overwrite {
+            consent.confirm(&format!("Replace what {site}/{to} holds with what {name} holds?"))?;
+            parameters.push(("overwrite", String::new()));
+        }
+        ask::<()>(&bucket, Method::POST, "replication", &parameters).await?;
+        self.0.output.tell(&json!({ "status": "success", "bucket": name, "site": site, "to": to }), || {
+            format!("{name} is being replicated to {site}/{to}: stonecrop replicate status {name}")
+        })
+    }
+
+    /// Ends that.
+    pub async fn stop(&self, bucket: &str, site: &str) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        ask::<()>(&bucket, Method::POST, "replication", &[("site", site.to_owned()), ("stop", String::new())]).await?;
+        self.0.output.tell(&json!({ "status": "success", "bucket": bucket.bucket, "site": site }), || {
+            format!("{} is no longer replicated to {site}, which keeps what it has", bucket.bucket)
+        })
+    }
+
+    /// Makes a replica writable.
+    pub async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        if peer_of(&bucket).describe().await.map_err(refused(&bucket))?.binding.is_some() {
+            consent.confirm(&format!("Make {} writable, and take no more from its source?", bucket.shown()))?;
+            peer_of(&bucket).order(&Receive::Promote).await.map_err(refused(&bucket))?;
+        }
+        let event = json!({ "status": "success", "bucket": bucket.bucket });
+        self.0.output.tell(&event, || format!("{} is an ordinary bucket", bucket.shown()))
+    }
+
+    /// Tells how replication stands, once all targets have everything or `patience` is over. Returns whether they have.
+    pub async fn status(&self, bucket: &str, patience: Duration) -> Result<bool> {
+        let (bucket, clock) = (self.0.past().bucket_named(bucket)?, &self.0.env.clock);
+        let deadline = clock.monotonic().saturating_add(patience);
+        loop {
+            let status: ReplicationStatus = ask(&bucket, Method::GET, "replication", &[]).await?;
+            let mut states = status.targets.iter().map(|target| target.state);
+            let is_busy = states.clone().any(|state| matches!(state, TargetState::Behind | TargetState::Failing));
+            if !is_busy || deadline <= clock.monotonic() {
+                self.0.output.tell(&status, || status_text(&bucket.bucket, &status))?;
+                let is_whole = states.all(|state| matches!(state, TargetState::Proven | TargetState::Compared));
+                return Ok(is_whole && !status.targets.is_empty());
+            }
+            clock.sleep(LOOK_PERIOD).await;
+        }
+    }
+
+    /// Tells the digest of a bucket or a snapshot.
+    pub async fn digest(&self, bucket: &str) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        let digest = self.digest_of(peer_of(&bucket)).await.map_err(refused(&bucket))?;
+        let text = || format!("{}  {}  {}", digest.digest, bucket.bucket, contents(&digest));
+        self.0.output.tell(&digest, text)
+    }
+
+    async fn digest_of(&self, peer: Peer) -> peer::Result<Digest> {
+        let all_of = |snapshot| Span { to: Some(snapshot), ..Span::default() };
+        if let Some((bucket, snapshot)) = peer.bucket.rsplit_once("--at-") {
+            return Ok(Peer { bucket: bucket.to_owned(), ..peer.clone() }
+                .sum(all_of(snapshot.to_owned()))
+                .await?
+                .digest());
+        }
+        // A sum takes several requests, which must all see one state.
+        let hold = Hold::new((self.0.env.random_u128() >> 64) as u64, 0);
+        peer.hold(hold, DIGEST_HOLD_TIME).await?;
+        let sum = peer.sum(all_of(hold.name())).await;
+        peer.release(hold.holder, None).await?;
+        Ok(sum?.digest())
+    }
+
+    async fn ask_sites<T: DeserializeOwned>(&self, method: Method, more: &str, body: Vec<u8>) -> Result<T> {
+        let service = Remote::parse(&self.0.services, "s3://")?;
+        let answer = service.service.administer(method, &format!("/?stonecrop-sites{more}"), body).await;
+        let answer = answer.map_err(service.error())?;
+        serde_json::from_slice(if answer.is_empty() { b"null" } else { &answer }).map_err(|_| Error::Refused {
+            place: service.service.endpoint().to_string(),
+            message: "this service has no sites".to_owned(),
+        })
+    }
+
+    fn tell_site(&self, site: &SiteEntry) -> Result<()> {
+        let SiteEntry { name, options, error } = site;
+        self.0.output.tell(site, || {
+            let kind = if options.plain { "plain S3: current objects only" } else { "Stonecrop" };
+            let mut text = format!("{name}  {}  {kind}, every {} s", options.url, options.every_seconds);
+            for limit in &options.limits {
+                let time = |minute: u16| format!("{:02}:{:02}", minute / 60, minute % 60);
+                let hours = limit.minutes.map(|(from, until)| format!(" {}-{} UTC", time(from), time(until)));
+                text.push_str(&format!(", {}/s{}", size(limit.rate), hours.unwrap_or_default()));
+            }
+            text.push_str(if options.identities && error.is_none() { ", has all identities" } else { "" });
+            printable(&text).into_owned()
+        })?;
+        error.iter().for_each(|error| self.0.fail(&Error::Refused { place: name.clone(), message: error.clone() }));
+        Ok(())
+    }
+}
+
+/// How many versions and bytes a digest covers.
+pub(crate) fn contents(Digest { versions, bytes, skipped, .. }: &Digest) -> String {
+    let without = (0 < *skipped).then(|| format!(", without {} under customers' keys", count(*skipped, "version")));
+    format!("{}, {}{}", count(*versions, "version"), size(*bytes), without.unwrap_or_default())
+}
+
+fn peer_of(bucket: &Remote) -> Peer {
+    Peer { service: bucket.service.clone(), bucket: bucket.bucket.clone() }
+}
+
+fn refused(bucket: &Remote) -> impl FnOnce(peer::Error) -> Error {
+    move |error| Error::Refused { place: bucket.shown(), message: error.to_string() }
+}
+
+fn status_text(bucket: &str, ReplicationStatus { replica, targets }: &ReplicationStatus) -> String {
+    let mut lines =
+        Vec::from_iter(replica.then(|| format!("{bucket} is a read-only replica; its source knows how it stands")));
+    lines.extend((targets.is_empty() && !replica).then(|| format!("{bucket} is not replicated")));
+    lines.extend(targets.iter().flat_map(|target| target_lines(bucket, target)));
+    lines.iter().map(|line| printable(line)).collect::<Vec<_>>().join("\n")
+}
+
+fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
+    let TargetStatus { site, bucket: to, pending, .. } = target;
+    let state = match target.state {
+        TargetState::Proven if target.exact => "the same, proven",
+        TargetState::Proven => "has all that the rules select, proven",
+        TargetState::Compared => "has acknowledged all current objects, compared",
+        TargetState::Incomplete => "has all but the versions under customers' keys",
+        TargetState::Behind => "behind",
+        TargetState::Failing => "failing",
+        TargetState::Disabled => "disabled",
+    };
+    let mut lines = vec![format!("{bucket} -> {site}/{to}: {state}")];
+    if let Some(last) = &target.last {
+        let digest =
+            Digest { digest: last.digest.clone(), versions: last.versions, bytes: last.bytes, skipped: last.skipped };
+        let (taken, checked) = (shown_time(&last.taken), shown_time(&last.checked));
+        lines.push(format!(
+            "  source at {taken}: {}, digest {:.16}; arrived {checked}",
+            contents(&digest),
+            digest.digest
+        ));
+    }
+    if 0 < pending.versions {
+        let (more, versions) = (if pending.more { "more than " } else { "" }, count(pending.versions, "version"));
+        lines.push(format!(
+            "  to send or prove: {more}{versions}, {}; held for it: {}",
+            size(pending.bytes),
+            size(pending.held)
+        ));
+    }
+    lines.extend(target.error.iter().map(|error| format!("  {error}")));
+    lines.extend((0 < target.failed).then(|| format!("  {} failed:", count(target.failed, "version"))));
+    lines.extend(target.failures.iter().map(|(key, reason)| format!("    {key}: {reason}")));
+    lines
+}
