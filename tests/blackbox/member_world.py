@@ -12,6 +12,7 @@ from botocore.exceptions import ClientError
 
 from members import inside
 from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from two_sites import add_site, commands
 
 EVERYBODY = "http://acs.amazonaws.com/groups/global/AllUsers"
 # What differs between two answers to the same request.
@@ -153,6 +154,13 @@ class World:
         self.s3.put_bucket_policy(Bucket=name, Policy=json.dumps({"Version": "2012-10-17", "Statement": [service]}))
         return name
 
+    def replicated(self, bucket):
+        """A rule that `bucket` can have. Its site is this server."""
+        if not (self.server.root / "user").exists():
+            add_site(commands(self.server.root / "user", self.server.endpoint), "own", self.server.endpoint)
+        self.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+        return {"Status": "Disabled", "Filter": {"Prefix": "a"}, "Destination": {"Bucket": "arn:aws:s3:::copy"}}
+
     def annotated(self):
         named = self.fresh()
         self.s3.put_object_annotation(**named, AnnotationName="note", AnnotationPayload=b"text")
@@ -219,6 +227,7 @@ BODIES = {
     "PutBucketLogging": lambda world, _: {"LoggingEnabled": {"TargetBucket": world.logs(), "TargetPrefix": "log/", "TargetGrants": [GRANT], "TargetObjectKeyFormat": {"PartitionedPrefix": {"PartitionDateSource": "EventTime"}}}},
     "PutBucketOwnershipControls": lambda *_: {"Rules": [{"ObjectOwnership": "ObjectWriter"}]},
     "PutBucketPolicy": lambda _, bucket: json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObjectTorrent", "Resource": f"arn:aws:s3:::{bucket}/*"}]}),
+    "PutBucketReplication": lambda world, bucket: {"Role": "role", "Rules": [world.replicated(bucket)]},
     "PutBucketRequestPayment": lambda *_: {"Payer": "Requester"},
     "PutBucketTagging": lambda *_: {"TagSet": [{"Key": "a", "Value": "b"}]},
     "PutBucketVersioning": lambda *_: {"Status": "Enabled"},
@@ -240,7 +249,7 @@ LOOKS = {
     "PutPublicAccessBlock": ("GetPublicAccessBlock",),
     **{f"PutBucket{name}": (f"GetBucket{name}",) for name in (
         "Abac", "AccelerateConfiguration", "Acl", "Cors", "DefaultStorageClass", "Encryption", "LifecycleConfiguration", "Logging", "OwnershipControls", "Policy",
-        "RequestPayment", "Tagging", "Versioning", "Website",
+        "Replication", "RequestPayment", "Tagging", "Versioning", "Website",
     )},
 }  # fmt: skip
 MD5 = base64.b64encode(bytes(16)).decode()

@@ -214,7 +214,7 @@ def test_broken_http_never_gets_a_500(server, raw):
         ("GET", "/{bucket}?policy", 404, "NoSuchBucketPolicy"),
         ("PUT", "/{bucket}?policy", 400, "MalformedPolicy"),
         ("PUT", "/{bucket}?tagging", 400, "MalformedXML"),
-        ("PUT", "/{bucket}?replication", 501, "NotImplemented"),
+        ("PUT", "/{bucket}?replication", 400, "MalformedXML"),
     ],
 )
 def test_arguments_and_unknown_operations(server, bucket, method, path, status, code):
