@@ -15,6 +15,7 @@ pub mod events;
 pub mod fuzzing;
 pub mod past;
 pub mod replica;
+pub mod sites;
 pub mod timestamp;
 pub mod uri;
 pub mod xml;

@@ -13,6 +13,7 @@
 //! `ObjectSettings` (`object_settings`) and `Past` (`past`). They read and change records through `metadata`; bytes
 //! pass through `body_store`. `Shadows` (`shadow`) has what a bucket lacks brought from an old store.
 //! `Events` (`events`) reads and trims the queues of notifications and change feeds.
+//! `Records` (`records`) reads and writes versions for sites and backups.
 //!
 //! Invariants: an acknowledged object is durable on at least `k + ⌈m/2⌉` disks; a body is byte-identical to one
 //! committed version or it ends in an error; memory grows with stripes in flight, never with object size; a shard
@@ -24,6 +25,7 @@ pub mod bucket;
 pub mod complete_upload;
 pub mod copy;
 pub mod delete;
+pub mod documents;
 pub mod events;
 pub mod get;
 pub mod get_part;
@@ -33,6 +35,7 @@ pub mod object;
 pub mod object_settings;
 pub mod past;
 pub mod put;
+pub mod records;
 pub mod rename;
 pub mod shadow;
 pub mod upload;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::draft::{Decision, Draft};
 use super::queue;
-use crate::command::{Command, ObjectDetail, ReplicaWrite, Transfer};
+use crate::command::{Command, ObjectDetail, ReceiveVersion, Received, ReplicaWrite, Transfer};
 use crate::keys;
 use crate::record::{
     BucketRecord, Consumers, Current, Event, EventKind, EventObject, EventSource, ObjectRecord, PartRecord, Position,
@@ -40,6 +40,33 @@ pub(super) fn hidden(draft: &mut Draft<'_>, key: &str, marker: VersionName) {
 /// A version or delete marker is removed.
 pub(super) fn removed(draft: &mut Draft<'_>, key: &str, version: VersionName, current: impl FnOnce() -> Current) {
     note(draft, || new(EventKind::Delete, key, EventObject::named(version), current()));
+}
+
+/// A replica gets or loses a version, which need not be the newest.
+pub(super) fn received(draft: &mut Draft<'_>, command: &ReceiveVersion, current: Current) {
+    note(draft, || {
+        let (kind, object) = match &command.received {
+            Received::Object(object) => {
+                (EventKind::Put, EventObject::of(&ObjectRecord { version: command.name.id(), ..object.record.clone() }))
+            }
+            Received::Marker(_) => (EventKind::Marker, EventObject::named(command.name)),
+            Received::Nothing => (EventKind::Delete, EventObject::named(command.name)),
+        };
+        new(kind, &command.key, object, current)
+    });
+}
+
+/// A replica gets other details for a version that it has.
+pub(super) fn amended(draft: &mut Draft<'_>, key: &str, old: &ObjectRecord, object: &ObjectRecord) {
+    let details = [
+        (old.tags != object.tags, of_tags(object)),
+        (old.acl != object.acl, EventKind::PutAcl),
+        (old.lock.retention != object.lock.retention, EventKind::PutRetention),
+        (old.lock.hold != object.lock.hold, EventKind::PutLegalHold),
+    ];
+    for (_, kind) in details.into_iter().filter(|(differs, _)| *differs) {
+        note(draft, || new(kind, key, EventObject::of(object), Current::Unchanged));
+    }
 }
 
 /// A detail of `object` was set.

@@ -62,6 +62,7 @@ pub(super) fn enter(
         quota: None,
         lifecycle: None,
         has_consumers: false,
+        binding: None,
         copied: None,
         snapshot_of: Some(command.bucket),
         origin: bucket.origin.or(Some(command.bucket)),

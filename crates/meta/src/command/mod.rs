@@ -8,6 +8,7 @@ mod copy;
 mod event;
 mod internal;
 mod object;
+mod receive;
 mod replica;
 mod snapshot;
 mod upload;
@@ -35,6 +36,7 @@ pub use self::object::{
     AppendObject, DeleteObject, DeleteVersion, EtagCondition, ObjectBase, ObjectDetail, Precondition, PutObject,
     RenameCondition, RenameObject, SetObjectDetail, StripeBody,
 };
+pub use self::receive::{BindBucket, ReceiveVersion, Received, ReceivedObject};
 pub use self::replica::{DrainShadow, Fill, PutReplica, Replica, ReplicaWrite, SetShadow};
 pub use self::snapshot::{
     DropReason, DropSnapshot, EndWalk, FORK_BASE, ForkBucket, GatherManifests, RestoreBucket, RetireUnnamed,
@@ -150,6 +152,10 @@ pub enum Command {
     Queue(QueueCommand),
     /// Answers as the command within it does.
     Caused(Box<Caused>),
+    /// Answers [`Reply::Done`](crate::Reply::Done).
+    BindBucket(BindBucket),
+    /// Answers an empty [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), which can be remembered.
+    ReceiveVersion(Box<ReceiveVersion>),
 }
 
 impl Command {
@@ -163,6 +169,7 @@ impl Command {
             Self::SetObjectDetail(_) | Self::StripeBody(_) | Self::AppendObject(_) | Self::RenameObject(_) => true,
             Self::PutAnnotation(_) | Self::PutAnnotated(_) | Self::TakeSnapshot(_) => true,
             Self::ForkBucket(_) | Self::CopyObject(_) | Self::CopyPart(_) => true,
+            Self::ReceiveVersion(command) => matches!(command.received, Received::Object(_)),
             Self::CopyKey(command) => command.source.is_some(),
             Self::SetLifecycle(command) => command.lifecycle.is_some(),
             Self::PutReplica(command) => matches!(command.write, ReplicaWrite::Put(_)),
@@ -178,6 +185,7 @@ impl Command {
             // Whoever reads it must be able to go on at the new level.
             Self::RaiseLevel(command) => command.to.max(2),
             Self::Queue(_) | Self::Caused(_) => level::EVENTS,
+            Self::BindBucket(_) | Self::ReceiveVersion(_) => level::SITES,
             Self::CopyPart(_) => level::SHARED_PARTS,
             Self::PutReplica(_) | Self::SetShadow(_) | Self::DrainShadow(_) => level::REPLICAS,
             Self::TakeSnapshot(_)
@@ -256,6 +264,7 @@ impl Command {
             | Self::PutAnnotation(_)
             | Self::DeleteAnnotation(_)
             | Self::PutAnnotated(_)
+            | Self::ReceiveVersion(_)
             | Self::PutReplica(_)
             | Self::DrainShadow(_)
             | Self::RaiseLevel(_)
@@ -285,6 +294,7 @@ impl Command {
             | Self::SetBucketLock(_)
             | Self::SetLifecycle(_)
             | Self::SetShadow(_)
+            | Self::BindBucket(_)
             | Self::SetBucketQuota(_)
             | Self::SetSnapshot(_)
             // Another snapshot or bucket may have the name meanwhile.

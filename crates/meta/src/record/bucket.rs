@@ -5,7 +5,7 @@ use std::num::NonZeroU8;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{BucketLock, Hlc, Quota, Record, UnknownFields};
+use super::{Binding, BucketLock, Hlc, Quota, Record, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
 use crate::view::BucketId;
@@ -43,6 +43,8 @@ pub struct BucketRecord {
     /// The bucket that it descends from by snapshots and forks, which may be gone; `None` if it was created empty.
     /// Buckets of one origin are *relatives*.
     pub origin: Option<BucketId>,
+    /// The source that alone changes its versions; `None` for an ordinary bucket.
+    pub binding: Option<Binding>,
     /// Fields that newer software wrote.
     pub unknown: UnknownFields,
 }
@@ -68,6 +70,7 @@ const SNAPSHOT_OF: u8 = 10;
 const ORIGIN: u8 = 11;
 const SHADOW: u8 = 20;
 const HAS_CONSUMERS: u8 = 21;
+const BINDING: u8 = 24;
 
 impl Record for BucketRecord {
     const KIND: u8 = 0x02;
@@ -88,6 +91,7 @@ impl Record for BucketRecord {
         fields.option(ORIGIN, self.origin.as_ref().map(|bucket| &bucket.0));
         fields.option(SHADOW, self.shadow.as_ref());
         fields.flag(HAS_CONSUMERS, self.has_consumers);
+        fields.option(BINDING, self.binding.as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -110,6 +114,7 @@ impl Record for BucketRecord {
         let origin = fields.option(ORIGIN)?.map(BucketId);
         let shadow = fields.option(SHADOW)?;
         let has_consumers = fields.flag(HAS_CONSUMERS)?;
+        let binding = fields.option(BINDING)?;
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             name,
@@ -126,6 +131,7 @@ impl Record for BucketRecord {
             copied,
             snapshot_of,
             origin,
+            binding,
             unknown,
         })
     }

@@ -358,6 +358,7 @@ fn golden_records() {
         lock: None,
         quota: None,
         lifecycle: None,
+        binding: None,
         shadow: None,
         has_consumers: false,
         copied: None,

@@ -219,40 +219,17 @@ pub(super) async fn remove<D: Document>(frontend: &Frontend, access: &BucketAcce
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-/// What a bucket without a configuration answers.
-#[derive(Clone, Copy)]
-enum Unset {
-    /// This error.
-    Error(ErrorCode),
-    /// A document with this root and one element of this name and text.
-    Fixed(&'static str, &'static str, &'static str),
-}
-
-/// Answers that the configuration is not there. Of those that have ids, none is: who names one is told so.
+/// Lists the configurations of a kind that cannot be set: none. Who names one is told so.
 pub(super) async fn get_unset(_: &Frontend, request: Request) -> Result<Response> {
-    let names_one = matches!(unset(request.operation), Some(Unset::Fixed(..))) && request.query.has("id");
-    if names_one {
+    if request.query.has("id") {
         return Err(ErrorCode::NoSuchConfiguration.into());
     }
-    match unset(request.operation) {
-        None => Err(ErrorCode::NotImplemented.into()),
-        Some(Unset::Error(code)) => Err(code.into()),
-        Some(Unset::Fixed(root, name, text)) => {
-            let mut document = Writer::new(root);
-            document.text(name, text);
-            Ok(response::xml(document))
-        }
-    }
-}
-
-fn unset(operation: Operation) -> Option<Unset> {
-    use Operation as O;
-    let listing = |root| Unset::Fixed(root, "IsTruncated", "false");
-    Some(match operation {
-        O::ListBucketAnalyticsConfigurations => listing("ListBucketAnalyticsConfigurationResult"),
-        O::ListBucketIntelligentTieringConfigurations => listing("ListBucketIntelligentTieringConfigurationsOutput"),
-        O::ListBucketMetricsConfigurations => listing("ListMetricsConfigurationsResult"),
-        O::GetBucketReplication => Unset::Error(ErrorCode::ReplicationConfigurationNotFound),
-        _ => return None,
-    })
+    let mut document = Writer::new(match request.operation {
+        Operation::ListBucketAnalyticsConfigurations => "ListBucketAnalyticsConfigurationResult",
+        Operation::ListBucketIntelligentTieringConfigurations => "ListBucketIntelligentTieringConfigurationsOutput",
+        Operation::ListBucketMetricsConfigurations => "ListMetricsConfigurationsResult",
+        _ => return Err(ErrorCode::NotImplemented.into()),
+    });
+    document.text("IsTruncated", "false");
+    Ok(response::xml(document))
 }

@@ -35,6 +35,9 @@ pub(crate) use shell::{
     AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
     RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
+pub(crate) use shell::{
+    BackupCommand, DigestArguments, In, ReplicateArguments, ReplicateCommand, Repository, SiteCommand,
+};
 pub(crate) use targets::NotifyAction;
 
 use crate::config;
@@ -83,6 +86,16 @@ pub(crate) enum Command {
     Bench(Box<BenchArguments>),
     #[command(flatten)]
     Shell(Box<ShellCommand>),
+    /// Name other stores that buckets are replicated to.
+    #[command(subcommand)]
+    Site(Box<SiteCommand>),
+    /// Keep a copy of a bucket at a site, and tell how it stands.
+    Replicate(Box<ReplicateArguments>),
+    /// Print a hash of all versions of a bucket. Replicas and restored backups have the same.
+    Digest(Box<With<DigestArguments>>),
+    /// Save buckets and identities into a directory or any S3 service, and restore them.
+    #[command(subcommand)]
+    Backup(Box<BackupCommand>),
     /// Free the space that only deleted snapshots took, now and not within minutes.
     Reclaim(admin::ReclaimArguments),
     /// Print what a shell needs to complete commands and flags.

@@ -19,6 +19,7 @@ use s3_wire::timestamp;
 use serde::de::DeserializeOwned;
 
 pub use self::restore::RestoreOptions;
+pub(crate) use self::restore::read_time;
 use crate::place::{Place, Remote};
 use crate::services::Services;
 use crate::text::{moment, printable};
@@ -59,7 +60,7 @@ impl Past {
         }
     }
 
-    fn bucket_named(&self, text: &str) -> Result<Remote> {
+    pub(crate) fn bucket_named(&self, text: &str) -> Result<Remote> {
         let bucket = self.keys_named(text)?;
         if bucket.key.is_empty() {
             Ok(bucket)
@@ -86,7 +87,7 @@ impl Past {
 
 impl Consent {
     /// Goes on only if the answer to `question` is yes.
-    fn confirm(self, question: &str) -> Result<()> {
+    pub(crate) fn confirm(self, question: &str) -> Result<()> {
         if self == Self::Given {
             return Ok(());
         }
@@ -101,7 +102,7 @@ impl Consent {
 }
 
 /// Sends the request `name` about a bucket, and reads its answer. An empty one is `()`.
-async fn ask<T: DeserializeOwned>(
+pub(crate) async fn ask<T: DeserializeOwned>(
     bucket: &Remote,
     method: Method,
     name: &str,
@@ -130,6 +131,6 @@ async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
 }
 
 /// A time of an answer as people read it.
-fn shown_time(time: &str) -> String {
+pub(crate) fn shown_time(time: &str) -> String {
     timestamp::parse_any(time).map(moment).unwrap_or_default()
 }

@@ -8,6 +8,7 @@ mod commands;
 mod event_commands;
 mod history;
 mod past_commands;
+mod peer_messages;
 mod replica_commands;
 mod replies;
 mod values;

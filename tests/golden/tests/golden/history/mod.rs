@@ -8,6 +8,7 @@ mod buckets;
 mod events;
 mod objects;
 mod past;
+mod received;
 mod replicas;
 mod upkeep;
 mod uploads;
