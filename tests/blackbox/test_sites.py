@@ -380,3 +380,37 @@ def test_what_a_replica_receives_is_in_its_change_feed(here, there):
     here.wait(bucket)
     told = [(change["event"], change["version"]) for change in feed(begin)["changes"]]
     assert told == [(name, version) for name in ("ObjectCreated:Put", "ObjectTagging:Put", "ObjectRemoved:Delete")]
+
+
+def test_sessions_are_no_operators_and_users_choose_no_other_target(here, tmp_path):
+    session, run = here.root.client("sts").get_session_token()["Credentials"], commands(tmp_path / "session", here.server.endpoint)
+    run.environment |= {"AWS_ACCESS_KEY_ID": session["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": session["SecretAccessKey"], "AWS_SESSION_TOKEN": session["SessionToken"]}
+    bucket = here.bucket()
+    run("site", "list", code=1)
+    run("replicate", bucket, "tokyo", "--to", "other", code=1)
+    run("replicate", bucket, "tokyo")
+
+
+def test_a_rule_for_a_prefix_does_not_delete_what_the_target_has_kept(here, there):
+    bucket = here.bucket({"in/key": b"1"}, is_versioned=True)
+    here.run("replicate", bucket, "tokyo", "--keep-deleted")
+    here.wait(bucket)
+    here.s3.delete_object(Bucket=bucket, Key="in/key", VersionId=versions(here.s3, bucket)[0]["VersionId"])
+    on = "<Status>Enabled</Status>"
+    rule = f"{on}<Priority>1</Priority><Filter><Prefix>in/</Prefix></Filter><Destination><Bucket>arn:aws:s3:::{bucket}</Bucket></Destination>"
+    rule += f"<DeleteMarkerReplication>{on}</DeleteMarkerReplication><DeleteReplication>{on}</DeleteReplication>"
+    document = f"<ReplicationConfiguration><Role></Role><Rule>{rule}</Rule></ReplicationConfiguration>"
+    # boto3 does not know MinIO's DeleteReplication.
+    s3 = here.server.client()
+    s3.meta.events.register_first("before-call.s3.PutBucketReplication", lambda params, **_: params.update(body=document.encode()))
+    s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": "", "Rules": []})
+    here.wait(bucket, "failing", saying="may have kept")
+    assert contents(there.s3, bucket) == {"in/key": b"1"}
+
+
+def test_a_default_retention_of_the_target_is_not_passed_over_in_silence(here, there):
+    bucket, rule = here.bucket({"key": b"1"}, is_versioned=True), {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}
+    there.s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    there.s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", "Rule": rule})
+    here.run("replicate", bucket, "tokyo")
+    here.wait(bucket, "failing", saying="default retention")

@@ -50,14 +50,16 @@ impl Caller {
         }
     }
 
-    /// Whether it is the root user of the cluster's own account.
+    /// Whether it is the root user of the cluster's own account, by a lasting key: a session must not get at the
+    /// secrets that sites and backups carry.
     pub(crate) fn is_operator(&self) -> bool {
-        self.principal.is_root() && self.account == Account::root()
+        let is_lasting = self.known.as_ref().is_some_and(|known| !known.is_temporary());
+        is_lasting && self.principal.is_root() && self.account == Account::root()
     }
 
     /// Refuses everybody else.
     pub(crate) fn require_operator(&self) -> Result<()> {
-        let message = "Only the root user of the cluster may do this.";
+        let message = "Only the root user of the cluster may do this, and not in a session.";
         if self.is_operator() { Ok(()) } else { Err(Error::with_message(ErrorCode::AccessDenied, message)) }
     }
 

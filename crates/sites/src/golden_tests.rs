@@ -33,7 +33,7 @@ fn golden_documents() {
         holder: 2,
         binding: Binding { source: 6, round: 8 },
         has_claimed: true,
-        has_kept: false,
+        kept_under: None,
         base: Some(Base { here, there, round: 7, taken: 400, checked: 500, sum: canonical::Sum::default() }),
         error: Some("error".into()),
         failures: Failures { count: 9, named: vec![("key".into(), "reason".into())] },

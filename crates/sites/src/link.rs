@@ -44,8 +44,8 @@ pub(crate) struct Link {
     pub(crate) binding: Binding,
     /// Whether the target has had a binding of this link.
     pub(crate) has_claimed: bool,
-    /// Whether the rules of the last round have let the target keep what the source lacks.
-    pub(crate) has_kept: bool,
+    /// The rules of the last round, if they have let the target keep what the source lacks.
+    pub(crate) kept_under: Option<String>,
     pub(crate) base: Option<Base>,
     /// Of the last round.
     pub(crate) error: Option<String>,
@@ -206,7 +206,7 @@ impl Sites {
             holder: binding.holder(),
             binding,
             has_claimed: false,
-            has_kept: false,
+            kept_under: None,
             base: None,
             error: None,
             failures: Failures::default(),

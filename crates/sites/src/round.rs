@@ -18,6 +18,8 @@ use crate::source::{Rules, Selection};
 use crate::stored::Stored;
 
 const DAY_MILLIS: u64 = 24 * 3_600_000;
+/// Rounds that a takeover skips: the source before may have counted some that the target has not heard of.
+const TAKEOVER_ROUNDS: u64 = 1 << 32;
 
 /// The bucket that a link leads to.
 pub(crate) struct Target {
@@ -62,7 +64,7 @@ impl Target {
             Some(found) if link.binding.round < found.round => {
                 Some("the target has newer data: this cluster was restored from an old copy, or another has taken over")
             }
-            Some(_) if link.has_kept && Rules::of(link)?.are_exact() => {
+            Some(_) if Rules::remove_kept(link)? => {
                 Some("the target may have kept what was deleted here, and would lose that")
             }
             None if link.has_claimed => Some("the target was promoted or replaced"),
@@ -199,7 +201,9 @@ impl Round<'_> {
         let (store, Target { peer, is_plain }, link) = (&self.sites.store, &self.target, &mut self.link.value);
         match found.binding.filter(|_| found.is_occupied) {
             // The objects there are known by this number.
-            Some(other) if *is_plain => link.binding = other,
+            Some(other) if *is_plain => {
+                link.binding = Binding { round: other.round.saturating_add(TAKEOVER_ROUNDS), ..other }
+            }
             // Should the claim fail, the target must still look occupied.
             Some(_) => link.binding.source = self.sites.env.random_u128(),
             None => link.has_claimed &= found.exists,
@@ -218,9 +222,10 @@ impl Round<'_> {
             peer.order(&Receive::Claim(claim)).await?;
         }
         let link = &mut self.link.value;
-        let claimed = (true, !Rules::of(link)?.are_exact(), Existing::Refuse, None);
-        if (link.has_claimed, link.has_kept, link.existing, link.error.clone()) != claimed {
-            (link.has_claimed, link.has_kept, link.existing, link.error) = claimed;
+        let kept_under = if Rules::of(link)?.are_exact() { None } else { link.configuration.clone() };
+        let claimed = (true, kept_under, Existing::Refuse, None);
+        if (link.has_claimed, link.kept_under.clone(), link.existing, link.error.clone()) != claimed {
+            (link.has_claimed, link.kept_under, link.existing, link.error) = claimed;
             self.link.save(store).await?;
         }
         Ok(())

@@ -42,6 +42,21 @@ impl Rules {
         self.of_key("").is_some() && self.0.iter().all(|rule| rule.sends_markers && rule.removes)
     }
 
+    /// Whether the rules of `link` remove versions of a key for which those of its last round did not.
+    pub(crate) fn remove_kept(link: &Link) -> crate::Result<bool> {
+        if link.kept_under.is_none() {
+            return Ok(false);
+        }
+        let before = Self::of(&Link { configuration: link.kept_under.clone(), ..link.clone() })?;
+        let now = Self::of(link)?;
+        // Every key is treated as the longest of these prefixes that it has.
+        Ok(now.0.iter().chain(&before.0).any(|rule| now.remove(&rule.prefix) && !before.remove(&rule.prefix)))
+    }
+
+    fn remove(&self, key: &str) -> bool {
+        self.of_key(key).is_some_and(|rule| rule.removes)
+    }
+
     pub(crate) fn of_key(&self, key: &str) -> Option<&ReplicationRule> {
         self.0.iter().filter(|rule| key.starts_with(&rule.prefix)).max_by_key(|rule| rule.priority)
     }
@@ -84,6 +99,6 @@ impl Source for Selection<'_> {
     }
 
     fn removes(&self, name: &Name) -> bool {
-        self.rules.of_key(&name.key).is_some_and(|rule| rule.removes)
+        self.rules.remove(&name.key)
     }
 }

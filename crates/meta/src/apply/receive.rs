@@ -14,8 +14,8 @@ use crate::keys;
 use crate::outcome::{InvalidManifest, ObjectDeleted, Refusal, Reply};
 use crate::query::{self, PlacedVersion};
 use crate::record::{
-    Body, BodyRecord, Current, EventObject, Governance, Hlc, MarkerRecord, ObjectRecord, RememberedReply, UnknownFields, VersionId,
-    VersionName, VersionRecord,
+    Body, BodyRecord, Current, EventObject, Governance, Hlc, MarkerRecord, ObjectRecord, RememberedReply,
+    UnknownFields, VersionId, VersionName, VersionRecord,
 };
 
 /// Places end here, in the year 6429: the log's clock follows them, and must never run out.
@@ -58,9 +58,9 @@ pub(super) fn receive(draft: &mut Draft<'_>, command: &ReceiveVersion) -> Decisi
     let candidate = |record, tree_key| Candidate { version: PlacedVersion { record, place }, tree_key };
     let new = match &command.received {
         Received::Object(new) if new.record.body == Body::Apart => {
-let old = old.ok_or(Refusal::NoSuchKey)?;
-let amended = amend(draft, &key, old.clone(), new)?;
-event::amended(draft, key.name, &old, &amended);
+            let old = old.ok_or(Refusal::NoSuchKey)?;
+            let amended = amend(draft, &key, old.clone(), new)?;
+            event::amended(draft, key.name, &old, &amended);
             Some(candidate(VersionRecord::Object(amended), old_key))
         }
         received => {

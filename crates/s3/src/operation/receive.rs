@@ -70,6 +70,11 @@ pub(super) async fn receive_version(frontend: &Frontend, request: Request) -> Re
 
 /// Taking a bucket over replaces all that it holds, and lifts what locks can be lifted.
 fn check_claim(frontend: &Frontend, request: &Request, claim: &Claim) -> Result<()> {
+    let has_default = request.found().lock.is_some_and(|lock| lock.default.is_some());
+    if has_default && claim.expected.is_none() && !claim.overwrites {
+        let message = "The target has a default retention, but a replica has only the retentions of its source.";
+        return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
+    }
     if !claim.overwrites || request.caller.is_operator() {
         return Ok(());
     }

@@ -28,6 +28,7 @@ pub(super) async fn put_bucket_replication(frontend: &Frontend, mut request: Req
         let message = "Versioning must be 'Enabled' on the bucket to apply a replication configuration";
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
     }
+    replication.rules.iter().try_for_each(|rule| check_target(&request, rule))?;
     frontend.sites.set_rules(request.found(), replication).await?;
     Ok(response::empty(StatusCode::OK))
 }
@@ -66,6 +67,7 @@ pub(super) async fn change_replication(frontend: &Frontend, request: Request) ->
     let (id, prefix) = (format!("{site}/{bucket}"), String::new());
     let rule =
         ReplicationRule { id, priority: 0, is_enabled: true, prefix, site, bucket, sends_markers: removes, removes };
+    check_target(&request, &rule)?;
     Box::pin(frontend.sites.start(request.found(), rule, existing)).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
@@ -99,4 +101,12 @@ fn check_uses_sites(frontend: &Frontend, request: &Request) -> Result<()> {
     }
     frontend.check_bucket(request, request.access(), Action::ExportBucket)?;
     frontend.check_reads_all(request, request.access())
+}
+
+/// No policy here says which buckets of the site a user may have.
+fn check_target(request: &Request, rule: &ReplicationRule) -> Result<()> {
+    if rule.bucket == request.bucket() || request.caller.is_operator() {
+        return Ok(());
+    }
+    Err(Error::with_message(ErrorCode::AccessDenied, "Only the root user may replicate to a bucket of another name."))
 }
