@@ -49,6 +49,8 @@ pub(crate) struct Output<'a> {
     pub(crate) bodies: Bodies,
     /// The last backup of each bucket, unless a file of it is missing.
     last: BTreeMap<String, SavedBucket>,
+    /// The same, whole or not: what a bucket keeps that cannot be read.
+    fallback: BTreeMap<String, SavedBucket>,
     failures: Failures,
 }
 
@@ -66,7 +68,12 @@ impl Repository {
         let hold = Hold::new(self.holder, self.env.random_u128());
         let point = output.point(cluster, &sources, hold, options).await;
         // Runs that fail must not pile up snapshots. Those that stay here go with the next run, or expire.
-        for source in sources.iter().filter(|_| !matches!(point, Err(Error::Overtaken | Error::Cluster(_)))) {
+        let releases = match &point {
+            Err(Error::Cluster(error)) => matches!(error, peer::Error::Request(client::Error::Refused { .. })),
+            Err(Error::Overtaken) => false,
+            _ => true,
+        };
+        for source in sources.iter().filter(|_| releases) {
             let newest = point.as_ref().map_or(&output.last, |point| &point.buckets).get(&source.bucket);
             drop(source.release(self.holder, newest.and_then(|saved| saved.hold)).await);
         }
@@ -85,7 +92,7 @@ impl Repository {
             }
         }
         if let Storage::Bucket(service, bucket, _) = &self.storage
-            && service.is_same(cluster)
+            && service.endpoint().to_string() == cluster.endpoint().to_string()
         {
             names.remove(bucket);
         }
@@ -97,12 +104,13 @@ impl<'a> Output<'a> {
     /// Builds only on what pruning keeps meanwhile: the newest points, and packs that are newer than all points.
     async fn open(repository: &'a Repository, points: &Points, options: &RunOptions) -> Result<Self> {
         let (generation, present) = (points.newest + 1, repository.storage.list(PackId::FOLDER).await?);
-        let (mut last, mut kept) = (BTreeMap::new(), BTreeSet::new());
+        let (mut last, mut fallback, mut kept) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
         for (name, saved) in points.heads().into_iter().flat_map(|point| &point.buckets) {
             let packs: BTreeSet<PackId> = match repository.read::<Index>(&saved.index).await {
                 Err(Error::Damaged { .. }) => continue,
                 index => index?.packs().collect(),
             };
+            fallback.entry(name.clone()).or_insert_with(|| saved.clone());
             if !options.is_full && packs.iter().all(|pack| present.contains_key(&pack.name())) {
                 last.entry(name.clone()).or_insert_with(|| saved.clone());
             }
@@ -114,7 +122,7 @@ impl<'a> Output<'a> {
         };
         let bodies = Bodies::load(repository, &files, usable).await?;
         let (data, pages) = (PackWriter::new(repository, generation), PackWriter::new(repository, generation));
-        Ok(Self { repository, generation, data, pages, bodies, last, failures: Failures::default() })
+        Ok(Self { repository, generation, data, pages, bodies, last, fallback, failures: Failures::default() })
     }
 
     async fn point(&mut self, cluster: &Service, sources: &[Peer], hold: Hold, options: &RunOptions) -> Result<Point> {
@@ -128,7 +136,7 @@ impl<'a> Output<'a> {
         for source in sources {
             let saved = if held.contains(&source.bucket) { self.bucket(source, hold, taken).await? } else { None };
             // Otherwise pruning would take the last backup of a bucket that cannot be read.
-            let saved = saved.or_else(|| self.last.get(&source.bucket).cloned());
+            let saved = saved.or_else(|| self.fallback.get(&source.bucket).cloned());
             point.buckets.extend(saved.map(|saved| (source.bucket.clone(), saved)));
         }
         point.failed = self.failures.count;
