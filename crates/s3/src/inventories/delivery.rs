@@ -46,6 +46,9 @@ pub(super) async fn deliver(
     began: UnixMillis,
 ) -> Result<()> {
     let source = frontend.bucket_access(&bucket.name).await?;
+    if source.bucket.id != bucket.id {
+        return Err(ErrorCode::NoSuchBucket.into());
+    }
     if source.bucket.shadow.is_some() {
         return Err(Error::with_message(
             ErrorCode::InvalidBucketState,

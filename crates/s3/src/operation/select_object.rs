@@ -11,7 +11,7 @@ use s3_select::{Query, event};
 use store::GetRequest;
 
 use crate::body::digest;
-use crate::error::{ErrorCode, Result};
+use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::encryption;
 use crate::queries::{Messages, QueriedObject};
@@ -20,6 +20,8 @@ use crate::response::{self, Response};
 
 /// How long a client hears nothing at most.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
+/// How long a query keeps its turn at most: a tiny Parquet file can claim any number of rows.
+const QUERY_TIME_MAX: Duration = Duration::from_secs(3600);
 
 /// What fails before the first message is an error of HTTP, what fails later the last message.
 pub(super) async fn select_object_content(frontend: &Frontend, mut request: Request) -> Result<Response> {
@@ -33,8 +35,13 @@ pub(super) async fn select_object_content(frontend: &Frontend, mut request: Requ
 
     let (clock, context) = (frontend.env.clock.clone(), request.context.clone());
     let first = next(&mut messages, &*clock).await.ok_or(ErrorCode::InternalError)??;
-    let rest = stream::unfold((messages, clock), async |(mut messages, clock)| {
-        Some((next(&mut messages, &*clock).await?, (messages, clock)))
+    let end = clock.monotonic() + QUERY_TIME_MAX;
+    let rest = stream::unfold(Some((messages, clock)), move |running| async move {
+        let (mut messages, clock) = running?;
+        if end < clock.monotonic() {
+            return Some((Err(Error::with_message(ErrorCode::RequestTimeout, "A query may take an hour")), None));
+        }
+        Some((next(&mut messages, &*clock).await?, Some((messages, clock))))
     });
     let rest = rest.map(move |message| {
         message.unwrap_or_else(|error| {
