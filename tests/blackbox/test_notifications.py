@@ -16,7 +16,7 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
 from cluster import Cluster
-from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, admin, body, free_port, wait_until
+from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
 from test_admin_api import ask
 from test_client import Commands
 from test_identities import Identity, allow, code
@@ -303,3 +303,9 @@ def test_no_event_is_missing_whatever_is_killed(tmp_path):
     for entry in listed:
         of_key = [(event["sequencer"], event["eTag"]) for event in first if event["key"] == entry["Key"]]
         assert of_key == sorted(of_key) and of_key[-1][1] == entry["ETag"].strip('"')
+
+
+def test_a_faulty_configuration_file_does_not_show_the_password_of_a_target(tmp_path):
+    (tmp_path / "config.toml").write_text('\nnotify = "db=redis://:hush@127.0.0.1/?key=k"\n')
+    ended = subprocess.run([binary(), "server", "--config", "config.toml", "disk"], cwd=tmp_path, capture_output=True, text=True, timeout=60)
+    assert ended.returncode == 2 and "line 2" in ended.stderr and "hush" not in ended.stderr

@@ -161,6 +161,6 @@ fn header_name(name: &str) -> String {
 }
 
 /// PostgreSQL takes no NUL, in JSON either: one such event would hold up all others.
-pub(crate) fn without_nul(text: &str) -> String {
+fn without_nul(text: &str) -> String {
     text.replace('\0', "\u{fffd}")
 }

@@ -8,7 +8,7 @@ use tokio_postgres::{Client, Config, NoTls, Statement};
 
 use super::{Attempt, FORMAT, Kind, Pending, Sink};
 use crate::dial::{Dialer, Driver};
-use crate::message::{Message, Row, without_nul};
+use crate::message::{Message, Row};
 use crate::target::Target;
 
 /// The message `SSLRequest`: its length, and the code 80877103.
@@ -87,9 +87,11 @@ impl Sink for Postgresql {
 fn last_rows(messages: &[Message]) -> BTreeMap<String, Option<String>> {
     let mut rows = BTreeMap::new();
     for Message { key, row, .. } in messages {
+        // Text has no NUL there. No bucket begins with a slash.
+        let key = if key.contains('\0') { format!("/{}", hex::encode(key)) } else { key.clone() };
         match row {
-            Row::Set(value) => rows.insert(without_nul(key), Some(value.clone())),
-            Row::Remove => rows.insert(without_nul(key), None),
+            Row::Set(value) => rows.insert(key, Some(value.clone())),
+            Row::Remove => rows.insert(key, None),
             Row::Keep => continue,
         };
     }

@@ -22,7 +22,19 @@ pub(super) fn read(path: &Path, files: &dyn Files) -> Result<(Settings, BTreeSet
     if matches!(bytes[..], [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [_, 0, ..] | [0, _, ..]) {
         return Err(Error::Utf16 { path: path.to_owned() });
     }
-    parse(&bytes).map_err(|source| Error::Parse { path: path.to_owned(), source: Box::new(source) })
+    parse(&bytes)
+        .map_err(|source| Error::Parse { path: path.to_owned(), source: Box::new(without_urls(source, &bytes)) })
+}
+
+/// The parser quotes the faulty line, and the URL of a target may have a password.
+fn without_urls(error: toml::de::Error, bytes: &[u8]) -> toml::de::Error {
+    if !error.to_string().contains("://") {
+        return error;
+    }
+    let start = error.span().map_or(0, |span| span.start);
+    let line = 1 + bytes.iter().take(start).filter(|byte| **byte == b'\n').count();
+    let reason = if error.message().contains("://") { "a value of the wrong kind" } else { error.message() };
+    serde::de::Error::custom(format!("line {line}, not shown as it has a URL: {reason}"))
 }
 
 /// Each group takes its own keys. (`serde` could flatten the groups, but would then forget in which line a fault is.)
