@@ -110,6 +110,17 @@ impl Node {
         files.list(&packs).unwrap().into_iter().filter_map(size).sum()
     }
 
+    /// Waits until the process is idle: a collection takes several steps, which must not count for the other node.
+    async fn settle(&self) {
+        loop {
+            let before = cpu_time();
+            self.env.clock.sleep(Duration::from_millis(250)).await;
+            if cpu_time() - before < Duration::from_millis(3) {
+                return;
+            }
+        }
+    }
+
     async fn flush(&self) {
         self.cluster.engine().flush().await.unwrap();
     }
@@ -182,6 +193,7 @@ async fn put() -> Node {
         }
         nodes[1].take(snapshot).await;
     }
+    nodes[1].settle().await;
     let mut used = [Duration::ZERO; 2];
     for turn in 0..TURNS {
         for (node, used) in nodes.iter().zip(&mut used) {
@@ -192,8 +204,7 @@ async fn put() -> Node {
             let begun = cpu_time();
             stream::iter(turn * PUTS..(turn + 1) * PUTS).for_each_concurrent(16, &put).await;
             node.flush().await;
-            // This one waits for the collection behind the first.
-            node.flush().await;
+            node.settle().await;
             *used += cpu_time() - begun;
         }
     }
