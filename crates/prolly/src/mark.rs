@@ -5,9 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::error::Result;
 use crate::location::{FrameRef, Location, PackId};
 use crate::page::Link;
-use crate::path::read_page;
+use crate::path::at_level;
 use crate::root::RootRef;
 use crate::store::PageStore;
+
+/// Frames that a marking recognises without searching.
+const RECENT_COUNT: usize = 1 << 14;
 
 /// What is reachable, ascending, by the pack that holds it. Other packs hold nothing live.
 pub type Live = BTreeMap<PackId, Vec<FrameRef>>;
@@ -23,6 +26,8 @@ pub struct Marking {
     entered: BTreeSet<Location>,
     /// By the pack in their address.
     frames: BTreeMap<PackId, Frames>,
+    /// Some of them, by their hash: the inner pages of snapshots name nearly the same children.
+    recent: Vec<Option<FrameRef>>,
 }
 
 /// Live frames, with duplicates behind the first `distinct`.
@@ -36,7 +41,7 @@ impl Marking {
     /// Begins at `roots`.
     pub fn new(roots: &[RootRef]) -> Self {
         let pending = roots.iter().filter(|root| !root.is_empty()).map(|root| (root_link(root), root.level)).collect();
-        Self { pending, entered: BTreeSet::new(), frames: BTreeMap::new() }
+        Self { pending, entered: BTreeSet::new(), frames: BTreeMap::new(), recent: vec![None; RECENT_COUNT] }
     }
 
     /// Reads at most `limit` more pages; returns what is live once all are read.
@@ -53,7 +58,7 @@ impl Marking {
             if is_plain_leaf || !self.entered.insert(link.location) {
                 continue;
             }
-            let page = read_page(pages, &link, level)?;
+            let page = at_level(pages.page_once(&link.hash, link.location)?, level)?;
             for index in (0..page.count()).rev() {
                 match level {
                     0 => page
@@ -68,6 +73,10 @@ impl Marking {
     }
 
     fn add(&mut self, frame: FrameRef) {
+        let slot = u32::from_le_bytes(frame.hash_start) as usize % RECENT_COUNT;
+        if self.recent[slot].replace(frame) == Some(frame) {
+            return;
+        }
         let frames = self.frames.entry(frame.address.pack).or_default();
         frames.found.push(frame);
         // Sorting each time the list has doubled keeps it within twice what is live, at a constant cost an entry.

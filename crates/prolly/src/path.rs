@@ -34,7 +34,11 @@ struct Step {
 
 /// Reads the page that `link` names, which is at `level`.
 pub(crate) fn read_page(pages: &dyn PageStore, link: &Link, level: u8) -> Result<Arc<Page>> {
-    let page = pages.page(&link.hash, link.location)?;
+    at_level(pages.page(&link.hash, link.location)?, level)
+}
+
+/// Refuses a page that is not at the level where its parent has it.
+pub(crate) fn at_level(page: Arc<Page>, level: u8) -> Result<Arc<Page>> {
     if page.level() != level {
         return Err(Error::Malformed { what: "page", reason: "its parent is not one level above" });
     }

@@ -18,6 +18,15 @@ pub trait PageStore: Send + Sync {
     /// [`Corrupt`](crate::Error::Corrupt) when no intact copy of that page is there, `Io` when none can be read.
     fn page(&self, hash: &Hash, location: Location) -> Result<Arc<Page>>;
 
+    /// As [`PageStore::page`], for a scan: what it reads pushes nothing out of the cache.
+    ///
+    /// # Errors
+    ///
+    /// As there.
+    fn page_once(&self, hash: &Hash, location: Location) -> Result<Arc<Page>> {
+        self.page(hash, location)
+    }
+
     /// The spilled value with `hash` at `location`.
     ///
     /// # Errors

@@ -219,6 +219,10 @@ impl Packs {
         })
     }
 
+    fn read_page(&self, hash: &Hash, location: Location) -> Result<Arc<Page>> {
+        self.read_frame(location, holds(Kind::Page, hash), |frame| Page::decode(*hash, frame.body)).map(Arc::new)
+    }
+
     /// Reads a piece from the first copy that `check` accepts, and tells the storage of those that it did not.
     pub(super) fn read_checked<T>(&self, piece: Piece, check: impl Fn(&Bytes) -> Result<T>) -> Result<T> {
         let Piece { pack, offset, length } = piece;
@@ -320,10 +324,11 @@ impl PageStore for Packs {
             Err(Error::NotInMemory) => {}
             found => return found,
         }
-        let page = self.read_frame(location, holds(Kind::Page, hash), |frame| Page::decode(*hash, frame.body))?;
-        let page = Arc::new(page);
-        self.remember(location, &page);
-        Ok(page)
+        self.read_page(hash, location).inspect(|page| self.remember(location, page))
+    }
+
+    fn page_once(&self, hash: &Hash, location: Location) -> Result<Arc<Page>> {
+        self.cached.page(hash, location).or_else(|_| self.read_page(hash, location))
     }
 
     fn blob(&self, hash: &Hash, location: Location) -> Result<Bytes> {
