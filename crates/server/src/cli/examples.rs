@@ -131,7 +131,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
             "diff ./pictures s3://photos",
             "diff --checksum s3://photos old/photos",
             "diff --changes photos--at-monday photos",
-            "diff photos--at-monday photos--at-tuesday --inventory s3://reports/changes",
+            "diff photos--at-a photos--at-b --inventory s3://reports/changes",
         ],
     ),
     ("mb", &["mb s3://photos", "mb --with-versioning s3://photos"]),
