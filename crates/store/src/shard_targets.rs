@@ -54,12 +54,27 @@ impl ShardTargets {
         row.into_iter().flat_map(|row| &row.slots).map(|slot| slot.write_target()).collect()
     }
 
-    /// Takes a disk outside of the group, each at most once, in place of `failed`. One on a node that has fewer shards
-    /// of the stripe than there is parity, and of whose disks none has failed, if there is such a disk.
+    /// Takes a disk outside of the group, until it is given back, in place of `failed`. One on a node that has fewer
+    /// shards of the stripe than there is parity, and of whose disks none has failed, if there is such a disk.
     pub(crate) fn take_substitute(&mut self, failed: Option<DiskId>) -> Option<DiskId> {
         let Self { topology, group, targets, stripe, .. } = self;
         let substitutes = self.substitutes.get_or_insert_with(|| Substitutes::new(topology, *group, targets, *stripe));
         substitutes.take(failed.and_then(|disk| node_of(&self.topology, disk)))
+    }
+
+    /// Notes that a disk has stored its shard after it was taken for failed.
+    pub(crate) fn note_recovered(&mut self, disk: DiskId) {
+        if let (Some(substitutes), Some(node)) = (&mut self.substitutes, node_of(&self.topology, disk)) {
+            *substitutes.given.entry(node).or_insert(0) += 1;
+        }
+    }
+
+    /// Offers a substitute again, whose shard another disk has stored as well.
+    pub(crate) fn give_back(&mut self, disk: DiskId) {
+        if let (Some(substitutes), Some(node)) = (&mut self.substitutes, node_of(&self.topology, disk)) {
+            substitutes.given.entry(node).and_modify(|count| *count -= 1);
+            substitutes.candidates.push((disk, node));
+        }
     }
 }
 

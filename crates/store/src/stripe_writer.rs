@@ -149,6 +149,8 @@ struct StripeWrite<'a> {
     running: BTreeSet<(u8, DiskId)>,
     /// Disks that were slow, and for whose shards another was asked.
     slow: BTreeSet<DiskId>,
+    /// Shards whose disk is slow or has failed, and for which no other was left.
+    unplaced: BTreeSet<u8>,
     settled: BTreeMap<u8, ShardOutcome>,
     /// The newest version of the placement table that a disk refused a shard for.
     stale: Option<Epoch>,
@@ -164,6 +166,7 @@ impl<'a> StripeWrite<'a> {
             pending: FuturesUnordered::new(),
             running: BTreeSet::new(),
             slow: BTreeSet::new(),
+            unplaced: BTreeSet::new(),
             settled: BTreeMap::new(),
             stale: None,
         }
@@ -187,6 +190,7 @@ impl<'a> StripeWrite<'a> {
             if let Some(version) = self.stale {
                 return Ok(Attempt::Stale(version));
             }
+            self.retry_unplaced();
             tokio::select! {
                 biased;
                 appended = self.pending.next() => match appended {
@@ -229,11 +233,7 @@ impl<'a> StripeWrite<'a> {
     fn settle(&mut self, (index, disk, result): Appended) {
         self.running.remove(&(index, disk));
         match result {
-            // Of two disks that have it, its slot's is the one to name: the other's is an orphan.
-            Ok(()) if !self.is_durable(index) || self.targets.write_target(index) == Some(disk) => {
-                self.settled.insert(index, ShardOutcome::Durable(disk));
-            }
-            Ok(()) => {}
+            Ok(()) => self.note_durable(index, disk),
             Err(AppendFault::Stale(version)) => self.stale = self.stale.max(Some(version)),
             Err(_) if self.is_durable(index) || self.is_running(index) => {}
             Err(fault) => {
@@ -242,6 +242,21 @@ impl<'a> StripeWrite<'a> {
                 self.substitute(index, failed, fault);
             }
         }
+    }
+
+    /// Of two disks that have a shard, its slot's is named. The other has an orphan, and can take another shard.
+    fn note_durable(&mut self, index: u8, disk: DiskId) {
+        self.unplaced.remove(&index);
+        if self.slow.remove(&disk) {
+            self.targets.note_recovered(disk);
+        }
+        let mut named = disk;
+        if let Some(&ShardOutcome::Durable(first)) = self.settled.get(&index) {
+            let spare;
+            (named, spare) = if self.targets.write_target(index) == Some(disk) { (disk, first) } else { (first, disk) };
+            self.targets.give_back(spare);
+        }
+        self.settled.insert(index, ShardOutcome::Durable(named));
     }
 
     /// Sends the shards that have not come in good time to other disks as well, as far as there are any and the budget
@@ -260,23 +275,35 @@ impl<'a> StripeWrite<'a> {
         metrics::counter!("stonecrop_hedged_writes_total").increment(1);
         for (index, disk) in late {
             self.slow.insert(disk);
-            if let Some(other) = self.targets.take_substitute(Some(disk)) {
-                self.start(index, other, Destination::Substitute);
-            }
+            self.start_elsewhere(index, Some(disk));
         }
     }
 
     /// Sends a shard to a disk outside of the group in place of `failed`; if there is none, it stays missing.
     fn substitute(&mut self, index: u8, failed: Option<DiskId>, fault: AppendFault) {
-        match self.targets.take_substitute(failed) {
-            Some(disk) => {
-                Moment::Substituted.note();
-                self.start(index, disk, Destination::Substitute);
-            }
-            None => {
-                self.settled.insert(index, ShardOutcome::Failed(fault));
-            }
+        if self.start_elsewhere(index, failed) {
+            Moment::Substituted.note();
+        } else {
+            self.settled.insert(index, ShardOutcome::Failed(fault));
         }
+    }
+
+    /// Uses the substitutes that were given back. When all disks are late at once, those go to the first shards, which
+    /// need not be the ones whose disks hang.
+    fn retry_unplaced(&mut self) {
+        for index in std::mem::take(&mut self.unplaced) {
+            self.start_elsewhere(index, None);
+        }
+    }
+
+    /// Returns whether there is a substitute.
+    fn start_elsewhere(&mut self, index: u8, failed: Option<DiskId>) -> bool {
+        let Some(disk) = self.targets.take_substitute(failed) else {
+            self.unplaced.insert(index);
+            return false;
+        };
+        self.start(index, disk, Destination::Substitute);
+        true
     }
 
     fn is_running(&self, index: u8) -> bool {

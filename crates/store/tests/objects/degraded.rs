@@ -1,5 +1,7 @@
 //! Lost disks and rotten bits: right bytes or an error, and repair.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use cluster::Work;
 use env::SimFiles;
@@ -256,4 +258,23 @@ async fn shards_for_disks_that_hang_go_to_others() {
     let report = node.maintenance.fsck().await.unwrap();
     assert!(report.is_clean() && report.degraded_stripes == 0, "{report:?}");
     assert_all_readable(&node, &objects, "two disks that hung").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_substitute_that_was_not_needed_takes_the_shard_of_a_disk_that_hangs() {
+    let config = StoreConfig { shard_patience: Duration::from_millis(5), ..Node::config() };
+    let node = Node::open_with(SimFiles::new(1), 7, "4+2", config).await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    // All disks are late at first, so the only substitute of each stripe goes to its first shard.
+    hang(&node, &[0, 1, 2, 3, 4, 5, 6]);
+    let objects: Vec<_> = (0..16).map(|seed| (format!("object-{seed}"), bytes(seed, 20_000))).collect();
+    let puts = futures_util::future::try_join_all(objects.iter().map(|(key, body)| node.put(key, body.clone())));
+    let (stored, ()) = tokio::join!(puts, async {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        release(&node, &[0, 1, 2, 3, 4]);
+    });
+    release(&node, &[5, 6]);
+    stored.unwrap();
+    node.lose(&[0]).await;
+    assert_all_readable(&node, &objects, "five shards on five disks, one of them lost").await;
 }
