@@ -378,7 +378,9 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let usual = config.store.memory_size_max;
     let memory_size_max = config.memory.bodies.unwrap_or_else(|| resources.memory.share(usual));
     let cache_size_max = resources.memory.shard_cache();
-    let store = StoreConfig { memory_size_max, cache_size_max, ..config.store.clone() };
+    // With full lanes, MD5 is about an eighth of the CPU time of uploads.
+    let etag_threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(8));
+    let store = StoreConfig { memory_size_max, cache_size_max, etag_threads, ..config.store.clone() };
     StackConfig { cluster, store, work: Work::Background }
 }
 
