@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use env::Clock;
 use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use crate::error::{Error, Result};
 
@@ -21,6 +21,10 @@ const GRAIN: usize = 1024;
 
 /// Requests up to this size use the share of the small ones.
 const SMALL_SIZE_MAX: usize = 256 * 1024;
+
+/// Slow uploads that spill to the disks at once. Hundreds that began together reach that point together: they would
+/// take all memory to work with, and fill the disks' queues ahead of everybody else.
+const SPILLS_MAX: usize = 16;
 
 /// How often whoever waits looks again for what others hold in vain.
 const RECLAIM_PERIOD: Duration = Duration::from_millis(10);
@@ -41,6 +45,7 @@ struct Shares {
     held: Share,
     /// What is on its way to clients, and cannot be taken back.
     sent: Share,
+    spills: Semaphore,
     /// How many wait for some of `held`.
     wanting: AtomicUsize,
     reclaimables: Mutex<Vec<Weak<dyn Reclaimable>>>,
@@ -97,6 +102,7 @@ impl MemoryBudget {
             small: Share::new(bytes / 16),
             held: Share::new(bytes / 4),
             sent: Share::new(bytes / 16 * 3),
+            spills: Semaphore::new(SPILLS_MAX),
             wanting: AtomicUsize::new(0),
             reclaimables: Mutex::default(),
             reclaimed_at_millis: AtomicU64::new(0),
@@ -169,6 +175,11 @@ impl MemoryBudget {
     pub(crate) async fn hold(&self, bytes: usize) -> Result<Reservation> {
         let _wanting = Wanting::new(&self.shares.wanting);
         self.shares.held.take(bytes).await
+    }
+
+    /// Waits until fewer than [`SPILLS_MAX`] uploads spill. The caller has no memory to work with then.
+    pub(crate) async fn turn_to_spill(&self) -> Result<SemaphorePermit<'_>> {
+        self.shares.spills.acquire().await.map_err(|_| Error::SlowDown)
     }
 
     /// Whether others wait to hold what has arrived.

@@ -220,6 +220,7 @@ impl<'a> StripeBuffer<'a> {
     async fn flush(&mut self) -> Result<()> {
         let bytes = std::mem::take(&mut self.bytes);
         if !bytes.is_empty() {
+            let _turn = self.store.budget.turn_to_spill().await?;
             let memory = self.store.budget.reserve_more(2 * bytes.len()).await?;
             self.spill()?.add(bytes, memory).await?;
         }
