@@ -44,6 +44,7 @@ mod upload_listing;
 mod upload_part;
 mod versioning;
 
+use futures_util::future::BoxFuture;
 use iam::Action;
 use s3_wire::uri::Query;
 
@@ -83,8 +84,14 @@ macro_rules! operations {
             }
 
             /// Answers `request`.
-            pub(crate) async fn run(self, frontend: &Frontend, request: Request) -> Result<Response> {
-                match self { $(Self::$variant => $module::$function(frontend, request).await,)* }
+            ///
+            /// Boxed, or each request would carry a future as large as the largest operation's, and a debug build would
+            /// poll it in a frame with room for all of them: 1 MiB, half of a thread's stack.
+            pub(crate) fn run(self, frontend: &Frontend, request: Request) -> BoxFuture<'_, Result<Response>> {
+                let start: fn(&Frontend, Request) -> BoxFuture<'_, Result<Response>> = match self {
+                    $(Self::$variant => |frontend, request| Box::pin($module::$function(frontend, request)),)*
+                };
+                start(frontend, request)
             }
         }
     };
