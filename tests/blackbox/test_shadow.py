@@ -173,3 +173,13 @@ def test_no_redirection_is_followed(new):
         printed = run(new, "admin", "bucket", "shadow", "moved", "--from", f"http://127.0.0.1:{mock.server_port}/moved", code=1)
         mock.shutdown()
     assert "307" in printed and asked == ["/moved?versioning"]
+
+
+def test_status_counts_while_a_page_is_copied(old, new, old_bucket):
+    theirs = old.client()
+    for number in range(99):
+        theirs.put_object(Bucket=old_bucket, Key=f"{number:03}", Body=b"x" * 20_000)
+    shadow(new, old_bucket, "--from", f"{old.endpoint}/{old_bucket}", "--rate", "64KiB")
+    wait_until(lambda: 0 < shadow(new, old_bucket, "resume")["current"]["copied"] < 99)
+    shadow(new, old_bucket, "--rate", "1GiB")
+    assert shadow(new, old_bucket, "--wait")["previous"]["keys"] == 99

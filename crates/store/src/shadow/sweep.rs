@@ -1,5 +1,6 @@
 //! The background copy: passes over all keys of the old store, until one finds nothing missing and ends the shadow.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,12 +15,12 @@ use crate::bucket::{Bucket, BucketId, Hlc};
 use crate::error::Result;
 use crate::list::ListRequest;
 
-/// Keys between two notes of the progress, and marks that one command removes.
+/// Keys of one listing, and marks that one command removes.
 const PAGE_SIZE: u16 = 1000;
 const COPIES_AT_ONCE: usize = 32;
 /// Most problems that a pass names.
 const PROBLEMS_MAX: usize = 20;
-/// How often it is looked whether there is work, or whether that under way is still wanted.
+/// How often it is looked whether there is work or whether that under way is still wanted, and progress is noted.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 /// How long the old store is left alone after a failure.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
@@ -114,7 +115,7 @@ impl Shadows<'_> {
             changed = self.until_changed(&bucket, &source) => return changed.map(|()| Duration::ZERO),
         };
         let progress = copied.unwrap_or_else(|error| Progress { error: Some(error.to_string()), ..before.clone() });
-        if progress != before {
+        if Some(&progress) != self.progress(&bucket).await?.as_ref() {
             self.propose(&bucket, None, Some(&progress)).await?;
         }
         let has_failed = progress.after.is_empty() && progress.previous.is_some_and(|pass| 0 < pass.failed);
@@ -136,10 +137,24 @@ impl Shadows<'_> {
         let throttle = &Throttle::new(self.store.env().clock.clone(), source.rate.unwrap_or(u64::MAX));
         // No page begins with a burst: small objects would never wait.
         throttle.pass(source.rate.unwrap_or_default()).await;
-        let visit = |history: History| async move { (self.visit(bucket, old, &history, throttle).await, history) };
-        let mut visits = stream::iter(page.histories).map(visit).buffer_unordered(COPIES_AT_ONCE);
-        while let Some((found, history)) = visits.next().await {
-            progress.current.count(history, found);
+        let visit = |(number, history): (usize, History)| async move {
+            (number, (self.visit(bucket, old, &history, throttle).await, history))
+        };
+        let mut visits = stream::iter(page.histories).enumerate().map(visit).buffer_unordered(COPIES_AT_ONCE);
+        let (clock, mut ahead, mut counted) = (&self.store.env().clock, BTreeMap::new(), 0);
+        let mut noted_at = clock.monotonic();
+        while let Some((number, visited)) = visits.next().await {
+            // Keys count in their order, so that the pass can go on behind the last one that has.
+            ahead.insert(number, visited);
+            while let Some((found, history)) = ahead.remove(&counted) {
+                progress.after.clone_from(&history.key);
+                progress.current.count(history, found);
+                counted += 1;
+            }
+            if noted_at + LOOK_PERIOD <= clock.monotonic() {
+                self.propose(bucket, None, Some(&Progress { error: None, ..progress.clone() })).await?;
+                noted_at = clock.monotonic();
+            }
         }
         if page.next.is_none() {
             let pass = progress.previous.insert(std::mem::take(&mut progress.current));
