@@ -113,6 +113,7 @@ def test_one_object_from_its_bucket_to_its_end(run, s3, tmp_path):
     run("rm", f"{place}/b/notes.txt", code=1, said="no such object")
     run("rm", "--recursive", place, code=2, said="--force")
     run("rb", place, code=1, said="not empty")
+    assert run("diff", "missing", place, code=1, said="missing") == ""
     run("rb", "--force", place)
     run("ls", place, code=1, said="no such bucket")
 

@@ -81,15 +81,35 @@ def test_a_bucket_is_restored_and_that_is_undone(run, s3, bucket):
     assert contents(s3, bucket) == spoiled
 
 
+def typed(run, answer, *words):
+    """Runs a command on a terminal, at which somebody answers."""
+    keyboard, terminal = pty.openpty()
+    os.write(keyboard, answer)
+    try:
+        return subprocess.run([binary(), *words], env=run.environment, stdin=terminal, capture_output=True, text=True, timeout=120)
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
+
+
+def test_no_snapshot_is_ended_unasked_on_a_terminal_or_by_a_dry_run(run, s3, bucket):
+    spoiled, snapshot = spoil(s3, bucket), f"s3://{bucket}--at-good"
+    for words in [("rb", snapshot), ("snapshot", "expire", bucket, "good", "1s")]:
+        done = typed(run, b"n\n", *words)
+        assert done.returncode == 1 and "for good" in done.stderr
+    assert run("rb", snapshot, "--dry-run") == f"would remove {snapshot}\n"
+    run("rb", f"s3://{bucket}", "--dry-run", code=1, said="not empty")
+    for flag in "--force", "--with-objects":
+        assert [line["status"] for line in run.json("rb", f"s3://{bucket}", flag, "--dry-run")] == ["would"] * (len(spoiled) + 1)
+    assert (contents(s3, bucket), contents(s3, f"{bucket}--at-good")) == (spoiled, FIRST)
+    assert "until it is deleted" in run("snapshot", "list", bucket)
+    run("rb", snapshot)
+
+
 def test_a_terminal_is_asked_first(run, s3, bucket):
     spoiled = spoil(s3, bucket)
     for answer, status, expected in [(b"\n", 1, spoiled), (b"yes\n", 0, FIRST)]:
-        keyboard, terminal = pty.openpty()
-        os.write(keyboard, answer)
-        words = [binary(), "restore", bucket, "--to", "good"]
-        done = subprocess.run(words, env=run.environment, stdin=terminal, capture_output=True, text=True, timeout=120)
-        os.close(keyboard)
-        os.close(terminal)
+        done = typed(run, answer, "restore", bucket, "--to", f"{bucket}--at-good")
         assert "with 1 added, 2 replaced, 1 deleted?" in done.stderr
         assert (done.returncode, contents(s3, bucket)) == (status, expected)
 

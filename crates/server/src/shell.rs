@@ -153,12 +153,12 @@ async fn change(shell: &Shell, command: ShellCommand) -> shell::Result<()> {
             shell.make_buckets(&own.places, options).await
         }
         ShellCommand::Past(command) => travel(&shell.past(), command).await,
-        ShellCommand::Rb(With { own, .. }) if own.with_objects => {
+        ShellCommand::Rb(With { own, .. }) if own.with_objects && !own.dry_run => {
             shell.past().remove_with_objects(&own.places, consent(own.yes)).await
         }
         ShellCommand::Rb(With { own, .. }) => {
-            let remains = if own.force { Remains::Delete } else { Remains::Refuse };
-            shell.remove_buckets(&own.places, remains).await
+            let remains = if own.force || own.with_objects { Remains::Delete } else { Remains::Refuse };
+            shell.remove_buckets(&own.places, remains, mode(own.dry_run), consent_on_terminal(own.yes)).await
         }
         ShellCommand::Share(With { own, .. }) => {
             let access = if own.upload { Access::Upload } else { Access::Download };
@@ -219,7 +219,8 @@ async fn snapshot(past: &Past, command: SnapshotCommand) -> shell::Result<()> {
             past.lock_snapshot(&own.bucket, own.name, own.time, consent(own.yes)).await
         }
         SnapshotCommand::Expire(With { own, .. }) => {
-            past.expire_snapshot(&own.bucket, own.name, own.time.filter(|_| !own.never)).await
+            past.expire_snapshot(&own.bucket, own.name, own.time.filter(|_| !own.never), consent_on_terminal(own.yes))
+                .await
         }
         SnapshotCommand::Schedule(With { own, .. }) => {
             past.schedule_snapshots(&own.bucket, &own.rules, consent(own.yes)).await
@@ -277,6 +278,10 @@ async fn remove(shell: &Shell, own: RemoveArguments) -> shell::Result<()> {
 
 pub(crate) fn consent(yes: bool) -> Consent {
     if yes { Consent::Given } else { Consent::Ask }
+}
+
+fn consent_on_terminal(yes: bool) -> Consent {
+    if yes { Consent::Given } else { Consent::AskOnTerminal }
 }
 
 pub(crate) fn mode(dry_run: bool) -> Mode {

@@ -1,6 +1,7 @@
 //! `mb` and `rb`.
 
 use bytes::Bytes;
+use client::Scope;
 use http::{HeaderMap, HeaderValue};
 use s3_wire::xml::Writer;
 use serde::Serialize;
@@ -8,7 +9,7 @@ use serde::Serialize;
 use crate::pattern::Filter;
 use crate::place::Remote;
 use crate::run::Mode;
-use crate::{Error, RemoveOptions, Result, Shell};
+use crate::{Consent, Error, RemoveOptions, Result, Shell};
 
 /// What a new bucket can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,17 +86,32 @@ impl Shell {
     /// # Errors
     ///
     /// What is wrong with a name, and what the service says.
-    pub async fn remove_buckets(&self, targets: &[String], remains: Remains) -> Result<()> {
+    pub async fn remove_buckets(
+        &self,
+        targets: &[String],
+        remains: Remains,
+        mode: Mode,
+        consent: Consent,
+    ) -> Result<()> {
         for target in self.whole_buckets(targets)? {
+            // Other than a bucket, it goes with all that is in it.
+            let is_snapshot = target.bucket.contains("--at-");
+            if is_snapshot && mode == Mode::Act {
+                consent.confirm(&format!("Delete the snapshot {} for good?", target.shown()))?;
+            }
             if remains == Remains::Delete {
                 let filter = Filter::default();
-                let options =
-                    RemoveOptions { is_recursive: true, with_versions: true, is_forced: true, mode: Mode::Act, filter };
+                let options = RemoveOptions { is_recursive: true, with_versions: true, is_forced: true, mode, filter };
                 self.remove_all(&target, &options).await?;
             }
-            target.service.delete_bucket(&target.bucket).await.map_err(target.error())?;
-            let event = Event { status: "success", action: "remove", bucket: &target.bucket };
-            self.output.tell(&event, || format!("removed {}", target.shown()))?;
+            if mode == Mode::Act {
+                target.service.delete_bucket(&target.bucket).await.map_err(target.error())?;
+            } else if remains == Remains::Refuse && has_versions(&target).await? && !is_snapshot {
+                return Err(Error::Refused { place: target.shown(), message: "the bucket is not empty".to_owned() });
+            }
+            let (status, verb) = if mode == Mode::Act { ("success", "removed") } else { ("would", "would remove") };
+            let event = Event { status, action: "remove", bucket: &target.bucket };
+            self.output.tell(&event, || format!("{verb} {}", target.shown()))?;
         }
         Ok(())
     }
@@ -113,6 +129,11 @@ impl Shell {
         };
         targets.iter().map(parse).collect()
     }
+}
+
+async fn has_versions(bucket: &Remote) -> Result<bool> {
+    let page = bucket.service.list_versions(&bucket.bucket, Scope { prefix: "", is_folded: false }, None).await;
+    Ok(!page.map_err(bucket.error())?.objects.is_empty())
 }
 
 async fn enable_versions(target: &Remote) -> Result<()> {

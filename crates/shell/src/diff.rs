@@ -6,7 +6,7 @@ use crate::compare::{Comparison, Pair};
 use crate::content::is_same_content;
 use crate::copy::inside;
 use crate::place::Place;
-use crate::sync::bucket_or_folder;
+use crate::sync::{bucket_or_folder, check_readable};
 use crate::text::printable;
 use crate::tree::Leaves;
 use crate::{Result, Shell};
@@ -39,6 +39,7 @@ impl Shell {
     pub async fn diff(&self, first: &str, second: &str, compared: Compared) -> Result<u64> {
         let [first, second] = [first, second].map(|text| Place::parse(&self.services, text));
         let (first, second) = (bucket_or_folder(first?)?, bucket_or_folder(second?)?);
+        [&first, &second].into_iter().try_for_each(check_readable)?;
         let leaves = [&first, &second].map(|place| Some(Leaves::of(&self.env, place)));
         let [one, other] = leaves;
         let mut comparison = Comparison::new(one, other);

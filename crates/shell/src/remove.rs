@@ -119,9 +119,11 @@ impl Shell {
                 _ => self.remove_all(&target, options).await?,
             };
         }
-        let would = if options.mode == Mode::DryRun { "nothing was changed: to delete are " } else { "deleted " };
         if !self.output.is_json() {
-            self.output.tell(&(), || format!("{would}{}", count(deleted, "object")))?;
+            self.output.tell(&(), || match options.mode {
+                Mode::Act => format!("deleted {}", count(deleted, "object")),
+                Mode::DryRun => format!("nothing was changed: {} to delete", count(deleted, "object")),
+            })?;
         }
         Ok(())
     }

@@ -115,9 +115,7 @@ impl Shell {
         there: Option<Leaves>,
         options: &SyncOptions,
     ) -> Result<()> {
-        if let Place::Local(path) = source {
-            UserFiles.entries(path).map_err(Error::file("read", path))?;
-        }
+        check_readable(source)?;
         let targets = Targets::new(self, target);
         let mut comparison = Comparison::new(Some(Leaves::of(&self.env, source)), there);
         let (mut unwanted, mut is_complete) = (Vec::new(), true);
@@ -192,6 +190,12 @@ fn refuse_nested(source: &Place, target: &Place) -> Result<()> {
         && source.bucket == target.bucket
         && (one.starts_with(&other) || other.starts_with(&one));
     if is_nested { Err(Error::Usage("source and target are the same, or one is in the other")) } else { Ok(()) }
+}
+
+/// A folder that cannot be read must not look empty.
+pub(crate) fn check_readable(place: &Place) -> Result<()> {
+    let Place::Local(path) = place else { return Ok(()) };
+    UserFiles.entries(path).map(drop).map_err(Error::file("read", path))
 }
 
 /// A place that can have something below it.

@@ -114,7 +114,7 @@ impl Shell {
         let (action, version_id, text) = match remedy {
             Remedy::Nothing => return Ok(()),
             Remedy::Delete => ("delete", None, "deleted, as it was not there before".to_owned()),
-            Remedy::Unmark(_) => ("restore", None, "is back".to_owned()),
+            Remedy::Unmark(_) => ("restore", None, "back from its deletion".to_owned()),
             Remedy::Copy(object) => {
                 ("restore", Some(version(object).0), format!("as it was written at {}", moment(object.modified)))
             }

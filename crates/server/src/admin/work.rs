@@ -65,9 +65,9 @@ pub(super) fn held(held: &Held) -> String {
 
 pub(super) fn reclaimed(Reclaimed { writes }: &Reclaimed) -> String {
     match writes {
-        None => "the node looks for what nothing names any more, and deletes it\n".to_owned(),
-        Some(0) => "everything that is stored has a name: there is nothing to delete\n".to_owned(),
-        Some(writes) => format!("{writes} bodies that nothing names any more are being deleted\n"),
+        None => "the node looks for data that no object or snapshot has any more, and deletes it\n".to_owned(),
+        Some(0) => "all data belongs to an object or a snapshot: there is nothing to delete\n".to_owned(),
+        Some(writes) => format!("the data of {writes} former objects and parts is being deleted\n"),
     }
 }
 

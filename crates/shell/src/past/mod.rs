@@ -33,6 +33,8 @@ type Parameters = Vec<(&'static str, String)>;
 pub enum Consent {
     /// It asks.
     Ask,
+    /// It asks if there is a terminal: scripts have always done this without `--yes`.
+    AskOnTerminal,
     /// It may.
     Given,
 }
@@ -88,7 +90,7 @@ impl Past {
 impl Consent {
     /// Goes on only if the answer to `question` is yes.
     pub(crate) fn confirm(self, question: &str) -> Result<()> {
-        if self == Self::Given {
+        if self == Self::Given || self == Self::AskOnTerminal && !stdin().is_terminal() {
             return Ok(());
         }
         if !stdin().is_terminal() {

@@ -104,7 +104,9 @@ fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result
     let mut snapshots = snapshots.into_iter().rev();
     let (found, wanted) = match (to, to.and_then(read_time)) {
         (None, _) => (snapshots.find(|snapshot| snapshot.kind == UNDO), "from before a restore or a merge".to_owned()),
-        (Some(name), None) => (snapshots.find(|snapshot| snapshot.name == name), name.to_owned()),
+        (Some(name), None) => {
+            (snapshots.find(|snapshot| snapshot.name == name || snapshot.bucket == name), name.to_owned())
+        }
         (_, Some(time)) => {
             // Lists show whole seconds.
             let is_earlier = |taken: UnixMillis| taken.0 / 1000 <= time.0 / 1000;

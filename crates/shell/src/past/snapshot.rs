@@ -80,9 +80,20 @@ impl Past {
     /// # Errors
     ///
     /// What is wrong with a name, and what the service says.
-    pub async fn expire_snapshot(&self, bucket: &str, name: String, span: Option<Duration>) -> Result<()> {
+    pub async fn expire_snapshot(
+        &self,
+        bucket: &str,
+        name: String,
+        span: Option<Duration>,
+        consent: Consent,
+    ) -> Result<()> {
+        let bucket = self.bucket_named(bucket)?;
+        if span.is_some() {
+            consent
+                .confirm(&format!("The snapshot {name} of {} will then be deleted for good. Go on?", bucket.shown()))?;
+        }
         let parameters = [("name", name), ("seconds", span.map_or("never".to_owned(), seconds))];
-        self.tell_snapshot(&ask(&self.bucket_named(bucket)?, Method::POST, "expiry", &parameters).await?)
+        self.tell_snapshot(&ask(&bucket, Method::POST, "expiry", &parameters).await?)
     }
 
     /// Sets the schedule of a bucket if there are `rules`, and tells it.

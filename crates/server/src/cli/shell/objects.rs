@@ -203,8 +203,12 @@ pub(crate) struct RemoveBucketArguments {
     #[arg(long, conflicts_with = "force")]
     pub(crate) with_objects: bool,
 
-    /// Do not ask.
-    #[arg(long, short, requires = "with_objects")]
+    /// Tell what would be deleted, and delete nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+
+    /// Do not ask before a snapshot is removed, or a bucket with --with-objects.
+    #[arg(long, short)]
     pub(crate) yes: bool,
 }
 

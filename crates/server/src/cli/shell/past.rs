@@ -156,6 +156,10 @@ pub(crate) struct ExpireArguments {
     /// Keep it until somebody deletes it, also if a schedule took it.
     #[arg(long, conflicts_with = "time")]
     pub(crate) never: bool,
+
+    /// Do not ask.
+    #[arg(long, short)]
+    pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
