@@ -31,9 +31,13 @@ pub enum Export {
     Sum(Span),
     /// Answers [`Outcomes`]; the payload has the excerpts that could be read.
     Read(Hold, Vec<Excerpt>),
+    /// Answers a [`Pairing`].
+    Pairing,
+    /// Answers a [`Lookup`] for each of the first names, in a snapshot or else in the bucket as it is.
+    Find(Option<Hold>, Vec<Name>),
 }
 
-/// Changes a replica: `POST /BUCKET?stonecrop-receive`.
+/// Changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Receive {
     /// Makes the bucket a replica, or begins the next round.
@@ -46,6 +50,10 @@ pub enum Receive {
     Protect(Settings),
     /// Sets all the rest, and promotes it.
     Finish(Settings, LifecycleRules),
+    /// Pairs the bucket with one of the sender, or begins the next round.
+    Pair(PairClaim),
+    /// Deletes the snapshots of the binding's holder but for those with these tags, if the bucket has this binding.
+    Keep(Binding, Vec<u64>),
 }
 
 /// What only the root user may ask: `POST /?stonecrop-cluster`.
@@ -93,17 +101,18 @@ pub struct Hold {
     pub tag: u64,
 }
 
-/// Whose replica a bucket is.
+/// Whose versions a bucket takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Binding {
     /// A random number that the source keeps.
     pub source: u128,
-    /// Rises with each state that the source begins to send.
+    /// Of a replica it rises with each state that the source begins to send. Of a paired bucket its upper 48 bits name
+    /// the pass.
     pub round: u64,
 }
 
 /// What kind of versions a bucket has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Versioning {
     /// Only null versions.
     Never,
@@ -120,7 +129,7 @@ pub enum Versioning {
 pub struct Description {
     /// Tells it from other buckets, of other clusters too.
     pub fingerprint: String,
-    /// Set if it is a replica.
+    /// Set if it is a replica, or paired.
     pub binding: Option<Binding>,
     /// What kind of versions it has.
     pub versioning: Versioning,
@@ -154,13 +163,63 @@ pub struct Claim {
     pub overwrites: bool,
 }
 
-/// A change of one version of a replica.
+/// A compare-and-swap of the binding of a bucket that stays writable.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct PairClaim {
+    /// What it must have.
+    pub expected: Option<Binding>,
+    /// What it gets.
+    pub binding: Binding,
+    /// The number in the version ids that it issues: neither 0 nor 65535.
+    pub site: u16,
+    /// What kind of versions it has from now on; not `Suspended`.
+    pub versioning: Versioning,
+}
+
+/// A bucket that is paired, or may be.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Pairing {
+    /// The bucket.
+    pub description: Description,
+    /// Whether its binding is that of a pair.
+    pub is_paired: bool,
+    /// The tags of the snapshots of that binding's holder.
+    pub holds: Vec<u64>,
+    /// How many versions the pass under way has written.
+    pub receipts: u64,
+}
+
+/// What a state has under a name.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Lookup {
+    /// The version.
+    pub record: Option<Record>,
+    /// Whether the pass under way has written it.
+    pub has_receipt: bool,
+}
+
+/// A compare-and-swap of one version of a paired bucket.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Swap {
+    /// The version.
+    pub name: Name,
+    /// The [stamp](Record::stamp) of what it must be.
+    pub expected: Option<[u8; 16]>,
+    /// What it becomes.
+    pub record: Option<Record>,
+    /// The pieces that follow; it has the others already.
+    pub pieces: Vec<(Piece, u64)>,
+}
+
+/// A change of one version.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Write {
     /// It is removed.
     Remove(Name),
     /// It becomes this record. The pieces of these sizes follow; it has the others already.
     Put(Box<Record>, Vec<(Piece, u64)>),
+    /// Either, in a paired bucket, which takes no other writes.
+    Swap(Box<Swap>),
 }
 
 /// Some bytes of a piece.
@@ -189,6 +248,11 @@ impl Hold {
     pub fn name(self) -> String {
         format!("{}{:016x}", Self::prefix(self.holder), self.tag)
     }
+
+    /// The tag in the name of a snapshot, if that is one of `holder`.
+    pub fn tag_of(holder: u64, name: &str) -> Option<u64> {
+        u64::from_str_radix(name.strip_prefix(&Self::prefix(holder))?, 16).ok()
+    }
 }
 
 impl Binding {
@@ -204,6 +268,16 @@ impl Write {
         match self {
             Self::Remove(name) => name,
             Self::Put(record, _) => &record.name,
+            Self::Swap(swap) => swap.record.as_ref().map_or(&swap.name, |record| &record.name),
+        }
+    }
+
+    /// What that becomes.
+    pub fn record(&self) -> Option<&Record> {
+        match self {
+            Self::Remove(_) => None,
+            Self::Put(record, _) => Some(record),
+            Self::Swap(swap) => swap.record.as_ref(),
         }
     }
 
@@ -212,7 +286,14 @@ impl Write {
         match self {
             Self::Remove(_) => &[],
             Self::Put(_, pieces) => pieces,
+            Self::Swap(swap) => &swap.pieces,
         }
+    }
+
+    /// Each of them as a whole.
+    pub fn excerpts(&self) -> Vec<Excerpt> {
+        let whole = |(piece, size)| Excerpt { name: self.name().clone(), piece, range: 0..size };
+        self.pieces().iter().cloned().map(whole).collect()
     }
 
     /// How many bytes follow it.

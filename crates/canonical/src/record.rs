@@ -147,6 +147,18 @@ impl Record {
         self.hashed() == other.hashed()
     }
 
+    /// Whether both come from one write, whatever has been set for them since.
+    pub fn has_same_body(&self, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|record| record.object.as_ref().map(|object| &object.content));
+        self.modified == other.modified && own == others
+    }
+
+    /// A hash of what clients see of it, for a compare-and-swap.
+    pub fn stamp(&self) -> [u8; 16] {
+        let encoded = postcard::to_stdvec(&self.hashed()).expect("records are plain values");
+        *blake3::hash(&encoded).as_bytes().first_chunk().expect("hashes have 32 bytes")
+    }
+
     /// Whether the server can read its bytes.
     pub fn is_readable(&self) -> bool {
         self.local.encryption != Encryption::Customer
@@ -155,8 +167,7 @@ impl Record {
     /// Its pieces in order, with their sizes, but for those that `had` has too.
     pub fn pieces_beyond(&self, had: Option<&Self>) -> Vec<(Piece, u64)> {
         let Some(object) = &self.object else { return Vec::new() };
-        let had = had.filter(|had| had.modified == self.modified).and_then(|had| had.object.as_ref());
-        let had = had.filter(|had| had.content == object.content);
+        let had = had.filter(|had| had.has_same_body(self)).and_then(|had| had.object.as_ref());
         let body = had.is_none().then_some((Piece::Body, object.content.size));
         let is_new = |name, annotation| had.is_none_or(|had| had.annotations.get(name) != Some(annotation));
         let new = object.annotations.iter().filter(|(name, annotation)| is_new(*name, *annotation));

@@ -62,6 +62,12 @@ impl Sum {
         self.skipped = self.skipped.wrapping_add(other.skipped);
     }
 
+    /// The same without the count of records under customers' keys, which each side of a pair has for itself.
+    #[must_use]
+    pub fn readable(&self) -> Self {
+        Self { skipped: 0, ..self.clone() }
+    }
+
     /// Its short form.
     pub fn digest(&self) -> Digest {
         let lanes: Vec<u8> = self.lanes.as_flattened().iter().flat_map(|lane| lane.to_le_bytes()).collect();

@@ -12,6 +12,7 @@
 //! | 3 | 0.3 | manifests in the index by write; snapshots, restores and forks of buckets; copies of records |
 //! | 4 | 0.4 | lasting addresses of pages; snapshots of deleted buckets; parts that share a write; replicas and shadows |
 //! | 5 | 0.5 | notifications and change feeds; inventory configurations; bound buckets and sites |
+//! | 6 | 0.6 | paired buckets, which two sites write to |
 //!
 //! The first change after a release adds a level: a row here, and [`HIGHEST`]. Further ones join its row until that
 //! release is published; then the row never changes. How each kind of change is made, `docs/formats/compatibility.md`
@@ -36,7 +37,7 @@ pub type Level = u16;
 pub const FIRST: Level = 1;
 
 /// The highest level that this release reaches.
-pub const HIGHEST: Level = 5;
+pub const HIGHEST: Level = 6;
 
 /// From this level on, a manifest belongs to its write and is kept in the index by write: any number of records may
 /// name it, in trees that are copies of each other. What these records say of it themselves is how it was when it was
@@ -63,6 +64,9 @@ pub const INVENTORIES: Level = 5;
 
 /// From this level on there are sites, and buckets that are bound to a source.
 pub const SITES: Level = 5;
+
+/// From this level on there are paired buckets.
+pub const PAIRS: Level = 6;
 
 /// Tree and key of the record that says the level of a state.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);

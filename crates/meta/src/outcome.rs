@@ -231,6 +231,9 @@ pub enum Refusal {
     /// Lifecycle rules would change the versions of a bound bucket.
     #[error("the bucket has lifecycle rules")]
     HasLifecycle,
+    /// The bucket must stay as its partner is, or is not so.
+    #[error("the bucket is paired with one of another site")]
+    Paired,
 }
 
 impl Refusal {
@@ -254,6 +257,7 @@ impl Refusal {
             | Self::Bound
             | Self::OtherSource
             | Self::HasLifecycle
+            | Self::Paired
             | Self::BaseChanged { .. }
             | Self::TooManyParts
             | Self::TokenReused

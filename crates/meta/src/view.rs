@@ -28,6 +28,8 @@ pub enum TreeId {
     Internal,
     /// The queues of notification targets and the change feeds of buckets.
     Events,
+    /// The versions of a paired bucket that the pass under way has written.
+    Receipts(BucketId),
 }
 
 impl TreeId {
@@ -42,6 +44,7 @@ impl TreeId {
             Self::Uploads(BucketId(bucket)) => (3, bucket),
             Self::Internal => (4, 0),
             Self::Events => (5, 0),
+            Self::Receipts(BucketId(bucket)) => (6, bucket),
         };
         let mut encoded = [0; Self::ENCODED_SIZE];
         encoded[0] = kind;
@@ -58,6 +61,7 @@ impl TreeId {
             (3, bucket) => Some(Self::Uploads(BucketId(bucket))),
             (4, 0) => Some(Self::Internal),
             (5, 0) => Some(Self::Events),
+            (6, bucket) => Some(Self::Receipts(BucketId(bucket))),
             _ => None,
         }
     }

@@ -4,7 +4,7 @@ use canonical::message::Malformed;
 use serde::{Deserialize, Serialize};
 
 /// Characters that are kept of what another server says.
-const REASON_LENGTH_MAX: usize = 400;
+pub const REASON_LENGTH_MAX: usize = 400;
 /// Failures that are named.
 const NAMED_MAX: usize = 10;
 

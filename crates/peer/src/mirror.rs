@@ -14,6 +14,7 @@ use futures_util::stream::BoxStream;
 
 use crate::error::{Failures, Result};
 use crate::peer::Peer;
+use crate::send::Sender;
 
 /// The bytes of a piece.
 pub type Bytestream = BoxStream<'static, Result<Bytes>>;
@@ -110,12 +111,11 @@ impl<S: Source> Mirror<'_, S> {
             let count = ours.partition_point(|change| next.is_none() || change.name() <= next.as_ref());
             let rest = ours.split_off(count);
             let writes = self.writes(ours, theirs).await?;
-            let (now, later): (Vec<_>, Vec<_>) = writes.into_iter().partition(|write| match write {
-                Write::Put(..) => pass == Pass::Put,
-                Write::Remove(_) => pass == Pass::Remove,
-            });
+            let pass_of = |write: &Write| if write.record().is_some() { Pass::Put } else { Pass::Remove };
+            let (now, later): (Vec<_>, Vec<_>) = writes.into_iter().partition(|write| pass_of(write) == pass);
             left += later.len();
-            self.send_all(now, failures).await?;
+            let sender = Sender { target: self.target, binding: self.binding, read: &|it| self.source.read(it) };
+            sender.send(now).await?.iter().for_each(|(name, reason)| failures.add(&name.key, reason));
             (ours, span.after) = (rest, next);
             if span.after.is_none() {
                 return Ok(left);

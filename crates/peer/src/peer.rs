@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use canonical::message::{self, Malformed};
-use canonical::protocol::{Cluster, Description, Excerpt, Export, Hold, Outcomes, Receive, Settings};
+use canonical::protocol::{Cluster, Description, Excerpt, Export, Hold, Lookup, Outcomes, Pairing, Receive, Settings};
 use canonical::{Name, Page, Span, Sum};
 use client::{Endpoint, Service};
 use http::Method;
@@ -26,6 +26,19 @@ impl Peer {
     /// The bucket as it is now.
     pub async fn describe(&self) -> Result<Description> {
         self.export(&Export::Describe).await
+    }
+
+    /// The same, with what a pair has in it.
+    pub async fn pairing(&self) -> Result<Pairing> {
+        self.export(&Export::Pairing).await
+    }
+
+    /// The first of some versions, at least one, in a snapshot or else in the bucket as it is.
+    pub async fn look_up(&self, snapshot: Option<Hold>, names: &[Name]) -> Result<Vec<Lookup>> {
+        let found: Vec<Lookup> = self.export(&Export::Find(snapshot, names.to_vec())).await?;
+        let is_asked = |(found, name): (&Lookup, &Name)| found.record.as_ref().is_none_or(|it| it.name == *name);
+        let fits = (1..=names.len()).contains(&found.len()) && found.iter().zip(names).all(is_asked);
+        if fits { Ok(found) } else { Err(Malformed.into()) }
     }
 
     /// What is configured for it.

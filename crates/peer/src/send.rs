@@ -1,37 +1,54 @@
-//! Sends the writes of a mirror: small ones in batches, each large one as a stream.
+//! [`Sender`]: sends writes, small ones in batches, each large one as a stream.
 
 use std::io;
 
 use bytes::Bytes;
-use canonical::message;
-use canonical::protocol::{Excerpt, Outcomes, Receive, Write, batches};
+use canonical::protocol::{Binding, Excerpt, Outcomes, Receive, Write, batches};
+use canonical::{Name, message};
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 
-use crate::error::{Error, Failures, Result};
-use crate::mirror::{Bytestream, Mirror, Source};
+use crate::error::{Error, Result};
+use crate::mirror::Bytestream;
+use crate::peer::Peer;
 
 /// Most bytes of the pieces of a batch.
-const BATCH_SIZE_MAX: u64 = 2 << 20;
+pub(crate) const BATCH_SIZE_MAX: u64 = 2 << 20;
 /// Requests under way.
 const REQUESTS_AT_ONCE: usize = 4;
 /// Versions of one batch that are read at once.
 const READS_AT_ONCE: usize = 8;
 
-/// Keys, and why they have failed.
-type Failed = Vec<(String, String)>;
+/// Versions, and why they have failed.
+pub type Failed = Vec<(Name, String)>;
 
-impl<S: Source> Mirror<'_, S> {
-    pub(crate) async fn send_all(&self, writes: Vec<Write>, failures: &mut Failures) -> Result<()> {
+/// Sends writes to a bucket.
+pub struct Sender<'a> {
+    /// The bucket.
+    pub target: &'a Peer,
+    /// The binding that it has.
+    pub binding: Binding,
+    /// Opens a whole piece. Nothing is read before the stream is polled.
+    pub read: &'a (dyn Fn(Excerpt) -> Bytestream + Sync),
+}
+
+/// Cuts writes into what one request carries. A large one is alone.
+pub fn write_batches(writes: Vec<Write>) -> Vec<Vec<Write>> {
+    batches(writes, BATCH_SIZE_MAX, Write::size)
+}
+
+impl Sender<'_> {
+    /// Sends `writes`, in any order.
+    ///
+    /// # Errors
+    ///
+    /// What concerns more than one version.
+    pub async fn send(&self, writes: Vec<Write>) -> Result<Failed> {
         let send = |batch: Vec<Write>| match &batch[..] {
             [large] if BATCH_SIZE_MAX < large.size() => self.send_large(large.clone()).boxed(),
             _ => self.send_batch(batch).boxed(),
         };
-        let requests: Vec<_> = batches(writes, BATCH_SIZE_MAX, Write::size).into_iter().map(send).collect();
-        let mut answers = stream::iter(requests).buffer_unordered(REQUESTS_AT_ONCE);
-        while let Some(failed) = answers.try_next().await? {
-            failed.iter().for_each(|(key, reason)| failures.add(key, reason));
-        }
-        Ok(())
+        let requests: Vec<_> = write_batches(writes).into_iter().map(send).collect();
+        stream::iter(requests).buffer_unordered(REQUESTS_AT_ONCE).try_concat().await
     }
 
     async fn send_batch(&self, batch: Vec<Write>) -> Result<Failed> {
@@ -44,14 +61,14 @@ impl<S: Source> Mirror<'_, S> {
                     writes.push(write);
                     payload.push(bytes);
                 }
-                Err(error) => failed.push((write.name().key.clone(), error.to_string())),
+                Err(error) => failed.push((write.name().clone(), error.to_string())),
             }
         }
-        let keys: Vec<_> = writes.iter().map(|write| write.name().key.clone()).collect();
+        let names: Vec<_> = writes.iter().map(|write| write.name().clone()).collect();
         let request = message::encode_with(&Receive::Write(self.binding, writes), &payload);
         drop(payload);
         let outcomes: Outcomes = message::decode(&self.target.post("receive", request).await?)?;
-        failed.extend(keys.into_iter().zip(outcomes).filter_map(|(key, reason)| Some((key, reason?))));
+        failed.extend(names.into_iter().zip(outcomes).filter_map(|(name, reason)| Some((name, reason?))));
         self.unless_fatal(failed).await
     }
 
@@ -62,7 +79,7 @@ impl<S: Source> Mirror<'_, S> {
         let body = stream::iter([Ok(head)]).chain(self.payload(&write)).map_err(io::Error::other).boxed();
         match self.target.service.post_stream(&self.target.path("version"), size, body).await {
             Ok(()) => Ok(Failed::new()),
-            Err(error) => self.unless_fatal(vec![(write.name().key.clone(), Error::from(error).to_string())]).await,
+            Err(error) => self.unless_fatal(vec![(write.name().clone(), Error::from(error).to_string())]).await,
         }
     }
 
@@ -73,8 +90,7 @@ impl<S: Source> Mirror<'_, S> {
     }
 
     fn payload(&self, write: &Write) -> Bytestream {
-        let read = |(piece, size)| self.source.read(Excerpt { name: write.name().clone(), piece, range: 0..size });
-        stream::iter(write.pieces().iter().cloned().map(read).collect::<Vec<_>>()).flatten().boxed()
+        stream::iter(write.excerpts().into_iter().map(self.read).collect::<Vec<_>>()).flatten().boxed()
     }
 }
 

@@ -62,13 +62,8 @@ fn segments_mut(command: &mut Command) -> Vec<&mut Segment> {
             ReplicaWrite::Put(put) => segments_of(&mut put.object),
             ReplicaWrite::Complete(_) | ReplicaWrite::Delete(_) => Vec::new(),
         },
-        Command::ReceiveVersion(version) => match &mut version.received {
-            Received::Object(object) => {
-                let annotations = object.annotations.values_mut().flatten().map(|annotation| &mut annotation.record);
-                std::iter::once(&mut object.record).chain(annotations).flat_map(segments_of).collect()
-            }
-            Received::Nothing | Received::Marker(_) => Vec::new(),
-        },
+        Command::ReceiveVersion(version) => received_segments(&mut version.received),
+        Command::SwapVersion(swap) => received_segments(&mut swap.version.received),
         Command::PutPart(put) => vec![&mut put.part.segment],
         Command::StripeBody(striped) => vec![&mut striped.body.segment],
         Command::AppendObject(append) => vec![&mut append.part.segment],
@@ -79,6 +74,12 @@ fn segments_mut(command: &mut Command) -> Vec<&mut Segment> {
         }
         _ => Vec::new(),
     }
+}
+
+fn received_segments(received: &mut Received) -> Vec<&mut Segment> {
+    let Received::Object(object) = received else { return Vec::new() };
+    let annotations = object.annotations.values_mut().flatten().map(|annotation| &mut annotation.record);
+    std::iter::once(&mut object.record).chain(annotations).flat_map(segments_of).collect()
 }
 
 fn segments_of(record: &mut ObjectRecord) -> Vec<&mut Segment> {

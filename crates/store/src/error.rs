@@ -297,6 +297,9 @@ impl From<Refusal> for Error {
             }
             Refusal::OtherSource => Self::InvalidBucketState("The bucket was promoted, or has another source now"),
             Refusal::HasLifecycle => Self::InvalidBucketState("A bucket with lifecycle rules cannot become a replica"),
+            Refusal::Paired => Self::InvalidBucketState(
+                "A bucket that is replicated both ways has the versioning of its partner, and no shadow",
+            ),
             Refusal::NoObjectLock => Self::NoObjectLock,
             Refusal::QuotaExceeded => Self::QuotaExceeded,
             Refusal::BaseChanged { .. } | Refusal::VersionChanged { .. } => Self::ConcurrentChange,

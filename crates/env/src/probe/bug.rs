@@ -103,11 +103,21 @@ pub enum Bug {
     ShadowOverwrites,
     /// Events leave their queue before the target has them. Found by the tests of `notify`.
     CursorBeforeSend,
+    /// A version of the other site replaces whatever a paired bucket has by then.
+    SwapUnchecked,
+    /// A pass that is repeated writes a version again.
+    ReceiptsIgnored,
+    /// What has failed in a pass counts as taken in.
+    FailuresForgotten,
+    /// The base is trusted although the site was restored from old disks.
+    OldSiteTrusted,
+    /// The status of a replication does not ask whether the site has changed.
+    SiteUnasked,
 }
 
 impl Bug {
     /// All that simulated worlds find.
-    pub const ALL: [Self; 49] = [
+    pub const ALL: [Self; 54] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -157,6 +167,11 @@ impl Bug {
         Self::ShadowForgetsDeletions,
         Self::ShadowConditionsLocal,
         Self::ShadowOverwrites,
+        Self::SwapUnchecked,
+        Self::ReceiptsIgnored,
+        Self::FailuresForgotten,
+        Self::OldSiteTrusted,
+        Self::SiteUnasked,
     ];
 
     /// Whether this bug is in the program, from [`Bug::plant`] on.

@@ -1,27 +1,28 @@
-//! Bound buckets: only their source changes their versions (decision 0028).
+//! Bound buckets, whose versions only their source changes (decision 0028), and paired ones (decision 0033).
 
 use super::draft::{Decision, Draft};
 use super::snapshot;
-use crate::command::{BindBucket, Command, TakeSnapshot};
+use crate::command::{BindBucket, Command, PairBucket, PairVersioning, TakeSnapshot};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
-use crate::record::BucketRecord;
-use crate::view::TreeId;
+use crate::record::{Binding, BucketLock, BucketRecord, Versioning};
+use crate::view::{BucketId, TreeId};
 
 pub(super) fn bind(draft: &mut Draft<'_>, command: &BindBucket) -> Decision<Reply> {
     let BindBucket { bucket, expected, binding, .. } = *command;
     let mut record = draft.require_bucket(bucket)?;
-    if record.binding == binding {
+    if record.binding == binding && record.site.is_none() {
         return Ok(Reply::Done);
     }
     if record.binding != expected {
         return Err(Refusal::OtherSource.into());
     }
-    if record.lifecycle.is_some() {
+    if record.lifecycle.is_some() && binding.is_some() {
         return Err(Refusal::HasLifecycle.into());
     }
+    let source = expected.filter(|_| record.site.is_none());
     let takes_over =
-        binding.is_some_and(|new| expected.is_none_or(|old| old.source != new.source || new.round < old.round));
+        binding.is_some_and(|new| source.is_none_or(|old| old.source != new.source || new.round < old.round));
     let has_objects = draft.view().cursor(TreeId::Objects(bucket))?.next()?.is_some();
     match &command.undo {
         Some(undo) if has_objects => {
@@ -31,8 +32,39 @@ pub(super) fn bind(draft: &mut Draft<'_>, command: &BindBucket) -> Decision<Repl
         None if has_objects && takes_over => return Err(Refusal::BucketNotEmpty.into()),
         _ => {}
     }
-    draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { binding, ..record });
+    drop_receipts(draft, bucket, &record);
+    draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { binding, site: None, ..record });
     Ok(Reply::Done)
+}
+
+pub(super) fn pair(draft: &mut Draft<'_>, command: &PairBucket) -> Decision<Reply> {
+    let PairBucket { bucket, expected, binding, site, versioning } = *command;
+    let record = draft.require_bucket(bucket)?;
+    if (record.binding, record.site) == (Some(binding), Some(site)) {
+        return Ok(Reply::Done);
+    }
+    if record.binding != expected {
+        return Err(Refusal::OtherSource.into());
+    }
+    let is_versioned = versioning != PairVersioning::Never;
+    if record.versioning.is_some() && !is_versioned {
+        return Err(Refusal::Paired.into());
+    }
+    if expected.map(Binding::pass) != Some(binding.pass()) {
+        drop_receipts(draft, bucket, &record);
+    }
+    let lock = record.lock.or((versioning == PairVersioning::Locked).then(BucketLock::default));
+    let versioning = is_versioned.then_some(Versioning::Enabled);
+    let record = BucketRecord { binding: Some(binding), site: Some(site), versioning, lock, ..record };
+    draft.put(TreeId::Catalog, keys::bucket(bucket), &record);
+    Ok(Reply::Done)
+}
+
+/// Only a paired bucket has any.
+pub(super) fn drop_receipts(draft: &mut Draft<'_>, bucket: BucketId, record: &BucketRecord) {
+    if record.site.is_some() {
+        draft.drop_tree(TreeId::Receipts(bucket));
+    }
 }
 
 /// Refuses any other command that changes the versions of a bound bucket, or prepares to.

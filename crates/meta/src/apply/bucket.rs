@@ -56,6 +56,7 @@ pub(super) fn enter(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<(
         quota: None,
         lifecycle: None,
         binding: None,
+        site: None,
         shadow: None,
         has_consumers: false,
         copied: None,
@@ -100,6 +101,7 @@ fn leave(draft: &mut Draft<'_>, command: &DeleteBucket, record: &BucketRecord) -
         draft.remove(TreeId::Internal, keys::usage(command.bucket));
     }
     draft.drop_tree(TreeId::Objects(command.bucket));
+    super::binding::drop_receipts(draft, command.bucket, record);
     let uploads = TreeId::Uploads(command.bucket);
     if draft.view().cursor(uploads)?.next()?.is_none() {
         draft.drop_tree(uploads);
@@ -170,6 +172,9 @@ pub(super) fn set_versioning(draft: &mut Draft<'_>, command: &SetBucketVersionin
         return Err(Refusal::VersioningLocked.into());
     }
     if record.versioning != Some(command.versioning) {
+        if record.site.is_some() {
+            return Err(Refusal::Paired.into());
+        }
         let record = BucketRecord { versioning: Some(command.versioning), ..record };
         draft.put(TreeId::Catalog, keys::bucket(command.bucket), &record);
     }

@@ -6,25 +6,32 @@
 //! enters that one only once they are there ([`raise`]); entries that turn out to be early are dropped when they are
 //! met.
 
+use std::collections::BTreeSet;
+
 use env::UnixMillis;
 
+use super::arrange::{Candidate, arrange};
 use super::draft::{Decision, Draft};
 use super::object::{delete_only_version, hide};
 use super::version::{self, Key};
-use super::{lock, upload};
+use super::{event, lock, upload};
 use crate::command::{Expire, Precondition};
 use crate::error::Result;
 use crate::keys;
 use crate::lifecycle::{Facts, LifecycleRules, Subject};
 use crate::outcome::{Refusal, Reply};
-use crate::query;
+use crate::query::{self, PlacedVersion};
 use crate::record::{
-    BucketRecord, Governance, Hlc, LegalHold, MarkerRecord, ObjectRecord, UploadId, VersionName, VersionRecord,
+    BucketRecord, Governance, Hlc, LegalHold, MarkerRecord, ObjectRecord, UnknownFields, UploadId, VersionId,
+    VersionName, VersionRecord,
 };
 use crate::view::{BucketId, TreeId};
 
 /// Records that a search for the versions above another reads at most.
 const SEARCH_MAX: usize = 1000;
+
+/// The site number of the delete markers that rules put into paired buckets. No site has it, so their ids are unused.
+const EXPIRY_SITE: u16 = u16::MAX;
 
 /// The rules of a bucket, and which of its indexes is theirs.
 pub(super) struct Lifecycle {
@@ -32,6 +39,9 @@ pub(super) struct Lifecycle {
     generation: Hlc,
     rules: LifecycleRules,
 }
+
+/// Where a version lies, unless it is new, and its record.
+type Found<'a> = (Option<&'a [u8]>, &'a mut VersionRecord);
 
 /// The rules that a bucket has.
 pub(super) fn of(draft: &Draft<'_>, bucket: BucketId, record: &BucketRecord) -> Result<Option<Lifecycle>> {
@@ -200,6 +210,53 @@ pub(super) fn uncover_marker(draft: &mut Draft<'_>, key: &Key<'_>, removed: &[u8
     Ok(())
 }
 
+/// Takes out the version that lies under `tree_key`.
+pub(super) fn leave(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: &[u8], version: &VersionRecord) {
+    match version {
+        VersionRecord::Object(object) if tree_key == key.current() => leave_current(draft, key, object),
+        _ => leave_other(draft, key, version),
+    }
+}
+
+/// A version that is new, or lies under `tree_key`, is the newest now that another site's has come or gone. Returns
+/// whether its record has changed even if it stays there.
+pub(super) fn top(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Found<'_>) -> bool {
+    if key.lifecycle.is_none() {
+        return false;
+    }
+    tree_key.inspect(|tree_key| leave(draft, key, tree_key, version));
+    match version {
+        VersionRecord::Object(object) => {
+            enter_current(draft, key, object);
+            false
+        }
+        VersionRecord::Marker(marker) => {
+            // Whether it is alone is looked at when it is due.
+            enter_sole_marker(draft, key, marker);
+            marker.noncurrent_since.take().is_some()
+        }
+    }
+}
+
+/// As [`top`], for one that has a newer version above it.
+pub(super) fn sink(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Found<'_>) -> Decision<bool> {
+    if key.lifecycle.is_none() {
+        return Ok(false);
+    }
+    tree_key.inspect(|tree_key| leave(draft, key, tree_key, version));
+    let since = match version {
+        VersionRecord::Object(object) => &mut object.noncurrent_since,
+        VersionRecord::Marker(marker) => &mut marker.noncurrent_since,
+    };
+    let is_redated = since.is_none() || tree_key == Some(&key.current());
+    if is_redated {
+        *since = Some(draft.date());
+    }
+    enter_other(draft, key, version, |_| true);
+    raise(draft, key)?;
+    Ok(is_redated)
+}
+
 /// A detail of an object changed.
 pub(super) fn change(
     draft: &mut Draft<'_>,
@@ -308,6 +365,7 @@ fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, n
                 VersionRecord::Marker(marker) => {
                     let due = lifecycle.rules.marker_expires(key.name, marker.modified);
                     due.is_some_and(|due| due <= now)
+                        && hides_nothing_elsewhere(key, marker)
                         && draft.current(key.bucket, key.name)?.is_none()
                         && is_sole(query::newest_versions(draft.view(), key.bucket, key.name, 2)?)
                 }
@@ -327,11 +385,29 @@ fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, n
 
 /// The object stays below a delete marker, where versions are kept.
 fn expire_current(draft: &mut Draft<'_>, key: &Key<'_>, object: ObjectRecord) -> Decision<()> {
-    match key.versioning {
-        None => delete_only_version(draft, key, Some(object), &Precondition::default())?,
-        Some(_) => hide(draft, key, Some(object), &Precondition::default())?,
-    };
+    let place = object.version.map(|id| id.committed).or(object.noncurrent_since);
+    match (key.versioning, key.site.and(place)) {
+        (None, _) => delete_only_version(draft, key, Some(object), &Precondition::default()).map(drop),
+        (Some(_), None) => hide(draft, key, Some(object), &Precondition::default()).map(drop),
+        (Some(_), Some(place)) => hide_only(draft, key, place),
+    }
+}
+
+/// In a paired bucket the marker lies right above what expires, and so below newer versions that have not arrived.
+fn hide_only(draft: &mut Draft<'_>, key: &Key<'_>, place: Hlc) -> Decision<()> {
+    let id = VersionId { committed: place.next(), site: EXPIRY_SITE };
+    let (modified, unknown) = (draft.date(), UnknownFields::default());
+    let marker = MarkerRecord { modified, version: Some(id), noncurrent_since: None, unknown };
+    let version = PlacedVersion { record: VersionRecord::Marker(marker), place: Some(id) };
+    arrange(draft, key, (VersionName::Id(id), Some(Candidate { version, tree_key: None })), BTreeSet::new())?;
+    event::hidden(draft, key.name, VersionName::Id(id));
     Ok(())
+}
+
+/// A marker of the other side of a pair may look alone because what it hides has not arrived. Its removal would travel
+/// back, and bring that to light.
+fn hides_nothing_elsewhere(key: &Key<'_>, marker: &MarkerRecord) -> bool {
+    key.site.is_none_or(|own| marker.version.is_some_and(|id| id.site == own || id.site == EXPIRY_SITE))
 }
 
 /// Whether a version that is not current expires by a rule now: it is due, and enough others lie above it.

@@ -8,10 +8,12 @@
 //! `restore` and `fork` copy trees, `copy` single records, and `unnamed` retires what nothing names any more when the
 //! copies are gone. `replica` writes what comes from another store, `shadow` notes what still is only there.
 //! `event` and `restore_events` enter changes into the queues that `queue` begins and trims.
-//! `binding` gives a bucket to a site or a backup, whose versions `receive` writes.
+//! `binding` gives a bucket to a site or a backup, or pairs it with one of a site; `receive` writes their versions,
+//! and `arrange` puts these among the others.
 
 mod annotation;
 mod append;
+mod arrange;
 mod binding;
 mod bucket;
 mod copy;
@@ -107,6 +109,8 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::PutAnnotated(command) => object::put(&mut draft, &command.put, &command.annotations),
         Command::BindBucket(command) => binding::bind(&mut draft, command),
         Command::ReceiveVersion(command) => receive::receive(&mut draft, command),
+        Command::PairBucket(command) => binding::pair(&mut draft, command),
+        Command::SwapVersion(command) => receive::swap(&mut draft, command),
         Command::PutReplica(command) => replica::put(&mut draft, command),
         Command::SetShadow(command) => shadow::set(&mut draft, command),
         Command::DrainShadow(command) => shadow::drain(&mut draft, command),

@@ -42,6 +42,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
             | Command::CompleteUpload(_)
             | Command::PutReplica(_)
             | Command::ReceiveVersion(_)
+            | Command::SwapVersion(_)
             | Command::AppendObject(_)
             | Command::PutAnnotation(_)
             | Command::PutAnnotated(_)

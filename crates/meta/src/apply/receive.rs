@@ -1,46 +1,50 @@
-//! Versions that a bound bucket receives: each keeps its id, and comes to lie where that says.
-//!
-//! A null version has no id, so its place comes with it. While it is current here and not at the source, its record
-//! keeps that place in `noncurrent_since`. The result therefore does not depend on the order of arrival.
+//! Versions that a bound or paired bucket receives: each keeps its id, and comes to lie where that says.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use env::Bug;
+
+use super::arrange::{Candidate, arrange};
 use super::draft::{Decision, Draft, ResultKey};
 use super::quota::signed;
 use super::version::{self, Key};
-use super::{KEY_SIZE_MAX, annotation, check_name, event, lock, manifest};
-use crate::command::{ANNOTATION_COUNT_MAX, ReceiveVersion, Received, ReceivedObject};
+use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest};
+use crate::command::{ANNOTATION_COUNT_MAX, ReceiveVersion, Received, ReceivedObject, SwapVersion};
 use crate::keys;
 use crate::outcome::{InvalidManifest, ObjectDeleted, Refusal, Reply};
 use crate::query::{self, PlacedVersion};
 use crate::record::{
-    Body, BodyRecord, Current, EventObject, Governance, Hlc, MarkerRecord, ObjectRecord, RememberedReply,
-    UnknownFields, VersionId, VersionName, VersionRecord,
+    Body, BucketRecord, Governance, Hlc, MarkerRecord, ObjectRecord, ReceiptRecord, RememberedReply, UnknownFields,
+    VersionId, VersionName, VersionRecord,
 };
+use crate::view::TreeId;
 
 /// Places end here, in the year 6429: the log's clock follows them, and must never run out.
 const PLACE_MAX: Hlc = Hlc::from_bits(1 << 63);
 
-/// A version that the command may move.
-struct Candidate {
-    version: PlacedVersion,
-    /// Where it is; `None` if it is new.
-    tree_key: Option<Vec<u8>>,
-}
-
-impl Candidate {
-    /// What is current if this is the newest version after the one called `received` has come or gone.
-    fn as_current(&self, key: &Key<'_>, received: VersionName) -> Current {
-        match &self.version.record {
-            VersionRecord::Marker(_) => Current::Absent,
-            record if record.name() == received => Current::New,
-            _ if self.tree_key == Some(key.current()) => Current::Unchanged,
-            VersionRecord::Object(object) => Current::Uncovered(Box::new(EventObject::of(object))),
-        }
-    }
-}
-
 pub(super) fn receive(draft: &mut Draft<'_>, command: &ReceiveVersion) -> Decision<Reply> {
+    write(draft, command, |_, bucket| if bucket.site.is_none() { Ok(()) } else { Err(Refusal::OtherSource.into()) })
+}
+
+pub(super) fn swap(draft: &mut Draft<'_>, SwapVersion { expected, version }: &SwapVersion) -> Decision<Reply> {
+    let ReceiveVersion { bucket, ref key, name, .. } = *version;
+    write(draft, version, |draft, record| {
+        record.site.ok_or(Refusal::OtherSource)?;
+        let has_changed = query::version_fingerprint(draft.view(), bucket, key, name)? != *expected;
+        if has_changed && !Bug::SwapUnchecked.is_planted() || query::has_receipt(draft.view(), bucket, key, name)? {
+            return Err(Refusal::PreconditionFailed.into());
+        }
+        draft.put(TreeId::Receipts(bucket), keys::receipt(key, name), &ReceiptRecord::default());
+        Ok(())
+    })
+}
+
+/// Writes the version, if the bucket has the command's binding and `admit` has no objection.
+fn write(
+    draft: &mut Draft<'_>,
+    command: &ReceiveVersion,
+    admit: impl FnOnce(&mut Draft<'_>, &BucketRecord) -> Decision<()>,
+) -> Decision<Reply> {
     check_name(&command.key, KEY_SIZE_MAX)?;
     let result = ResultKey::Write(keys::write_result(command.write_id));
     if let Some(reply) = draft.remembered(&result)? {
@@ -50,9 +54,12 @@ pub(super) fn receive(draft: &mut Draft<'_>, command: &ReceiveVersion) -> Decisi
     if bucket.binding != Some(command.binding) {
         return Err(Refusal::OtherSource.into());
     }
-    let key = Key::of(command.bucket, &bucket, &command.key, None);
+    admit(draft, &bucket)?;
+    let rules = lifecycle::of(draft, command.bucket, &bucket)?;
+    let key = Key::of(command.bucket, &bucket, &command.key, rules.as_ref());
     let place = take_place(draft, &key, command)?;
     let (old_key, old) = query::locate_version(draft.view(), key.bucket, key.name, command.name)?.unzip();
+    old_key.as_ref().zip(old.as_ref()).inspect(|(tree_key, old)| lifecycle::leave(draft, &key, tree_key, old));
     let (old, version) = (old.and_then(VersionRecord::object), command.name.id());
     let mut vacated: BTreeSet<Vec<u8>> = old_key.iter().cloned().collect();
     let candidate = |record, tree_key| Candidate { version: PlacedVersion { record, place }, tree_key };
@@ -98,13 +105,26 @@ fn take_place(draft: &mut Draft<'_>, key: &Key<'_>, command: &ReceiveVersion) ->
     if place.map_or(is_marker, |place| PLACE_MAX < place.committed) {
         return Err(Refusal::InvalidName.into());
     }
-    let Some(place) = place else { return Ok(None) };
+    let Some(place) = place.map_or_else(|| below_newer(draft, key, command), |place| Ok(Some(place)))? else {
+        return Ok(None);
+    };
     let rival = if command.name == VersionName::Null { VersionName::Id(place) } else { VersionName::Null };
     if query::placed_version(draft.view(), key.bucket, key.name, rival)?.is_some_and(|it| it.place == Some(place)) {
         return Err(Refusal::PreconditionFailed.into());
     }
     draft.state.clock = draft.state.clock.max(place.committed);
     Ok(Some(place))
+}
+
+/// A null version that is above all at its source must not hide what the other side of a pair has written since.
+fn below_newer(draft: &Draft<'_>, key: &Key<'_>, command: &ReceiveVersion) -> Decision<Option<VersionId>> {
+    let (Some(_), Received::Object(null)) = (key.site, &command.received) else { return Ok(None) };
+    let current = draft.current(key.bucket, key.name)?.map(VersionRecord::Object);
+    let others = query::newest_versions(draft.view(), key.bucket, key.name, 2)?.into_iter().map(|(_, other)| other);
+    let newest = current.into_iter().chain(others).find_map(|other| Some((other.name().id()?, other.modified())));
+    let date = null.record.modified;
+    let newer = newest.filter(|(_, modified)| date.millis() < modified.millis());
+    Ok(newer.map(|(id, _)| VersionId::at(date.min(id.committed.previous()))))
 }
 
 /// The source has decided about legal holds and governance. Compliance binds it too.
@@ -133,6 +153,8 @@ fn amend(draft: &mut Draft<'_>, key: &Key<'_>, mut old: ObjectRecord, new: &Rece
     if key.has_lock {
         lock::set_retention(draft, &mut old.lock, lock.retention, Governance::Bypassed)?;
     }
+    // Each side of a pair has access control lists of its own.
+    let acl = if key.site.is_some() { old.acl.take() } else { acl };
     Ok(ObjectRecord { tags, acl, lock, annotations: new.annotations.len() as u64, ..old })
 }
 
@@ -184,81 +206,4 @@ fn annotate(draft: &mut Draft<'_>, key: &Key<'_>, command: &ReceiveVersion, obje
         object.annotations.iter().filter_map(|(name, new)| Some((name.clone(), new.clone()?))).collect();
     annotation::check_all(draft, command.write_id, &new)?;
     new.iter().try_for_each(|(name, new)| annotation::enter(draft, (key, command.name), name, new).map(drop))
-}
-
-/// Puts `new` among the other versions of its key, of which the newest is current unless it is a delete marker. Removes
-/// the records under the `vacated` keys that nothing replaces. Returns what is current then.
-fn arrange(
-    draft: &mut Draft<'_>,
-    key: &Key<'_>,
-    (name, new): (VersionName, Option<Candidate>),
-    mut vacated: BTreeSet<Vec<u8>>,
-) -> Decision<Current> {
-    let current = draft.current(key.bucket, key.name)?.map(|object| (key.current(), VersionRecord::Object(object)));
-    draft.grow(key, 0, -i64::from(current.is_some()));
-    let others = if key.versioning.is_some() {
-        query::newest_versions(draft.view(), key.bucket, key.name, 2)?
-    } else {
-        Vec::new()
-    };
-    let newest = current.into_iter().chain(others).find(|(_, record)| record.name() != name);
-    let newest = newest.map(|(at, record)| Candidate { version: PlacedVersion::at(&at, record), tree_key: Some(at) });
-    let slot = |it: &Candidate| it.version.place.map_or_else(|| key.current(), |place| keys::version(key.name, place));
-    let mut candidates: Vec<Candidate> = newest.into_iter().chain(new).collect();
-    candidates.sort_by_key(slot);
-    let current = candidates.first().map_or(Current::Absent, |newest| newest.as_current(key, name));
-    if name == VersionName::Null && key.versioning.is_some() {
-        vacated.insert(keys::null_version(key.name));
-    }
-    let mut filled = BTreeSet::new();
-    for (rank, candidate) in candidates.into_iter().enumerate() {
-        let is_current = rank == 0 && matches!(candidate.version.record, VersionRecord::Object(_));
-        let tree_key = if is_current { key.current() } else { slot(&candidate) };
-        draft.grow(key, 0, i64::from(is_current));
-        let own_name = candidate.version.record.name();
-        if own_name == name || candidate.tree_key.as_ref() != Some(&tree_key) {
-            vacated.extend(candidate.tree_key.clone());
-            vacated.extend((own_name != name && own_name == VersionName::Null).then(|| keys::null_version(key.name)));
-            filled.extend(put(draft, key, candidate, tree_key)?);
-        }
-    }
-    vacated.difference(&filled).for_each(|tree_key| draft.remove(key.tree(), tree_key.clone()));
-    Ok(current)
-}
-
-/// Puts a version under `tree_key`. Returns all keys that it has written.
-fn put(draft: &mut Draft<'_>, key: &Key<'_>, candidate: Candidate, tree_key: Vec<u8>) -> Decision<Vec<Vec<u8>>> {
-    let PlacedVersion { record, place } = candidate.version;
-    let (null_place, is_current) = (place.filter(|_| record.name() == VersionName::Null), tree_key == key.current());
-    let mut filled = vec![tree_key.clone()];
-    if let Some(place) = null_place.filter(|_| !is_current) {
-        version::note_null_version(draft, key, place);
-        filled.push(keys::null_version(key.name));
-    }
-    let mut object = match record {
-        VersionRecord::Object(object) => object,
-        VersionRecord::Marker(marker) => {
-            draft.put(key.tree(), tree_key, &marker);
-            return Ok(filled);
-        }
-    };
-    object.noncurrent_since = null_place.filter(|_| is_current).map(|place| place.committed);
-    match (&mut object.body, candidate.tree_key) {
-        (_, Some(_)) => version::own(draft, key, &object, &tree_key)?,
-        (Body::Striped(segments), None) => {
-            for segment in segments {
-                *segment = manifest::stamped(segment, draft.now());
-                manifest::adopt(draft, segment, key.tree(), &tree_key)?;
-            }
-        }
-        (Body::Inline(bytes), None) if !bytes.is_empty() => {
-            let body = BodyRecord { bytes: bytes.clone(), unknown: UnknownFields::default() };
-            draft.put(key.tree(), keys::body(key.name, object.version), &body);
-            filled.push(keys::body(key.name, object.version));
-            object.body = Body::Apart;
-        }
-        (Body::Inline(_) | Body::Apart, None) => {}
-    }
-    draft.put(key.tree(), tree_key, &object);
-    Ok(filled)
 }

@@ -133,7 +133,7 @@ fn read_holder(draft: &Draft<'_>, write: &WriteRecord) -> Decision<Holder> {
     let holder = match write.tree {
         TreeId::Objects(_) => draft.read(write.tree, &write.key)?.map(Holder::Object),
         TreeId::Uploads(_) => draft.read(write.tree, &write.key)?.map(Holder::Part),
-        TreeId::Internal | TreeId::Catalog | TreeId::Events => None,
+        TreeId::Internal | TreeId::Catalog | TreeId::Events | TreeId::Receipts(_) => None,
     };
     Ok(holder.ok_or(Error::Inconsistent("the owner of a write does not exist"))?)
 }

@@ -21,6 +21,9 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetShadow) -> Decision<Reply>
     if record.shadow != command.shadow {
         return Err(Refusal::VersionChanged { version: record.shadow.unwrap_or_default().bits() }.into());
     }
+    if record.site.is_some() {
+        return Err(Refusal::Paired.into());
+    }
     let source = command.source.as_ref().filter(|_| !command.ends);
     for (kind, value) in [(SHADOW_SOURCE, source), (SHADOW_PROGRESS, command.progress.as_ref())] {
         let Some(value) = value else { continue };
@@ -110,6 +113,7 @@ fn needed_complete(command: &Command) -> Vec<BucketId> {
         Command::DeleteBucket(command) | Command::RemoveBucket(command) => vec![command.bucket],
         Command::TakeSnapshot(command) => vec![command.bucket],
         Command::BindBucket(command) => vec![command.bucket],
+        Command::PairBucket(command) => vec![command.bucket],
         Command::RestoreBucket(command) => vec![command.bucket],
         Command::ForkBucket(command) => vec![command.from],
         Command::CopyKey(command) => vec![command.from, command.bucket],

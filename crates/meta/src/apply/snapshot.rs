@@ -63,6 +63,7 @@ pub(super) fn enter(
         lifecycle: None,
         has_consumers: false,
         binding: None,
+        site: None,
         copied: None,
         snapshot_of: Some(command.bucket),
         origin: bucket.origin.or(Some(command.bucket)),

@@ -42,7 +42,7 @@ fn names(draft: &Draft<'_>, write: &WriteRecord, write_id: WriteId) -> Result<bo
             let part: PartRecord = decode(write.tree, &write.key, &value)?;
             part.segment.write_id == write_id
         }
-        TreeId::Internal | TreeId::Catalog | TreeId::Events => true,
+        TreeId::Internal | TreeId::Catalog | TreeId::Events | TreeId::Receipts(_) => true,
     };
     Ok(names)
 }

@@ -31,13 +31,15 @@ pub(super) struct Key<'a> {
     pub(super) copied: Option<Hlc>,
     /// Whether its bucket has object lock.
     pub(super) has_lock: bool,
+    /// The site number of its bucket, if that is paired.
+    pub(super) site: Option<u16>,
 }
 
 impl<'a> Key<'a> {
     /// A key of the bucket with this record and these rules.
     pub(super) fn of(bucket: BucketId, record: &BucketRecord, name: &'a str, lifecycle: Option<&'a Lifecycle>) -> Self {
-        let BucketRecord { versioning, quota, copied, .. } = *record;
-        Self { bucket, versioning, name, lifecycle, quota, copied, has_lock: record.lock.is_some() }
+        let BucketRecord { versioning, quota, copied, site, .. } = *record;
+        Self { bucket, versioning, name, lifecycle, quota, copied, has_lock: record.lock.is_some(), site }
     }
 
     /// The tree with all its versions.
@@ -137,7 +139,7 @@ pub(super) fn put_marker(
     (id, modified): (Option<VersionId>, Hlc),
     is_sole: bool,
 ) {
-    let place = VersionId::at(draft.now());
+    let place = id.unwrap_or(VersionId::at(draft.now()));
     if id.is_none() {
         note_null_version(draft, key, place);
     }
@@ -166,10 +168,7 @@ pub(super) fn remove(
         remove_body(draft, key, object);
     }
     let was_current = tree_key == key.current();
-    match record {
-        VersionRecord::Object(object) if was_current => lifecycle::leave_current(draft, key, object),
-        _ => lifecycle::leave_other(draft, key, record),
-    }
+    lifecycle::leave(draft, key, &tree_key, record);
     if record.name() == VersionName::Null && !was_current {
         draft.remove(key.tree(), keys::null_version(key.name));
     }

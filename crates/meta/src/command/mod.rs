@@ -36,7 +36,9 @@ pub use self::object::{
     AppendObject, DeleteObject, DeleteVersion, EtagCondition, ObjectBase, ObjectDetail, Precondition, PutObject,
     RenameCondition, RenameObject, SetObjectDetail, StripeBody,
 };
-pub use self::receive::{BindBucket, ReceiveVersion, Received, ReceivedObject};
+pub use self::receive::{
+    BindBucket, PairBucket, PairVersioning, ReceiveVersion, Received, ReceivedObject, SwapVersion,
+};
 pub use self::replica::{DrainShadow, Fill, PutReplica, Replica, ReplicaWrite, SetShadow};
 pub use self::snapshot::{
     DropReason, DropSnapshot, EndWalk, FORK_BASE, ForkBucket, GatherManifests, RestoreBucket, RetireUnnamed,
@@ -156,6 +158,10 @@ pub enum Command {
     BindBucket(BindBucket),
     /// Answers an empty [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), which can be remembered.
     ReceiveVersion(Box<ReceiveVersion>),
+    /// Answers [`Reply::Done`](crate::Reply::Done).
+    PairBucket(PairBucket),
+    /// Answers as [`Command::ReceiveVersion`] does.
+    SwapVersion(Box<SwapVersion>),
 }
 
 impl Command {
@@ -170,6 +176,7 @@ impl Command {
             Self::PutAnnotation(_) | Self::PutAnnotated(_) | Self::TakeSnapshot(_) => true,
             Self::ForkBucket(_) | Self::CopyObject(_) | Self::CopyPart(_) => true,
             Self::ReceiveVersion(command) => matches!(command.received, Received::Object(_)),
+            Self::SwapVersion(command) => matches!(command.version.received, Received::Object(_)),
             Self::CopyKey(command) => command.source.is_some(),
             Self::SetLifecycle(command) => command.lifecycle.is_some(),
             Self::PutReplica(command) => matches!(command.write, ReplicaWrite::Put(_)),
@@ -186,6 +193,7 @@ impl Command {
             Self::RaiseLevel(command) => command.to.max(2),
             Self::Queue(_) | Self::Caused(_) => level::EVENTS,
             Self::BindBucket(_) | Self::ReceiveVersion(_) => level::SITES,
+            Self::PairBucket(_) | Self::SwapVersion(_) => level::PAIRS,
             Self::CopyPart(_) => level::SHARED_PARTS,
             Self::PutReplica(_) | Self::SetShadow(_) | Self::DrainShadow(_) => level::REPLICAS,
             Self::TakeSnapshot(_)
@@ -265,6 +273,7 @@ impl Command {
             | Self::DeleteAnnotation(_)
             | Self::PutAnnotated(_)
             | Self::ReceiveVersion(_)
+            | Self::SwapVersion(_)
             | Self::PutReplica(_)
             | Self::DrainShadow(_)
             | Self::RaiseLevel(_)
@@ -295,6 +304,7 @@ impl Command {
             | Self::SetLifecycle(_)
             | Self::SetShadow(_)
             | Self::BindBucket(_)
+            | Self::PairBucket(_)
             | Self::SetBucketQuota(_)
             | Self::SetSnapshot(_)
             // Another snapshot or bucket may have the name meanwhile.

@@ -8,7 +8,8 @@ use super::NewAnnotation;
 use crate::record::{Binding, Hlc, IntentEpoch, ObjectRecord, VersionName, WriteId};
 use crate::view::BucketId;
 
-/// Binds a bucket to a source, or releases it. Only [`ReceiveVersion`] changes the versions of a bound bucket.
+/// Binds a bucket to a source, or makes it an ordinary one. Only [`ReceiveVersion`] changes the versions of a bound
+/// bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BindBucket {
     /// The bucket, which has neither lifecycle rules nor a shadow.
@@ -38,6 +39,41 @@ pub struct ReceiveVersion {
     pub received: Received,
     /// Identity of the command, for replays.
     pub write_id: WriteId,
+}
+
+/// Pairs a bucket with one of another site, or begins its next round. Clients go on writing to it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PairBucket {
+    /// The bucket, which has no shadow.
+    pub bucket: BucketId,
+    /// The binding that it must have.
+    pub expected: Option<Binding>,
+    /// The one that it gets. Its receipts are dropped unless the round differs in its lowest 16 bits only.
+    pub binding: Binding,
+    /// The number in the version ids that it issues: neither 0 nor 65535.
+    pub site: u16,
+    /// What it has from now on, at least.
+    pub versioning: PairVersioning,
+}
+
+/// What kind of versions both buckets of a pair have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PairVersioning {
+    /// Only null versions. A bucket that has had versioning is refused.
+    Never,
+    /// Versioning is enabled.
+    Enabled,
+    /// With object lock.
+    Locked,
+}
+
+/// A compare-and-swap of one version of a paired bucket. It leaves a receipt, and is refused if there is one.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SwapVersion {
+    /// Its [fingerprint](crate::query::version_fingerprint); `None` if it must not be there.
+    pub expected: Option<u128>,
+    /// What it becomes.
+    pub version: ReceiveVersion,
 }
 
 /// What a version is at the source.

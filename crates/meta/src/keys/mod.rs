@@ -7,6 +7,7 @@ mod catalog;
 mod events;
 mod internal;
 mod objects;
+mod receipts;
 mod shadow;
 #[cfg(test)]
 mod tests;
@@ -29,6 +30,7 @@ pub(crate) use self::objects::{
     naming_ranges, null_version, object, objects_start, parse_annotation, parse_object, parse_version, version,
     version_prefix, versions_of,
 };
+pub(crate) use self::receipts::receipt;
 pub(crate) use self::shadow::{SHADOW_MARKS, parse_shadow_mark, shadow_mark};
 pub(crate) use self::uploads::{
     is_part, is_upload, parse_part, parse_upload, part, parts_of, upload, upload_prefix, uploads_of, uploads_start,

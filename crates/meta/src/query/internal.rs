@@ -275,7 +275,7 @@ pub(super) fn read_segments(view: &dyn View, owner: &WriteRecord) -> Result<Vec<
         }),
         TreeId::Uploads(_) => read(view, owner.tree, &owner.key)?.map(|part: PartRecord| vec![part.segment]),
         TreeId::Internal => read(view, owner.tree, &owner.key)?.map(|retired: RetiredRecord| vec![retired.segment]),
-        TreeId::Catalog | TreeId::Events => None,
+        TreeId::Catalog | TreeId::Events | TreeId::Receipts(_) => None,
     };
     segments.ok_or(Error::Inconsistent("the owner of a write does not exist"))
 }

@@ -12,6 +12,7 @@ mod list_versions;
 mod manifests;
 mod name_walk;
 mod object;
+mod pair;
 mod shadow;
 mod snapshot;
 #[cfg(test)]
@@ -49,6 +50,7 @@ pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, 
 pub use manifests::Manifests;
 pub use name_walk::NameWalk;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};
+pub use pair::{has_receipt, receipt_count, version_fingerprint};
 pub use shadow::{is_unmarked, shadow_mark, shadows};
 pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshot_count, snapshots_by_age};
 pub use upload::{PartPage, completed_upload, list_parts, part, parts, upload};

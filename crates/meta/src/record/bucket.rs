@@ -43,8 +43,10 @@ pub struct BucketRecord {
     /// The bucket that it descends from by snapshots and forks, which may be gone; `None` if it was created empty.
     /// Buckets of one origin are *relatives*.
     pub origin: Option<BucketId>,
-    /// The source that alone changes its versions; `None` for an ordinary bucket.
+    /// Whose versions it takes; `None` for an ordinary bucket.
     pub binding: Option<Binding>,
+    /// Set if it is *paired*: it has a binding, and clients write to it too. Their version ids get this number.
+    pub site: Option<u16>,
     /// Fields that newer software wrote.
     pub unknown: UnknownFields,
 }
@@ -71,6 +73,7 @@ const ORIGIN: u8 = 11;
 const SHADOW: u8 = 20;
 const HAS_CONSUMERS: u8 = 21;
 const BINDING: u8 = 24;
+const SITE: u8 = 25;
 
 impl Record for BucketRecord {
     const KIND: u8 = 0x02;
@@ -92,6 +95,7 @@ impl Record for BucketRecord {
         fields.option(SHADOW, self.shadow.as_ref());
         fields.flag(HAS_CONSUMERS, self.has_consumers);
         fields.option(BINDING, self.binding.as_ref());
+        fields.option(SITE, self.site.map(u64::from).as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -115,6 +119,8 @@ impl Record for BucketRecord {
         let shadow = fields.option(SHADOW)?;
         let has_consumers = fields.flag(HAS_CONSUMERS)?;
         let binding = fields.option(BINDING)?;
+        let site =
+            fields.option::<u64>(SITE)?.map(u16::try_from).transpose().map_err(|_| CodecError::Invalid("site"))?;
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             name,
@@ -132,6 +138,7 @@ impl Record for BucketRecord {
             snapshot_of,
             origin,
             binding,
+            site,
             unknown,
         })
     }

@@ -31,6 +31,7 @@ mod version;
 mod wire;
 
 pub use binding::Binding;
+pub(crate) use binding::ReceiptRecord;
 pub(crate) use bucket::LIFECYCLE_RULES;
 pub(crate) use bucket::{BucketNameRecord, ConfigurationRecord};
 pub use bucket::{BucketRecord, ConfigurationKind, LIFECYCLE_DOCUMENT, Versioning};

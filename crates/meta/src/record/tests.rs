@@ -359,6 +359,7 @@ fn golden_records() {
         quota: None,
         lifecycle: None,
         binding: None,
+        site: None,
         shadow: None,
         has_consumers: false,
         copied: None,

@@ -10,7 +10,7 @@ use super::{Hlc, ObjectRecord, Record, Segment, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
 
-/// The only site so far.
+/// The site number of buckets that are not paired, and of the places of null versions.
 const SITE: u16 = 0;
 
 /// Identity of a version of a key: when and where it was committed. Never used twice. `Display` and
@@ -37,6 +37,11 @@ impl VersionId {
     /// The version that is committed here at this time.
     pub(crate) const fn at(committed: Hlc) -> Self {
         Self { committed, site: SITE }
+    }
+
+    /// The same in a bucket that may have a site number.
+    pub(crate) fn at_site(committed: Hlc, site: Option<u16>) -> Self {
+        Self { committed, site: site.unwrap_or(SITE) }
     }
 
     /// Reads what `Display` writes; `None` for anything else.
@@ -157,6 +162,14 @@ impl VersionRecord {
             Self::Marker(marker) => marker.version,
         };
         version.into()
+    }
+
+    /// Its date.
+    pub(crate) fn modified(&self) -> Hlc {
+        match self {
+            Self::Object(object) => object.modified,
+            Self::Marker(marker) => marker.modified,
+        }
     }
 
     /// The segments of a striped body; none of any other, and of a delete marker.

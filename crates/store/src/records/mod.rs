@@ -1,15 +1,17 @@
 //! [`Records`]: the versions of a bucket as canonical records, for sites and backups.
 //!
-//! This file reads them, `receive` writes them into a replica, `convert` translates, and `payload` cuts the bytes of a
-//! request into pieces.
+//! This file reads them, `receive` writes them, `pair` has what only paired buckets need, `convert` translates, and
+//! `payload` cuts the bytes of a request into pieces.
 
 mod convert;
+mod pair;
 mod payload;
 mod receive;
 
 use canonical::protocol::{Binding, Description, Excerpt, Hold, Versioning};
 use canonical::{Change, Name, Page, Piece, Record, Span, Sum};
 use futures_util::stream;
+use meta::record::BucketRecord;
 use meta::{View, level, query};
 
 pub use self::payload::Payload;
@@ -17,7 +19,7 @@ use crate::annotation::AnnotationTarget;
 use crate::bucket::{self, Bucket, BucketId};
 use crate::error::{Error, Result};
 use crate::get::{ByteRange, GetRequest, ObjectBody};
-use crate::past::TakeSnapshot;
+use crate::past::{Snapshot, TakeSnapshot};
 use crate::store::Store;
 
 /// Most changes of a page.
@@ -60,15 +62,7 @@ impl Records<'_> {
     pub async fn describe(self, bucket: &Bucket) -> Result<Description> {
         let id = bucket.id;
         let record = self.store.metadata().query(move |view| query::bucket_by_id(view, id)).await?;
-        let record = record.ok_or(Error::NoSuchBucket)?;
-        let versioning = match record.versioning {
-            _ if record.lock.is_some() => Versioning::Locked,
-            Some(bucket::Versioning::Enabled) => Versioning::Enabled,
-            Some(bucket::Versioning::Suspended) => Versioning::Suspended,
-            None => Versioning::Never,
-        };
-        let binding = record.binding.map(|binding| Binding { source: binding.source, round: binding.round });
-        Ok(Description { fingerprint: bucket.fingerprint(), binding, versioning })
+        Ok(description(bucket.fingerprint(), &record.ok_or(Error::NoSuchBucket)?))
     }
 
     /// Takes the snapshot of a hold, unless it is there.
@@ -91,9 +85,12 @@ impl Records<'_> {
     ///
     /// Only ours.
     pub async fn release(self, bucket: &Bucket, holder: u64, kept: Option<u64>) -> Result<()> {
-        let (prefix, kept) = (Hold::prefix(holder), kept.map(|tag| Hold { holder, tag }.name()));
-        for snapshot in self.store.past().list(bucket).await? {
-            if snapshot.name().starts_with(&prefix) && Some(snapshot.name()) != kept.as_deref() {
+        self.delete_holds(self.store.past().list(bucket).await?, holder, kept.as_slice()).await
+    }
+
+    async fn delete_holds(self, snapshots: Vec<Snapshot>, holder: u64, kept: &[u64]) -> Result<()> {
+        for snapshot in snapshots {
+            if Hold::tag_of(holder, snapshot.name()).is_some_and(|tag| !kept.contains(&tag)) {
                 match self.store.buckets().delete(&snapshot.bucket).await {
                     Err(Error::NoSuchBucket | Error::SnapshotLocked) => {}
                     deleted => deleted?,
@@ -141,10 +138,10 @@ impl Records<'_> {
     ///
     /// `NoSuchSnapshot`.
     pub async fn find(self, snapshot: &Bucket, name: &Name) -> Result<Option<Record>> {
-        let (id, (key, version)) = (snapshot.id, convert::version_key(name));
+        let (id, name) = (snapshot.id, name.clone());
         let find = move |view: &dyn View| {
             query::bucket_by_id(view, id)?.ok_or(Error::NoSuchSnapshot)?;
-            query::placed_version(view, id, &key, version)?.map(|it| convert::record(view, id, &key, it)).transpose()
+            record(view, id, &name)
         };
         self.store.metadata().query(move |view| Ok(find(view))).await?
     }
@@ -171,14 +168,33 @@ impl Records<'_> {
     }
 }
 
-fn page(view: &dyn View, bucket: BucketId, span: &Span) -> Result<Page> {
+fn description(fingerprint: String, record: &BucketRecord) -> Description {
+    let versioning = match record.versioning {
+        _ if record.lock.is_some() => Versioning::Locked,
+        Some(bucket::Versioning::Enabled) => Versioning::Enabled,
+        Some(bucket::Versioning::Suspended) => Versioning::Suspended,
+        None => Versioning::Never,
+    };
+    let binding = record.binding.map(|binding| Binding { source: binding.source, round: binding.round });
+    Description { fingerprint, binding, versioning }
+}
+
+fn record(view: &dyn View, bucket: BucketId, name: &Name) -> Result<Option<Record>> {
+    let (key, version) = convert::version_key(name);
+    query::placed_version(view, bucket, &key, version)?.map(|it| convert::record(view, bucket, &key, it)).transpose()
+}
+
+/// The id of a snapshot of `bucket`, if one is named.
+fn state(view: &dyn View, bucket: BucketId, name: Option<&str>) -> Result<Option<BucketId>> {
     // What is gone would look empty, and have a replica emptied.
     query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?;
-    let state = |name: &Option<String>, otherwise| match name {
-        Some(name) => Ok(query::snapshot_by_name(view, bucket, name)?.ok_or(Error::NoSuchSnapshot)?.bucket.id),
-        None => Ok::<_, Error>(otherwise),
-    };
-    let sides = [state(&span.from, NO_BUCKET)?, state(&span.to, bucket)?];
+    let Some(name) = name else { return Ok(None) };
+    Ok(Some(query::snapshot_by_name(view, bucket, name)?.ok_or(Error::NoSuchSnapshot)?.bucket.id))
+}
+
+fn page(view: &dyn View, bucket: BucketId, span: &Span) -> Result<Page> {
+    let (from, to) = (state(view, bucket, span.from.as_deref())?, state(view, bucket, span.to.as_deref())?);
+    let sides = [from.unwrap_or(NO_BUCKET), to.unwrap_or(bucket)];
     let [after, until] = [&span.after, &span.until].map(|name| name.as_ref().map(convert::version_key));
     let found = query::changed_versions(view, sides, [after.as_ref(), until.as_ref()], PAGE_COUNT_MAX)?;
     let (mut page, mut annotations) = (Page::default(), 0);

@@ -7,7 +7,9 @@ use canonical::{Annotation, Encryption, Object, Piece, Record};
 use encryption::{Protection, SegmentName};
 use env::UnixMillis;
 use meta::Command;
-use meta::command::{ANNOTATION_SIZE_MAX, BindBucket, NewAnnotation, ReceiveVersion, Received, ReceivedObject};
+use meta::command::{
+    ANNOTATION_SIZE_MAX, BindBucket, NewAnnotation, ReceiveVersion, Received, ReceivedObject, SwapVersion,
+};
 use meta::record::{Body, Hlc, ObjectRecord};
 
 use super::convert::{self, INVALID};
@@ -64,7 +66,7 @@ impl Records<'_> {
         Ok(())
     }
 
-    /// Makes a replica an ordinary bucket, and shuts its source out.
+    /// Makes a replica or a paired bucket an ordinary one, and shuts its source out.
     ///
     /// # Errors
     ///
@@ -76,12 +78,13 @@ impl Records<'_> {
         self.release(bucket, binding.holder(), None).await
     }
 
-    /// Changes one version of a replica, whole or not at all. `protection` is the bucket's default; without one, what
+    /// Changes one version, whole or not at all. `protection` is the bucket's default; without one, what
     /// was encrypted gets this cluster's keys.
     ///
     /// # Errors
     ///
-    /// `InvalidBucketState` for another binding, `InvalidRequest`, `Locked`, and those of [`Store::put_object`].
+    /// `InvalidBucketState` for another binding, `InvalidRequest`, `Locked`; `PreconditionFailed` for a swap of what
+    /// has changed; and those of [`Store::put_object`].
     pub async fn receive(
         self,
         (bucket, binding): (&Bucket, Binding),
@@ -91,11 +94,15 @@ impl Records<'_> {
     ) -> Result<()> {
         let (store, writes, discards, targets) = (self.store, Vec::new(), Vec::new(), WrittenTargets::new());
         let mut writer = PieceWriter { store, bucket, protection, payload, writes, discards, targets };
-        let (received, place) = match write {
-            Write::Remove(_) => (Received::Nothing, None),
-            Write::Put(record, pieces) => {
+        let expected = match write {
+            Write::Swap(swap) => Some(self.fingerprint(bucket, write.name(), swap.expected).await?),
+            Write::Put(..) | Write::Remove(_) => None,
+        };
+        let (received, place) = match write.record() {
+            None => (Received::Nothing, None),
+            Some(record) => {
                 let received = match &record.object {
-                    Some(object) => Received::Object(Box::new(writer.object(record, object, pieces).await?)),
+                    Some(object) => Received::Object(Box::new(writer.object(record, object, write.pieces()).await?)),
                     None => Received::Marker(Hlc::from_millis(UnixMillis(record.modified))),
                 };
                 (received, record.place.map(Hlc::from_bits))
@@ -104,9 +111,13 @@ impl Records<'_> {
         writer.payload.finish().await?;
         writer.discards.into_iter().for_each(DiscardOnDrop::cancel);
         let ((key, name), write_id) = (convert::version_key(write.name()), store.metadata().new_write_id());
-        let command =
+        let version =
             ReceiveVersion { bucket: bucket.id, binding: stored(binding), key, name, place, received, write_id };
-        store.bodies().commit_all(writer.writes, Command::ReceiveVersion(Box::new(command)), &writer.targets).await?;
+        let command = match expected {
+            Some(expected) => Command::SwapVersion(Box::new(SwapVersion { expected, version })),
+            None => Command::ReceiveVersion(Box::new(version)),
+        };
+        store.bodies().commit_all(writer.writes, command, &writer.targets).await?;
         Ok(())
     }
 }
@@ -202,6 +213,6 @@ impl PieceWriter<'_> {
     }
 }
 
-fn stored(Binding { source, round }: Binding) -> meta::record::Binding {
+pub(super) fn stored(Binding { source, round }: Binding) -> meta::record::Binding {
     meta::record::Binding { source, round }
 }

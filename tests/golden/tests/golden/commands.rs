@@ -293,6 +293,12 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
             replica_commands::receive(Received::Marker(TIME)),
             replica_commands::receive_object(),
         ],
+        PairBucket: [
+            replica_commands::pair(PairVersioning::Never),
+            replica_commands::pair(PairVersioning::Enabled),
+            replica_commands::pair(PairVersioning::Locked),
+        ],
+        SwapVersion: [replica_commands::swap()],
         PutReplica: [replica_commands::put(), replica_commands::complete(), replica_commands::delete()],
         SetShadow: [replica_commands::set_shadow()],
         DrainShadow: [Command::DrainShadow(DrainShadow { bucket, shadow: TIME, limit: 300 })],

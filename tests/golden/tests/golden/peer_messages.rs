@@ -45,16 +45,22 @@ fn messages_between_clusters_are_as_they_were() {
         Changes: [Export::Changes(span())],
         Sum: [Export::Sum(span())],
         Read: [Export::Read(hold, vec![Excerpt { name: name(), piece: Piece::Body, range: 1..300 }])],
+        Pairing: [Export::Pairing],
+        Find: [Export::Find(Some(hold), vec![name()])],
     });
-    exports.iter().for_each(|(name, value)| samples.add_postcard(5, name, value));
+    let since =
+        |name: &str| if ["Pairing", "Find", "Pair", "Keep"].iter().any(|new| name.ends_with(new)) { 6 } else { 5 };
+    exports.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
     let orders = variants!(Receive {
         Claim: [Receive::Claim(Claim { expected: None, binding, versioning: Versioning::Locked, overwrites: true })],
         Write: [Receive::Write(binding, vec![Write::Remove(name()), put()])],
         Promote: [Receive::Promote],
         Protect: [Receive::Protect(settings())],
         Finish: [Receive::Finish(settings(), LifecycleRules::Kept)],
+        Pair: [Receive::Pair(PairClaim { expected: None, binding, site: 300, versioning: Versioning::Enabled })],
+        Keep: [Receive::Keep(binding, vec![2])],
     });
-    orders.iter().for_each(|(name, value)| samples.add_postcard(5, name, value));
+    orders.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
     let questions = variants!(Cluster {
         Buckets: [Cluster::Buckets("after".to_owned())],
         CreateBucket: [Cluster::CreateBucket("name".to_owned(), settings())],
@@ -70,5 +76,14 @@ fn messages_between_clusters_are_as_they_were() {
     samples.add_postcard(5, "Digest", &Sum::of(&page.changes).digest());
     samples.add(5, "hash-of-Sum", *blake3::hash(&message::encode(&Sum::of(&page.changes))).as_bytes());
     samples.add(5, "message-of-Description", message::encode_with(&description, &["payload".into()]));
+    let swap = Swap {
+        name: name(),
+        expected: Some(record().stamp()),
+        record: Some(record()),
+        pieces: vec![(Piece::Body, 300)],
+    };
+    samples.add_postcard(6, "Swap", &Write::Swap(Box::new(swap)));
+    samples.add_postcard(6, "Pairing", &Pairing { description, is_paired: true, holds: vec![2], receipts: 300 });
+    samples.add_postcard(6, "Lookup", &Lookup { record: None, has_receipt: true });
     samples.check();
 }

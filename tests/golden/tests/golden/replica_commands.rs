@@ -55,3 +55,12 @@ pub(crate) fn receive_object() -> Command {
         (ObjectRecord::plain(1, Etag::Md5([1; 16]), Body::Apart), [("note".to_owned(), None)].into());
     receive(Received::Object(Box::new(ReceivedObject { record, intent_epochs: vec![IntentEpoch(7)], annotations })))
 }
+
+pub(crate) fn pair(versioning: PairVersioning) -> Command {
+    Command::PairBucket(PairBucket { bucket: BUCKET, expected: None, binding: BINDING, site: 300, versioning })
+}
+
+pub(crate) fn swap() -> Command {
+    let Command::ReceiveVersion(version) = receive(Received::Nothing) else { unreachable!() };
+    Command::SwapVersion(Box::new(SwapVersion { expected: Some(9), version: *version }))
+}

@@ -40,6 +40,7 @@ fn refusals() -> Vec<(String, Refusal)> {
         quota: Some(Quota { bytes: Some(300), objects: None }),
         lifecycle: Some(TIME),
         binding: None,
+        site: None,
         shadow: None,
         has_consumers: false,
         copied: None,
@@ -93,6 +94,7 @@ fn refusals() -> Vec<(String, Refusal)> {
         Bound: [Refusal::Bound],
         OtherSource: [Refusal::OtherSource],
         HasLifecycle: [Refusal::HasLifecycle],
+        Paired: [Refusal::Paired],
     })
 }
 
@@ -109,6 +111,7 @@ fn since(refusal: &Refusal) -> u16 {
         | Refusal::StillNamed(_) => 3,
         Refusal::Shadowing | Refusal::Superseded => 4,
         Refusal::Bound | Refusal::OtherSource | Refusal::HasLifecycle => 5,
+        Refusal::Paired => 6,
         _ => 1,
     }
 }

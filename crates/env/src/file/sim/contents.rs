@@ -39,6 +39,12 @@ enum Fate {
 }
 
 impl Contents {
+    /// A copy of what is durable.
+    pub(super) fn image(&self) -> Self {
+        let durable = self.durable.clone();
+        Self { visible: durable.clone(), durable, allocated: self.allocated, ..Self::default() }
+    }
+
     pub(super) fn size(&self) -> u64 {
         self.visible.len() as u64
     }

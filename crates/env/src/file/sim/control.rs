@@ -45,6 +45,14 @@ impl SimFiles {
         Self { world: self.world.clone(), start: state.start }
     }
 
+    /// Another file system with what is durable in this one now, as a snapshot of its devices has it.
+    #[must_use]
+    pub fn image(&self, seed: u64) -> Self {
+        let image = Self::new(seed);
+        image.world.state.lock().names = self.world.state.lock().names.image();
+        image
+    }
+
     /// Number of calls made so far, by anyone.
     pub fn calls(&self) -> u64 {
         self.world.state.lock().faults.calls()

@@ -59,6 +59,17 @@ impl Names {
         }
     }
 
+    /// A copy of what is durable, which shares nothing with this.
+    pub(super) fn image(&self) -> Self {
+        let copy = |node: &Node| match node {
+            Node::File(contents) => Node::File(Arc::new(Mutex::new(contents.lock().image()))),
+            Node::Directory => Node::Directory,
+        };
+        let durable: Tree = self.durable.iter().map(|(path, node)| (path.clone(), copy(node))).collect();
+        let (mounts, devices_made) = (self.mounts.clone(), self.devices_made);
+        Self { visible: durable.clone(), durable, mounts, devices_made, ..Self::new() }
+    }
+
     pub(super) fn find(&self, path: &Path) -> Option<Node> {
         self.visible.get(&normal(path)).cloned()
     }

@@ -365,7 +365,7 @@ fn check_versions(view: &MemoryView, bucket: BucketId, is_versioned: bool) {
         let is_marker = matches!(version, VersionRecord::Marker(_));
         let (newer, _) = newest.entry(key.clone()).or_insert_with(|| {
             assert!(is_marker, "an object is newest, but not current");
-            (VersionId { site: place.site + 1, ..place }, false)
+            (VersionId { committed: place.committed.next(), ..place }, false)
         });
         assert!(place < *newer, "versions are out of order");
         *newer = place;

@@ -121,14 +121,23 @@ fn rules_of(view: &MemoryView, bucket: BucketId) -> Option<(Hlc, LifecycleRules)
 /// A complete index of a bucket has an entry for everything that expires by the rules, and none that says anything
 /// wrong.
 pub(super) fn check_index(view: &MemoryView, bucket: BucketId) {
+    let [missing, wrong] = index_faults(view, bucket);
+    assert!(missing.is_empty() && wrong.is_empty(), "missing {missing:?}, wrong {wrong:?}");
+}
+
+/// The entries that a complete index lacks, and those that it should not have.
+pub(super) fn index_faults(view: &MemoryView, bucket: BucketId) -> [Vec<String>; 2] {
     let indexes = query::lifecycles(view).unwrap();
     let live: Vec<_> =
         indexes.iter().filter(|state| state.bucket == bucket && state.index != LifecycleIndex::Draining).collect();
-    let Some((generation, rules)) = rules_of(view, bucket) else { return assert!(live.is_empty()) };
+    let Some((generation, rules)) = rules_of(view, bucket) else {
+        assert!(live.is_empty());
+        return Default::default();
+    };
     assert_eq!(live.len(), 1);
     assert_eq!(live[0].generation, generation);
     if live[0].index != LifecycleIndex::Complete {
-        return;
+        return Default::default();
     }
     let found = query::due(view, bucket, generation, usize::MAX).unwrap();
     let found: BTreeSet<_> = found.into_iter().map(|entry| format!("{:?} {:?}", entry.due, entry.subject)).collect();
@@ -151,9 +160,7 @@ pub(super) fn check_index(view: &MemoryView, bucket: BucketId) {
             allowed.insert(entry);
         }
     }
-    let missing: Vec<_> = required.difference(&found).collect();
-    let wrong: Vec<_> = found.difference(&allowed).collect();
-    assert!(missing.is_empty() && wrong.is_empty(), "missing {missing:?}, wrong {wrong:?}");
+    [required.difference(&found).cloned().collect(), found.difference(&allowed).cloned().collect()]
 }
 
 /// What ending `subject` at `now` comes to.

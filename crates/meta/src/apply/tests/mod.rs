@@ -9,6 +9,7 @@ mod internal;
 mod lifecycle;
 mod model;
 mod object;
+mod pair;
 mod repair;
 mod shadow;
 mod snapshot;

@@ -7,6 +7,7 @@
 mod buckets;
 mod events;
 mod objects;
+mod paired;
 mod past;
 mod received;
 mod replicas;
@@ -187,4 +188,9 @@ fn a_log_of_level_4_has_the_effects_that_it_had() {
 #[test]
 fn a_log_of_level_5_has_the_effects_that_it_had() {
     check(5);
+}
+
+#[test]
+fn a_log_of_level_6_has_the_effects_that_it_had() {
+    check(6);
 }

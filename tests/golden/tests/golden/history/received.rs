@@ -57,7 +57,7 @@ impl Writer {
         })))
     }
 
-    fn received_object(&mut self, view: &dyn View, had: Option<ObjectRecord>) -> Received {
+    pub(super) fn received_object(&mut self, view: &dyn View, had: Option<ObjectRecord>) -> Received {
         let (write_id, is_striped) = (self.write_id(), self.once_in(2));
         let may_keep = had.as_ref().is_some_and(|had| 0 < had.annotations);
         let record = match had {

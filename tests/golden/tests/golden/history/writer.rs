@@ -134,7 +134,9 @@ impl Writer {
         let replicas: &[_] = if self.level < 4 { &[] } else { &super::replicas::MAKERS };
         let received: &[_] = if self.level < 5 { &[] } else { &super::received::MAKERS };
         let events: &[_] = if self.level < 5 { &[] } else { &super::events::MAKERS };
-        let makers = || MAKERS.iter().chain(newer).chain(newest).chain(replicas).chain(events).chain(received);
+        let paired: &[_] = if self.level < 6 { &[] } else { &super::paired::MAKERS };
+        let makers =
+            || MAKERS.iter().chain(newer).chain(newest).chain(replicas).chain(events).chain(received).chain(paired);
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
         while (commands.len() as u64) < count {

@@ -1,0 +1,55 @@
+//! What a compare-and-swap of a paired bucket's version compares, and the receipts that it leaves.
+
+use std::ops::Bound;
+
+use env::Bug;
+
+use super::{PlacedVersion, annotations, placed_version};
+use crate::error::Result;
+use crate::keys;
+use crate::record::{MarkerRecord, ObjectRecord, Record, VersionName, VersionRecord};
+use crate::view::{BucketId, TreeId, View};
+
+/// A hash of all that is stored of a version but its bytes and since when it is not current; `None` if it is not there.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn version_fingerprint(view: &dyn View, bucket: BucketId, key: &str, name: VersionName) -> Result<Option<u128>> {
+    let Some(PlacedVersion { record, place }) = placed_version(view, bucket, key, name)? else { return Ok(None) };
+    let mut hasher = blake3::Hasher::new();
+    let mut add = |bytes: &[u8]| {
+        hasher.update(&(bytes.len() as u64).to_be_bytes()).update(bytes);
+    };
+    add(&place.map_or(u64::MAX, |place| place.committed.bits()).to_be_bytes());
+    match record {
+        VersionRecord::Marker(marker) => add(&MarkerRecord { noncurrent_since: None, ..marker }.encode()),
+        VersionRecord::Object(object) => {
+            let all = if 0 < object.annotations { annotations(view, bucket, (key, name))? } else { Vec::new() };
+            add(&ObjectRecord { noncurrent_since: None, ..object }.encode());
+            for (name, annotation) in all {
+                add(name.as_bytes());
+                add(&annotation.encode());
+            }
+        }
+    }
+    Ok(hasher.finalize().as_bytes().first_chunk().copied().map(u128::from_be_bytes))
+}
+
+/// Whether the pass under way has written a version.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn has_receipt(view: &dyn View, bucket: BucketId, key: &str, name: VersionName) -> Result<bool> {
+    Ok(view.get(TreeId::Receipts(bucket), &keys::receipt(key, name))?.is_some() && !Bug::ReceiptsIgnored.is_planted())
+}
+
+/// How many it has written.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn receipt_count(view: &dyn View, bucket: BucketId) -> Result<u64> {
+    Ok(view.summary(TreeId::Receipts(bucket), (Bound::Unbounded, Bound::Unbounded))?.records)
+}
