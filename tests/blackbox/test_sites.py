@@ -6,7 +6,6 @@ import itertools
 import json
 import os
 import random
-import shutil
 import threading
 import time
 
@@ -19,7 +18,7 @@ from old_store import MIB, fill_with_everything, seen
 from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, body, wait_until
 from test_identities import Identity, allow, code
 from test_time_travel import call, contents, write
-from two_sites import Link, RandomChanges, add_site, commands, digest, observe, versions
+from two_sites import Link, RandomChanges, add_site, commands, copy_disk, digest, observe, versions
 
 SEEDS = range(int(os.environ.get("STONECROP_TEST_SEEDS", "1")))
 NUMBERS = itertools.count()
@@ -214,12 +213,6 @@ def test_a_replica_is_read_only_until_it_is_promoted_and_then_goes_back(here, th
 
 def test_old_copies_of_disks_are_noticed_on_both_sides(make_server):
     here, there = Side(make_server().start()), Side(make_server().start())
-
-    def copy_disk(server, source, target):
-        server.stop()
-        shutil.rmtree(server.root / target, ignore_errors=True)
-        shutil.copytree(server.root / source, server.root / target)
-        server.start()
 
     add_site(here.run, "tokyo", there.server.endpoint)
     bucket = here.bucket({"old": b"1"})

@@ -3,6 +3,7 @@
 import contextlib
 import hashlib
 import random
+import shutil
 import socket
 import socketserver
 import threading
@@ -23,6 +24,13 @@ def commands(folder, endpoint):
 
 def add_site(run, name, url, *flags, keys=(ACCESS_KEY, SECRET_KEY), **options):
     return run("site", "add", name, url, "--every", "1s", *flags, standard_input="\n".join(keys).encode(), **options)
+
+
+def copy_disk(server, source, target):
+    server.stop()
+    shutil.rmtree(server.root / target, ignore_errors=True)
+    shutil.copytree(server.root / source, server.root / target)
+    server.start()
 
 
 def digest(run, bucket):

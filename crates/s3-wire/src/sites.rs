@@ -64,6 +64,9 @@ pub struct SiteEntry {
 pub struct ReplicationStatus {
     /// Whether the bucket is a read-only replica itself.
     pub replica: bool,
+    /// Whether it is replicated both ways. Only the site at which that was asked for has the other among its targets.
+    #[serde(default)]
+    pub paired: bool,
     /// Where it is replicated to.
     pub targets: Vec<TargetStatus>,
 }
@@ -90,6 +93,51 @@ pub struct TargetStatus {
     pub failed: u64,
     /// Key and reason of the first ones.
     pub failures: Vec<(String, String)>,
+    /// Set if changes travel both ways.
+    #[serde(default)]
+    pub two_way: Option<TwoWayStatus>,
+}
+
+/// How the replication from a site stands.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TwoWayStatus {
+    /// The last state of the site's bucket, if it has arrived whole.
+    pub received: Option<Arrived>,
+    /// Whether that bucket has changed since, or cannot be asked.
+    pub site_has_changes: bool,
+    /// How many writes have lost against one of the other side.
+    pub conflicts: u64,
+}
+
+/// The writes that have lost against one of the other side.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ConflictList {
+    /// How many there were.
+    pub count: u64,
+    /// The last ones, oldest first.
+    pub lost: Vec<LostVersion>,
+}
+
+/// A version as it was before it lost.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LostVersion {
+    /// Its key.
+    pub key: String,
+    /// Its id, unless it is the null version.
+    pub version: Option<String>,
+    /// Its `Last-Modified`.
+    pub modified: String,
+    /// Its size.
+    pub size: u64,
+    /// The site that it was written at; `None` is this cluster.
+    pub site: Option<String>,
+    /// The snapshot there that keeps it, as the name of a bucket.
+    pub snapshot: String,
+    /// When it lost.
+    pub noticed: String,
 }
 
 /// How a target is.

@@ -85,7 +85,8 @@ impl Frontend {
         let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_patience, env.clock.clone());
         let queries = Queries::new(limits);
         let settings = SettingsCache::default();
-        let sites = Arc::new(Sites::new(env.clone(), store.clone(), directory.clone(), &config.authorities));
+        let check = |record: &_| operation::check_record(record).map_err(|error| error.message().to_owned());
+        let sites = Arc::new(Sites::new(env.clone(), store.clone(), directory.clone(), &config.authorities, check));
         let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
         let iam_api = IamApi::new(env.clone(), directory.clone(), issuers, config.region.clone());
         let tag_changes = tokio::sync::Mutex::default();

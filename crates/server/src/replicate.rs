@@ -31,17 +31,36 @@ pub(crate) fn site(command: SiteCommand) -> anyhow::Result<ExitCode> {
 }
 
 pub(crate) fn run(arguments: ReplicateArguments) -> anyhow::Result<ExitCode> {
-    let ReplicateArguments { command, bucket, site, to, keep_deleted, overwrite, yes, service } = arguments;
+    let ReplicateArguments {
+        command,
+        bucket,
+        site,
+        to,
+        keep_deleted,
+        overwrite,
+        two_way,
+        last_writer_wins,
+        yes,
+        service,
+    } = arguments;
     match command {
         None => {
             let (bucket, site) = bucket.zip(site).expect("they are required without a subcommand");
-            let options =
-                ReplicateOptions { to, keeps_deleted: keep_deleted, overwrite: overwrite.then(|| consent(yes)) };
+            let options = ReplicateOptions {
+                to,
+                keeps_deleted: keep_deleted,
+                overwrite: overwrite.then(|| consent(yes)),
+                is_two_way: two_way,
+                last_writer_wins,
+            };
             just(&service, async |shell| shell.replication().start(&bucket, &site, options).await)
         }
         Some(ReplicateCommand::Status(With { own, service })) => with_shell(&service, async |shell| {
             shell.replication().status(&own.bucket, own.wait.unwrap_or_default()).await.map(exit::answer)
         }),
+        Some(ReplicateCommand::Conflicts(With { own, service })) => {
+            just(&service, async |shell| shell.replication().conflicts(&own.bucket).await)
+        }
         Some(ReplicateCommand::Stop(With { own, service })) => {
             just(&service, async |shell| shell.replication().stop(&own.bucket, &own.site).await)
         }

@@ -33,6 +33,7 @@ mod remove;
 mod run;
 mod services;
 mod show;
+mod site_texts;
 mod sites;
 mod stat;
 mod sync;

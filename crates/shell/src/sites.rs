@@ -6,13 +6,14 @@ use canonical::protocol::{Hold, Receive};
 use canonical::{Digest, Span};
 use http::Method;
 use peer::Peer;
-use s3_wire::sites::{NewSite, ReplicationStatus, SiteEntry, SiteOptions, TargetState, TargetStatus};
+use s3_wire::sites::{ConflictList, NewSite, ReplicationStatus, SiteEntry, SiteOptions, TargetState};
 use s3_wire::uri::encode;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use crate::past::{ask, shown_time};
+use crate::past::ask;
 use crate::place::Remote;
+use crate::site_texts::{conflicts_text, status_text};
 use crate::text::{count, printable, size};
 use crate::{Consent, Error, Result, Shell, alias};
 
@@ -32,6 +33,10 @@ pub struct ReplicateOptions {
     pub keeps_deleted: bool,
     /// Set to take over a bucket that has other objects.
     pub overwrite: Option<Consent>,
+    /// Whether what is written there comes here too.
+    pub is_two_way: bool,
+    /// Whether that is allowed without versioning.
+    pub last_writer_wins: bool,
 }
 
 impl Shell {
@@ -77,14 +82,20 @@ impl Replication<'_> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let (name, to) = (&bucket.bucket, options.to.unwrap_or_else(|| bucket.bucket.clone()));
         let mut parameters = vec![("site", site.to_owned()), ("to", to.clone())];
-        parameters.extend(options.keeps_deleted.then(|| ("keep-deleted", String::new())));
+        let flags = [
+            ("keep-deleted", options.keeps_deleted),
+            ("two-way", options.is_two_way),
+            ("last-writer-wins", options.last_writer_wins),
+        ];
+        parameters.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| (flag, String::new())));
         if let Some(consent) = options.overwrite {
             consent.confirm(&format!("Replace what {site}/{to} holds with what {name} holds?"))?;
             parameters.push(("overwrite", String::new()));
         }
         ask::<()>(&bucket, Method::POST, "replication", &parameters).await?;
         self.0.output.tell(&json!({ "status": "success", "bucket": name, "site": site, "to": to }), || {
-            format!("{name} is being replicated to {site}/{to}: stonecrop replicate status {name}")
+            let way = if options.is_two_way { "to and from" } else { "to" };
+            format!("{name} is being replicated {way} {site}/{to}: stonecrop replicate status {name}")
         })
     }
 
@@ -123,6 +134,13 @@ impl Replication<'_> {
             }
             clock.sleep(LOOK_PERIOD).await;
         }
+    }
+
+    /// Lists the writes that have lost against one of the other side.
+    pub async fn conflicts(&self, bucket: &str) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        let list: ConflictList = ask(&bucket, Method::GET, "replication", &[("conflicts", String::new())]).await?;
+        self.0.output.tell(&list, || conflicts_text(&list))
     }
 
     /// Tells the digest of a bucket or a snapshot.
@@ -189,48 +207,4 @@ fn peer_of(bucket: &Remote) -> Peer {
 
 fn refused(bucket: &Remote) -> impl FnOnce(peer::Error) -> Error {
     move |error| Error::Refused { place: bucket.shown(), message: error.to_string() }
-}
-
-fn status_text(bucket: &str, ReplicationStatus { replica, targets }: &ReplicationStatus) -> String {
-    let mut lines =
-        Vec::from_iter(replica.then(|| format!("{bucket} is a read-only replica; its source knows how it stands")));
-    lines.extend((targets.is_empty() && !replica).then(|| format!("{bucket} is not replicated")));
-    lines.extend(targets.iter().flat_map(|target| target_lines(bucket, target)));
-    lines.iter().map(|line| printable(line)).collect::<Vec<_>>().join("\n")
-}
-
-fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
-    let TargetStatus { site, bucket: to, pending, .. } = target;
-    let state = match target.state {
-        TargetState::Proven if target.exact => "the same, proven",
-        TargetState::Proven => "has all that the rules select, proven",
-        TargetState::Compared => "has acknowledged all current objects, compared",
-        TargetState::Incomplete => "has all but the versions under customers' keys",
-        TargetState::Behind => "behind",
-        TargetState::Failing => "failing",
-        TargetState::Disabled => "disabled",
-    };
-    let mut lines = vec![format!("{bucket} -> {site}/{to}: {state}")];
-    if let Some(last) = &target.last {
-        let digest =
-            Digest { digest: last.digest.clone(), versions: last.versions, bytes: last.bytes, skipped: last.skipped };
-        let (taken, checked) = (shown_time(&last.taken), shown_time(&last.checked));
-        lines.push(format!(
-            "  source at {taken}: {}, digest {:.16}; arrived {checked}",
-            contents(&digest),
-            digest.digest
-        ));
-    }
-    if 0 < pending.versions {
-        let (more, versions) = (if pending.more { "more than " } else { "" }, count(pending.versions, "version"));
-        lines.push(format!(
-            "  to send or prove: {more}{versions}, {}; held for it: {}",
-            size(pending.bytes),
-            size(pending.held)
-        ));
-    }
-    lines.extend(target.error.iter().map(|error| format!("  {error}")));
-    lines.extend((0 < target.failed).then(|| format!("  {} failed:", count(target.failed, "version"))));
-    lines.extend(target.failures.iter().map(|(key, reason)| format!("    {key}: {reason}")));
-    lines
 }

@@ -26,6 +26,25 @@ pub enum Error {
     /// Nothing: the next round compares all.
     #[error("the target differs after all was sent, and is compared from the beginning")]
     Unproven,
+    /// Do what it says.
+    #[error("{bucket} {problem}")]
+    Unpaired {
+        /// A bucket of the pair.
+        bucket: String,
+        /// Why it cannot be one.
+        problem: &'static str,
+    },
+    /// Nothing: the pass is repeated.
+    #[error("the target has other writes than it has confirmed, and is looked at again")]
+    Unsettled,
+    /// Remove the cause.
+    #[error("so many versions fail that both directions wait, the first being {key}: {reason}")]
+    TooManyFailures {
+        /// Of the first one.
+        key: String,
+        /// Why it has failed.
+        reason: String,
+    },
     /// Check the site.
     #[error(transparent)]
     Peer(#[from] peer::Error),

@@ -1,12 +1,14 @@
-//! The documents of sites and links, byte by byte.
+//! The documents of sites, links and pairs, byte by byte.
 
 use canonical::protocol::{Binding, Hold};
+use canonical::{Name, Sum};
 use golden::Samples;
 use peer::Failures;
 use s3_wire::sites::{Limit, SiteOptions};
 use store::bucket::BucketId;
 
 use crate::link::{Base, Existing, Link};
+use crate::pair::{BySide, Conflict, Conflicts, Ended, Pair, Progress, Side, Undelivered};
 use crate::site::Site;
 
 #[test]
@@ -34,12 +36,34 @@ fn golden_documents() {
         binding: Binding { source: 6, round: 8 },
         has_claimed: true,
         kept_under: None,
-        base: Some(Base { here, there, round: 7, taken: 400, checked: 500, sum: canonical::Sum::default() }),
+        base: Some(Base { here, there, round: 7, taken: 400, checked: 500, sum: Sum::default() }),
         error: Some("error".into()),
         failures: Failures { count: 9, named: vec![("key".into(), "reason".into())] },
     };
     let mut samples = Samples::new("sites");
     samples.add_postcard(5, "site", &site);
     samples.add_postcard(5, "link", &link);
+    samples.add_postcard(6, "pair", &pair());
     samples.check();
+}
+
+fn pair() -> Pair {
+    let (snapshot, name) = (Hold { holder: 2, tag: 3 }, Name { key: "key".into(), id: Some((600, 2)) });
+    let failed = vec![Undelivered { name: name.clone(), base: None, reason: "reason".into() }];
+    let last = BySide::new(None, Some(Ended { snapshot, taken: 400, ended: 500, sum: Sum::default(), failed }));
+    let progress = Progress { turn: Side::Here, open: Some((snapshot, 700)), last, earlier: None, site_round: 8 };
+    let conflict =
+        Conflict { name, stamp: [9; 16], modified: 300, size: 10, side: Side::There, snapshot, noticed: 800 };
+    Pair {
+        bucket_id: BucketId(300),
+        bucket: "bucket".into(),
+        site: "site".into(),
+        target: "target".into(),
+        source: 6,
+        starts: 1,
+        is_made: true,
+        progress,
+        conflicts: Conflicts { count: 11, listed: [conflict].into(), holders: [(Side::There, 2)].into() },
+        error: Some("error".into()),
+    }
 }

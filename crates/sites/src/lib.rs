@@ -3,17 +3,19 @@
 //! [`Sites`] keeps the sites (`site`) and, for each bucket that goes to one, a `link`; both are documents of the
 //! metadata (`stored`). On the leader, `scheduler` starts a `round` for each link now and then: it takes a snapshot
 //! (`source`) and has `peer`'s mirror send it to another Stonecrop, or `plain` to any other S3 service, within `limit`.
-//! `status` asks both sides how they stand.
+//! `status` asks both sides how they stand. A bucket that is replicated both ways has a `pair` in place of a link.
 //!
-//! Invariants (decision 0028): nothing at a target is replaced or removed unless this link has put it there, or an
-//! operator has said so. A source that is older than what it has sent sends nothing. No link-local or metadata address
-//! is connected to, no redirection is followed, and secrets are stored sealed only.
+//! Invariants: nothing at the target of a link is replaced or removed unless this link has put it there, or an operator
+//! has said so, and a source that is older than what it has sent sends nothing (decision 0028). A pair drops only what
+//! a client has replaced or deleted, or what it has kept as a conflict (decision 0033). No link-local or metadata
+//! address is connected to, no redirection is followed, and secrets are stored sealed only.
 
 mod error;
 #[cfg(test)]
 mod golden_tests;
 mod limit;
 mod link;
+mod pair;
 mod plain;
 mod round;
 mod scheduler;
@@ -24,4 +26,5 @@ mod stored;
 
 pub use error::{Error, Result};
 pub use link::Existing;
-pub use site::Sites;
+pub use pair::Overwrites;
+pub use site::{RecordCheck, Sites};

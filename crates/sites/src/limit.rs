@@ -23,10 +23,18 @@ impl Limiter {
         Self { clock: clock.clone(), limits }
     }
 
-    /// The same bytes, no faster than is allowed.
+    /// The same bytes for the site, no faster than is allowed.
     pub(crate) fn slow(self: Arc<Self>, chunks: Bytestream) -> Bytestream {
-        let sent = metrics::counter!("stonecrop_replication_sent_bytes_total");
-        let chunks = chunks.inspect_ok(move |chunk| sent.increment(chunk.len() as u64));
+        self.count(metrics::counter!("stonecrop_replication_sent_bytes_total"), chunks)
+    }
+
+    /// The same of bytes from the site, which share the limit.
+    pub(crate) fn slow_received(self: Arc<Self>, chunks: Bytestream) -> Bytestream {
+        self.count(metrics::counter!("stonecrop_replication_received_bytes_total"), chunks)
+    }
+
+    fn count(self: Arc<Self>, counter: metrics::Counter, chunks: Bytestream) -> Bytestream {
+        let chunks = chunks.inspect_ok(move |chunk| counter.increment(chunk.len() as u64));
         if self.limits.is_empty() {
             return chunks.boxed();
         }

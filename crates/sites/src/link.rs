@@ -17,7 +17,7 @@ use crate::stored::Stored;
 /// Most targets of one bucket.
 const TARGETS_MAX: usize = 16;
 /// How often rules are set again because a round has written their link meanwhile.
-const ATTEMPTS_MAX: usize = 8;
+pub(crate) const ATTEMPTS_MAX: usize = 8;
 
 /// What becomes of a target that holds objects of others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,6 +128,9 @@ impl Sites {
     /// [`Error::Occupied`], [`Error::Peer`], and as [`Sites::set_rules`].
     pub async fn start(&self, bucket: &Bucket, rule: ReplicationRule, existing: Existing) -> Result<()> {
         let (site, target) = (rule.site.clone(), rule.bucket.clone());
+        if self.pair_of(bucket).await?.is_some_and(|pair| (&pair.value.site, &pair.value.target) == (&site, &target)) {
+            return Err(Error::Invalid("the bucket is replicated with this one both ways: stop that first"));
+        }
         let new = self.new_link(bucket, &site, &target)?;
         let replication = Replication { role: String::new(), rules: vec![rule] };
         let change = |link: &mut Link| {
@@ -142,14 +145,15 @@ impl Sites {
         self.change_links(bucket, vec![(site.clone(), target.clone())], change).await
     }
 
-    /// Removes the rules of a bucket that name `site`.
+    /// Removes the rules of a bucket that name `site`, and ends its pair with a bucket there.
     ///
     /// # Errors
     ///
-    /// [`Error::Invalid`] if there are none.
+    /// [`Error::Invalid`] if it has neither.
     pub async fn stop(&self, bucket: &Bucket, site: &str) -> Result<()> {
+        let was_paired = self.stop_pair(bucket, site).await?;
         if self.rules(bucket).await?.is_none_or(|all| all.rules.iter().all(|rule| rule.site != site)) {
-            return Err(Error::Invalid("the bucket is not replicated to this site"));
+            return if was_paired { Ok(()) } else { Err(Error::Invalid("the bucket is not replicated to this site")) };
         }
         let change = |link: &mut Link| {
             if link.site == site {
@@ -192,9 +196,7 @@ impl Sites {
     }
 
     fn new_link(&self, bucket: &Bucket, site: &str, target: &str) -> Result<Stored<Link>> {
-        if !s3_wire::is_valid_bucket_name(target) || target.contains(SNAPSHOT_SEPARATOR) {
-            return Err(Error::Invalid("no bucket can have the name of this target"));
-        }
+        check_target_name(target)?;
         let binding = Binding { source: self.env.random_u128(), round: 0 };
         let link = Link {
             bucket_id: bucket.id,
@@ -213,4 +215,9 @@ impl Sites {
         };
         Ok(Stored::new(format!("{}{}/{site}/{target}", Link::PREFIX, bucket.id.0), link))
     }
+}
+
+pub(crate) fn check_target_name(target: &str) -> Result<()> {
+    let is_valid = s3_wire::is_valid_bucket_name(target) && !target.contains(SNAPSHOT_SEPARATOR);
+    if is_valid { Ok(()) } else { Err(Error::Invalid("no bucket can have the name of this target")) }
 }

@@ -8,7 +8,7 @@ use canonical::Span;
 use canonical::protocol::{Binding, Claim, Hold, Receive};
 use http::HeaderMap;
 use peer::{Failures, Mirror, Peer};
-use store::bucket::{Bucket, deleted};
+use store::bucket::{Bucket, BucketId, deleted};
 
 use crate::error::{Error, Result};
 use crate::link::{Base, Existing, Link};
@@ -47,8 +47,7 @@ struct Round<'a> {
 
 impl Target {
     pub(crate) fn of(connection: &Connection, link: &Link) -> Self {
-        let peer = Peer { service: connection.service.clone(), bucket: link.target.clone() };
-        Self { peer, is_plain: connection.site.options.plain }
+        Self { peer: connection.peer(&link.target), is_plain: connection.site.options.plain }
     }
 
     /// Decides whether `link` may write here. Changes nothing.
@@ -98,7 +97,10 @@ impl Sites {
     /// Runs a round of the link with this name, and notes how it has ended. Returns whether all has arrived.
     pub(crate) async fn round(&self, name: &str) -> Result<bool> {
         let Some(mut link) = Stored::<Link>::find(&self.store, name).await? else { return Ok(true) };
-        let Some(bucket) = self.bucket_of(&link).await? else { return Ok(true) };
+        let Some(bucket) = self.living_bucket(&link.value.bucket, link.value.bucket_id, link.value.holder).await?
+        else {
+            return link.remove(&self.store).await.map(|()| true);
+        };
         let before = link.value.clone();
         if !Rules::of(&before)?.is_empty() {
             let connection = &self.connect(&before.site).await?;
@@ -119,19 +121,26 @@ impl Sites {
         Ok(is_whole)
     }
 
-    /// The bucket of a link. If that was deleted, so is the link.
-    async fn bucket_of(&self, link: &Stored<Link>) -> Result<Option<Bucket>> {
-        let Link { bucket_id, bucket: name, holder, .. } = &link.value;
+    /// The bucket with this name and id. If that was deleted, so are the snapshots of `holder` that it has left.
+    pub(crate) async fn living_bucket(&self, name: &str, id: BucketId, holder: u64) -> Result<Option<Bucket>> {
         match self.store.buckets().find(name).await {
-            Ok(bucket) if bucket.id == *bucket_id => return Ok(Some(bucket)),
+            Ok(bucket) if bucket.id == id => return Ok(Some(bucket)),
             Ok(_) | Err(store::Error::NoSuchBucket) => {}
             Err(error) => return Err(error.into()),
         }
-        match self.store.buckets().find(&deleted::name(name, *bucket_id)).await {
+        match self.store.buckets().find(&deleted::name(name, id)).await {
             Err(store::Error::NoSuchBucket) => {}
-            left => self.store.records().release(&left?, *holder, None).await?,
+            left => self.store.records().release(&left?, holder, None).await?,
         }
-        link.remove(&self.store).await.map(|()| None)
+        Ok(None)
+    }
+
+    /// Whether a bucket is as it was in a snapshot; `None` if that is gone.
+    pub(crate) async fn is_unchanged(&self, bucket: &Bucket, since: Hold) -> Result<Option<bool>> {
+        match self.store.records().changes(bucket, Span { from: Some(since.name()), ..Span::default() }).await {
+            Err(store::Error::NoSuchSnapshot) => Ok(None),
+            page => Ok(Some(page?.is_empty())),
+        }
     }
 }
 
@@ -189,11 +198,7 @@ impl Round<'_> {
     /// Whether the bucket is as it was at the base; `None` if that is gone.
     async fn is_unchanged_here(&self) -> Result<Option<bool>> {
         let Some(base) = &self.link.value.base else { return Ok(None) };
-        let span = Span { from: Some(base.here.name()), ..Span::default() };
-        match self.sites.store.records().changes(self.bucket, span).await {
-            Err(store::Error::NoSuchSnapshot) => Ok(None),
-            page => Ok(Some(page?.is_empty())),
-        }
+        self.sites.is_unchanged(self.bucket, base.here).await
     }
 
     /// Counts the round, here first, and so shuts out whatever still runs of an earlier one.

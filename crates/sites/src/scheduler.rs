@@ -1,4 +1,4 @@
-//! Keeps one loop running for each link, and one for each site that gets identities, while this node is the leader.
+//! Keeps a loop running for each link, pair and site that gets identities, while this node is the leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use tokio::sync::Semaphore;
 
 use crate::error::Result;
 use crate::link::{Existing, Link};
+use crate::pair::Pair;
 use crate::site::{Site, Sites};
 use crate::stored::Stored;
 
@@ -26,6 +27,7 @@ const IDLE_SECONDS: u64 = 3600;
 enum Job {
     Identities(Site),
     Link { name: String, site: Option<Site>, configuration: Option<String>, existing: Existing },
+    Pair { name: String, site: Option<Site>, starts: u64 },
 }
 
 /// A loop, which ends when this is dropped.
@@ -44,7 +46,7 @@ impl Job {
     fn site(&self) -> Option<&Site> {
         match self {
             Self::Identities(site) => Some(site),
-            Self::Link { site, .. } => site.as_ref(),
+            Self::Link { site, .. } | Self::Pair { site, .. } => site.as_ref(),
         }
     }
 }
@@ -80,8 +82,15 @@ impl Sites {
             links.into_iter().map(|Stored { name, value: Link { site, configuration, existing, .. }, .. }| {
                 (name.clone(), Job::Link { name, site: sites.get(&site).cloned(), configuration, existing })
             });
+        let pairs = Stored::<Pair>::list(&self.store, Pair::PREFIX).await?.into_iter();
+        let pairs = pairs.map(|Stored { name, value: Pair { site, starts, .. }, .. }| {
+            (name.clone(), Job::Pair { name, site: sites.get(&site).cloned(), starts })
+        });
         let identities = sites.values().filter(|site| site.options.identities);
-        Ok(links.chain(identities.map(|site| (site.name.clone(), Job::Identities(site.clone())))).collect())
+        Ok(links
+            .chain(pairs)
+            .chain(identities.map(|site| (site.name.clone(), Job::Identities(site.clone()))))
+            .collect())
     }
 
     async fn repeat(self: Arc<Self>, job: Job, turns: Arc<Semaphore>) {
@@ -93,6 +102,10 @@ impl Sites {
                 Job::Link { name, .. } => {
                     let _turn = turns.acquire().await;
                     self.round(name).await
+                }
+                Job::Pair { name, .. } => {
+                    let _turn = turns.acquire().await;
+                    self.pair_round(name).await
                 }
             };
             if let (Err(error), 0) = (&outcome, backoff) {

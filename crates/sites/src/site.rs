@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canonical::Record;
 use canonical::protocol::Cluster;
 use client::{Endpoint, Service};
 use env::Env;
@@ -11,6 +12,7 @@ use futures_util::future::join_all;
 use https::Reach;
 use identity::Directory;
 use parking_lot::Mutex;
+use peer::Peer;
 use s3_wire::sites::{NewSite, SiteEntry, SiteOptions};
 use serde::{Deserialize, Serialize};
 use store::Store;
@@ -18,16 +20,22 @@ use store::Store;
 use crate::error::{Error, Result};
 use crate::limit::{self, Limiter};
 use crate::link::Link;
+use crate::pair::Pair;
 use crate::stored::Stored;
 
 /// How long a site may take while somebody waits for the answer.
 const PATIENCE: Duration = Duration::from_secs(20);
 const DAY_SECONDS: u64 = 24 * 3600;
 
+/// Says why a version of a site cannot be stored here.
+pub type RecordCheck = fn(&Record) -> std::result::Result<(), String>;
+
 /// The sites of a cluster, and what is replicated to them.
 pub struct Sites {
     pub(crate) env: Env,
     pub(crate) store: Store,
+    /// Refuses what no PutObject here could have stored.
+    pub(crate) check_record: RecordCheck,
     directory: Arc<Directory>,
     authorities: Arc<[u8]>,
     connections: Mutex<BTreeMap<String, Arc<Connection>>>,
@@ -55,11 +63,23 @@ impl Site {
     pub(crate) const PREFIX: &str = "sites/site/";
 }
 
+impl Connection {
+    pub(crate) fn peer(&self, bucket: &str) -> Peer {
+        Peer { service: self.service.clone(), bucket: bucket.to_owned() }
+    }
+}
+
 impl Sites {
     /// The sites of `store`. `directory` seals their secrets; `authorities` (PEM) may vouch for them besides those of
     /// the machine.
-    pub fn new(env: Env, store: Store, directory: Arc<Directory>, authorities: &[u8]) -> Self {
-        Self { env, store, directory, authorities: authorities.into(), connections: Mutex::default() }
+    pub fn new(
+        env: Env,
+        store: Store,
+        directory: Arc<Directory>,
+        authorities: &[u8],
+        check_record: RecordCheck,
+    ) -> Self {
+        Self { env, store, check_record, directory, authorities: authorities.into(), connections: Mutex::default() }
     }
 
     /// Adds a site once it has answered, or replaces the one of this name.
@@ -165,8 +185,10 @@ impl Sites {
 
     async fn refuse_in_use(&self, name: &str) -> Result<()> {
         let mut links = Stored::<Link>::list(&self.store, Link::PREFIX).await?.into_iter().map(|link| link.value);
-        let using = links.find(|link| link.site == name && link.configuration.is_some());
-        using.map_or(Ok(()), |link| Err(Error::InUse { bucket: link.bucket }))
+        let mut pairs = Stored::<Pair>::list(&self.store, Pair::PREFIX).await?.into_iter().map(|pair| pair.value);
+        let linked = links.find(|link| link.site == name && link.configuration.is_some()).map(|link| link.bucket);
+        let using = linked.or(pairs.find(|pair| pair.site == name).map(|pair| pair.bucket));
+        using.map_or(Ok(()), |bucket| Err(Error::InUse { bucket }))
     }
 
     async fn open(&self, site: &Site) -> Result<Connection> {

@@ -93,12 +93,17 @@ impl Source for Selection<'_> {
     }
 
     fn read(&self, excerpt: Excerpt) -> Bytestream {
-        let (store, snapshot) = (self.store.clone(), self.snapshot.clone());
-        let chunks = stream::once(async move { store.records().read(&snapshot, excerpt).await }).try_flatten();
-        self.limiter.clone().slow(chunks.map_err(Error::of_source).boxed())
+        self.limiter.clone().slow(read(self.store, &self.snapshot, excerpt))
     }
 
     fn removes(&self, name: &Name) -> bool {
         self.rules.remove(&name.key)
     }
+}
+
+/// The bytes of an excerpt of a snapshot here. Nothing is read before the stream is polled.
+pub(crate) fn read(store: &Store, snapshot: &Bucket, excerpt: Excerpt) -> Bytestream {
+    let (store, snapshot) = (store.clone(), snapshot.clone());
+    let chunks = stream::once(async move { store.records().read(&snapshot, excerpt).await }).try_flatten();
+    chunks.map_err(Error::of_source).boxed()
 }

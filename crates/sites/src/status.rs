@@ -1,14 +1,15 @@
 //! How the replication of a bucket stands. Both sides are asked now: nothing is called proven from memory.
 
-use canonical::{Change, Digest, Record, Span};
-use env::UnixMillis;
+use canonical::protocol::{Hold, Pairing};
+use canonical::{Change, Digest, Record, Span, Sum};
+use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
 use s3_wire::sites::{Arrived, Pending, ReplicationStatus, TargetState, TargetStatus};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::Bucket;
 
 use crate::error::Result;
-use crate::link::{Base, Link};
+use crate::link::Link;
 use crate::round::Target;
 use crate::site::Sites;
 use crate::source::Rules;
@@ -26,8 +27,12 @@ impl Sites {
     pub async fn status(&self, bucket: &Bucket) -> Result<ReplicationStatus> {
         let mut links = self.links(bucket).await?;
         links.retain(|link| link.value.configuration.is_some());
-        let targets = try_join_all(links.into_iter().map(|link| self.target_status(bucket, link))).await?;
-        Ok(ReplicationStatus { replica: self.store.records().describe(bucket).await?.binding.is_some(), targets })
+        let mut targets = try_join_all(links.into_iter().map(|link| self.target_status(bucket, link))).await?;
+        if let Some(pair) = self.pair_of(bucket).await? {
+            targets.push(self.pair_status(bucket, pair.value).await?);
+        }
+        let Pairing { description, is_paired: paired, .. } = self.store.records().pairing(bucket).await?;
+        Ok(ReplicationStatus { replica: description.binding.is_some() && !paired, paired, targets })
     }
 
     async fn target_status(
@@ -37,13 +42,14 @@ impl Sites {
     ) -> Result<TargetStatus> {
         let (rules, target) = (Rules::of(&link)?, Target::of(&*self.connect(&link.site).await?, &link));
         let found = self.in_time(target.inspect(bucket, &link)).await;
-        let pending = self.pending(bucket, &link, &rules).await?;
+        let pending = self.pending(bucket, link.base.as_ref().map(|base| base.here), |it| rules.select(it)).await?;
         // A round that has begun meanwhile makes the target look newer than its source.
         let has_moved =
             Stored::<Link>::find(&self.store, &name).await?.is_none_or(|now| now.value.binding != link.binding);
         let is_there =
-            found.as_ref().is_ok_and(|found| found.is_unchanged == Some(true)) && pending == Pending::default();
-        let last = link.base.as_ref().map(arrived);
+            found.as_ref().is_ok_and(|found| found.is_unchanged == Some(true) || Bug::SiteUnasked.is_planted())
+                && pending == Pending::default();
+        let last = link.base.as_ref().map(|base| arrived(&base.sum, base.taken, base.checked));
         let error =
             found.err().filter(|_| !has_moved).map(|error| error.to_string()).or(link.error).filter(|_| !is_there);
         let failures = Some(link.failures).filter(|_| !is_there).unwrap_or_default();
@@ -56,19 +62,26 @@ impl Sites {
             _ => TargetState::Behind,
         };
         let (exact, failed, failures) = (rules.are_exact() && !target.is_plain, failures.count, failures.named);
-        Ok(TargetStatus { site: link.site, bucket: link.target, state, exact, last, pending, error, failed, failures })
+        let (site, bucket) = (link.site, link.target);
+        Ok(TargetStatus { site, bucket, state, exact, last, pending, error, failed, failures, two_way: None })
     }
 
-    async fn pending(&self, bucket: &Bucket, link: &Link, rules: &Rules) -> Result<Pending> {
+    /// How the records that are `selected` have changed since a snapshot.
+    pub(crate) async fn pending(
+        &self,
+        bucket: &Bucket,
+        since: Option<Hold>,
+        selected: impl Fn(&Record) -> bool,
+    ) -> Result<Pending> {
         let beyond = |one: &Option<Record>, other: &Option<Record>| {
             one.iter().flat_map(|one| one.pieces_beyond(other.as_ref())).map(|(_, size)| size).sum::<u64>()
         };
-        let mut span = Span { from: link.base.as_ref().map(|base| base.here.name()), ..Span::default() };
+        let mut span = Span { from: since.map(Hold::name), ..Span::default() };
         let mut pending = Pending::default();
         for _ in 0..COUNTED_PAGES_MAX {
             let page = match self.store.records().changes(bucket, span.clone()).await {
                 Err(store::Error::NoSuchSnapshot) => break,
-                page => page?.filtered(|record| rules.select(record)),
+                page => page?.filtered(&selected),
             };
             for Change { before, after } in &page.changes {
                 pending.versions += 1;
@@ -84,8 +97,8 @@ impl Sites {
     }
 }
 
-fn arrived(base: &Base) -> Arrived {
-    let Digest { digest, versions, bytes, skipped } = base.sum.digest();
-    let [taken, checked] = [base.taken, base.checked].map(|millis| iso_8601(UnixMillis(millis)));
+pub(crate) fn arrived(sum: &Sum, taken: u64, checked: u64) -> Arrived {
+    let Digest { digest, versions, bytes, skipped } = sum.digest();
+    let [taken, checked] = [taken, checked].map(|millis| iso_8601(UnixMillis(millis)));
     Arrived { taken, checked, digest, versions, bytes, skipped }
 }

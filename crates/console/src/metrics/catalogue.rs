@@ -25,6 +25,8 @@ const SECONDS: [f64; 14] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 
 const ALL: &[(Kind, &str, &str)] = &[
     (Gauge, "stonecrop_build_info", "1, with the release as a label"),
     (Counter, "stonecrop_replication_sent_bytes_total", "Bytes of objects that were read to be sent to sites"),
+    (Counter, "stonecrop_replication_received_bytes_total", "Bytes of objects that were fetched from sites"),
+    (Counter, "stonecrop_replication_conflicts_total", "Writes that have lost against one at another site"),
     (Counter, "stonecrop_replication_failed_rounds_total", "Rounds of replication in which not everything has arrived"),
     (
         Gauge,

@@ -41,6 +41,14 @@ pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
         Export::Changes(span) => answer(&records.changes(bucket, span).await?),
         Export::Sum(span) => answer(&records.sum(bucket, span).await?),
         Export::Read(hold, excerpts) => read_all(&frontend.store, bucket, hold, excerpts).await?,
+        Export::Pairing => {
+            records.require_pairs()?;
+            answer(&records.pairing(bucket).await?)
+        }
+        Export::Find(_, names) if BATCH_COUNT_MAX < names.len() => {
+            return Err(ErrorCode::MaxMessageLengthExceeded.into());
+        }
+        Export::Find(snapshot, names) => answer(&records.look_up(bucket, snapshot, names).await?),
     })
 }
 

@@ -48,6 +48,7 @@ use futures_util::future::BoxFuture;
 use iam::Action;
 use s3_wire::uri::Query;
 
+pub(crate) use self::receive::check_record;
 use crate::error::Result;
 use crate::frontend::Frontend;
 use crate::request::Request;

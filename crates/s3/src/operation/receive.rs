@@ -45,6 +45,13 @@ pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -
             check_claim(frontend, &request, &claim)?;
             store.records().claim(bucket, claim).await?;
         }
+        Receive::Pair(claim) => {
+            if claim.expected.is_none_or(|expected| expected.source != claim.binding.source) {
+                check_replaces_all(frontend, &request)?;
+            }
+            store.records().pair(bucket, claim).await?;
+        }
+        Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
         Receive::Promote => store.records().promote(bucket).await?,
         Receive::Protect(settings) => {
             request.caller.require_operator()?;
@@ -68,14 +75,18 @@ pub(super) async fn receive_version(frontend: &Frontend, request: Request) -> Re
     Ok(answer(&()))
 }
 
-/// Taking a bucket over replaces all that it holds, and lifts what locks can be lifted.
 fn check_claim(frontend: &Frontend, request: &Request, claim: &Claim) -> Result<()> {
     let has_default = request.found().lock.is_some_and(|lock| lock.default.is_some());
     if has_default && claim.expected.is_none() && !claim.overwrites {
         let message = "The target has a default retention, but a replica has only the retentions of its source.";
         return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
     }
-    if !claim.overwrites || request.caller.is_operator() {
+    if claim.overwrites { check_replaces_all(frontend, request) } else { Ok(()) }
+}
+
+/// Who takes a bucket over, or pairs it, can replace all that it holds, and lift what locks can be lifted.
+fn check_replaces_all(frontend: &Frontend, request: &Request) -> Result<()> {
+    if request.caller.is_operator() {
         return Ok(());
     }
     if request.found().lock.is_some() {
@@ -103,9 +114,7 @@ impl<'a> Receiver<'a> {
     }
 
     async fn write(&self, binding: Binding, write: Write, payload: Payload) -> Result<()> {
-        if let Write::Put(record, _) = &write {
-            self.check(record)?;
-        }
+        write.record().into_iter().try_for_each(|record| self.check(record))?;
         let protection = self.access.settings.encryption.as_ref().and_then(BucketEncryption::protection);
         Ok(self.frontend.store.records().receive((&self.access.bucket, binding), &write, protection, payload).await?)
     }
@@ -118,11 +127,16 @@ impl<'a> Receiver<'a> {
             let message = "Only the root user may send an ACL, or a version id that is more than an hour ahead.";
             return Err(Error::with_message(ErrorCode::AccessDenied, message));
         }
-        record.local.acl.as_deref().map(acl::of_object).transpose()?;
-        let Some(object) = &record.object else { return Ok(()) };
-        if tags::OBJECT_SIZE_MAX < object.tags.iter().map(|(name, value)| 1 + name.len() + value.len()).sum() {
-            return Err(ErrorCode::MetadataTooLarge.into());
-        }
-        metadata::check_received(&object.content)
+        check_record(record)
     }
+}
+
+/// Refuses what no PutObject could have stored.
+pub(crate) fn check_record(record: &Record) -> Result<()> {
+    record.local.acl.as_deref().map(acl::of_object).transpose()?;
+    let Some(object) = &record.object else { return Ok(()) };
+    if tags::OBJECT_SIZE_MAX < object.tags.iter().map(|(name, value)| 1 + name.len() + value.len()).sum() {
+        return Err(ErrorCode::MetadataTooLarge.into());
+    }
+    metadata::check_received(&object.content)
 }

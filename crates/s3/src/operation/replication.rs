@@ -3,7 +3,7 @@
 use bucket_config::{Replication, ReplicationRule};
 use http::StatusCode;
 use iam::{Account, Action};
-use sites::Existing;
+use sites::{Existing, Overwrites};
 use store::bucket::Versioning;
 
 use crate::error::{Error, ErrorCode, Result};
@@ -41,21 +41,27 @@ pub(super) async fn delete_bucket_replication(frontend: &Frontend, request: Requ
 
 /// `GET ?stonecrop-replication`.
 pub(super) async fn get_replication_status(frontend: &Frontend, request: Request) -> Result<Response> {
-    request.check_parameters(&[])?;
+    request.check_parameters(&["conflicts"])?;
     // It names keys.
     if !request.caller.is_operator() {
         frontend.check_bucket(&request, request.access(), Action::ListBucketVersions)?;
     }
-    Ok(response::json(&Box::pin(frontend.sites.status(request.found())).await?))
+    if request.flag("conflicts")? {
+        return Ok(response::json(&frontend.sites.conflicts(request.found()).await?));
+    }
+    Ok(response::json(&frontend.sites.status(request.found()).await?))
 }
 
 /// `POST ?stonecrop-replication`.
 pub(super) async fn change_replication(frontend: &Frontend, request: Request) -> Result<Response> {
-    request.check_parameters(&["site", "to", "keep-deleted", "overwrite", "stop"])?;
+    request.check_parameters(&["site", "to", "keep-deleted", "overwrite", "two-way", "last-writer-wins", "stop"])?;
     let site = request.required("site")?.to_owned();
     if request.flag("stop")? {
         frontend.sites.stop(request.found(), &site).await?;
         return Ok(response::empty(StatusCode::NO_CONTENT));
+    }
+    if request.flag("two-way")? || request.flag("last-writer-wins")? {
+        return pair(frontend, request, &site).await;
     }
     check_uses_sites(frontend, &request)?;
     let existing = if request.flag("overwrite")? { Existing::Overwrite } else { Existing::Refuse };
@@ -68,7 +74,21 @@ pub(super) async fn change_replication(frontend: &Frontend, request: Request) ->
     let rule =
         ReplicationRule { id, priority: 0, is_enabled: true, prefix, site, bucket, sends_markers: removes, removes };
     check_target(&request, &rule)?;
-    Box::pin(frontend.sites.start(request.found(), rule, existing)).await?;
+    frontend.sites.start(request.found(), rule, existing).await?;
+    Ok(response::empty(StatusCode::NO_CONTENT))
+}
+
+/// Whoever writes to the site's bucket then writes to this one, whatever its policies say.
+async fn pair(frontend: &Frontend, request: Request, site: &str) -> Result<Response> {
+    request.caller.require_operator()?;
+    if !request.flag("two-way")? || request.flag("keep-deleted")? || request.flag("overwrite")? {
+        let message = "last-writer-wins needs two-way, which goes with neither keep-deleted nor overwrite";
+        return Err(Error::with_message(ErrorCode::InvalidRequest, message));
+    }
+    let overwrites =
+        if request.flag("last-writer-wins")? { Overwrites::LastWriterWins } else { Overwrites::KeptAsVersions };
+    let target = request.query.get("to").unwrap_or(request.bucket());
+    frontend.sites.start_pair(request.found(), (site, target), overwrites).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
@@ -88,7 +108,7 @@ pub(super) async fn change_site(frontend: &Frontend, mut request: Request) -> Re
     let body = request.body.read_whole(&frontend.buffered_bodies, SITE_SIZE_MAX).await?;
     // What the parser says may quote the secret.
     let malformed = |_| Error::with_message(ErrorCode::InvalidRequest, "The body is not the JSON of a site");
-    Ok(response::json(&Box::pin(frontend.sites.add(serde_json::from_slice(&body).map_err(malformed)?)).await?))
+    Ok(response::json(&frontend.sites.add(serde_json::from_slice(&body).map_err(malformed)?).await?))
 }
 
 /// A rule has the server write with the operator's keys, and takes all objects to where other policies hold.

@@ -88,6 +88,14 @@ pub(crate) struct ReplicateArguments {
     #[arg(long)]
     pub(crate) overwrite: bool,
 
+    /// Keep the site's bucket writable, and bring its changes here too. Each side gets what the other has.
+    #[arg(long, conflicts_with_all = ["keep_deleted", "overwrite"])]
+    pub(crate) two_way: bool,
+
+    /// Allow --two-way without versioning: of two writes to a key that have not seen each other, the newer stays.
+    #[arg(long, requires = "two_way")]
+    pub(crate) last_writer_wins: bool,
+
     /// Do not ask.
     #[arg(long, short)]
     pub(crate) yes: bool,
@@ -100,9 +108,11 @@ pub(crate) struct ReplicateArguments {
 pub(crate) enum ReplicateCommand {
     /// Ask both sides how they stand. Exit code 0: every target has everything.
     Status(With<StatusArguments>),
+    /// List the writes that have lost against one at the other site, and where they are kept.
+    Conflicts(With<BucketName>),
     /// End the replication to a site, which keeps what it has.
     Stop(With<StopArguments>),
-    /// Make a replica writable, and shut its source out. Run it against the site that has the replica.
+    /// Make a replica or a paired bucket an ordinary one, and shut the other site out. Run it where that bucket is.
     Promote(With<PromoteArguments>),
 }
 
@@ -114,6 +124,12 @@ pub(crate) struct StatusArguments {
     /// Wait for at most so long until every target has everything.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) wait: Option<Duration>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct BucketName {
+    /// The bucket.
+    pub(crate) bucket: String,
 }
 
 #[derive(Debug, Args)]

@@ -1,0 +1,71 @@
+//! How the replication of a bucket stands, in words.
+
+use canonical::Digest;
+use s3_wire::sites::{Arrived, ConflictList, LostVersion, ReplicationStatus, TargetState, TargetStatus};
+
+use crate::past::shown_time;
+use crate::sites::contents;
+use crate::text::{count, printable, size};
+
+pub(crate) fn status_text(bucket: &str, ReplicationStatus { replica, paired, targets }: &ReplicationStatus) -> String {
+    let mut lines =
+        Vec::from_iter(replica.then(|| format!("{bucket} is a read-only replica; its source knows how it stands")));
+    if *paired && targets.iter().all(|target| target.two_way.is_none()) {
+        lines.push(format!("{bucket} is replicated both ways by another site, which knows how it stands"));
+    }
+    lines.extend((targets.is_empty() && lines.is_empty()).then(|| format!("{bucket} is not replicated")));
+    lines.extend(targets.iter().flat_map(|target| target_lines(bucket, target)));
+    lines.iter().map(|line| printable(line)).collect::<Vec<_>>().join("\n")
+}
+
+fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
+    let TargetStatus { site, bucket: to, pending, .. } = target;
+    let state = match target.state {
+        TargetState::Proven if target.exact => "the same, proven",
+        TargetState::Proven => "has all that the rules select, proven",
+        TargetState::Compared => "has acknowledged all current objects, compared",
+        TargetState::Incomplete => "has all but the versions under customers' keys",
+        TargetState::Behind => "behind",
+        TargetState::Failing => "failing",
+        TargetState::Disabled => "disabled",
+    };
+    let (arrow, own) = if target.two_way.is_some() { ("<->", "here") } else { ("->", "source") };
+    let mut lines = vec![format!("{bucket} {arrow} {site}/{to}: {state}")];
+    lines.extend(target.last.iter().map(|last| arrived_line(own, last)));
+    lines.extend(target.two_way.iter().flat_map(|it| &it.received).map(|received| arrived_line(site, received)));
+    if 0 < pending.versions {
+        let (more, versions) = (if pending.more { "more than " } else { "" }, count(pending.versions, "version"));
+        lines.push(format!(
+            "  to send or prove: {more}{versions}, {}; held for it: {}",
+            size(pending.bytes),
+            size(pending.held)
+        ));
+    }
+    if let Some(two_way) = &target.two_way {
+        lines.extend(two_way.site_has_changes.then(|| format!("  {site} may have changes that have not arrived")));
+        let conflicts = count(two_way.conflicts, "conflict");
+        lines.extend((0 < two_way.conflicts).then(|| format!("  {conflicts}: stonecrop replicate conflicts {bucket}")));
+    }
+    lines.extend(target.error.iter().map(|error| format!("  {error}")));
+    lines.extend((0 < target.failed).then(|| format!("  {} failed:", count(target.failed, "version"))));
+    lines.extend(target.failures.iter().map(|(key, reason)| format!("    {key}: {reason}")));
+    lines
+}
+
+fn arrived_line(side: &str, Arrived { taken, checked, digest, versions, bytes, skipped }: &Arrived) -> String {
+    let all = contents(&Digest { digest: digest.clone(), versions: *versions, bytes: *bytes, skipped: *skipped });
+    format!("  {side} at {}: {all}, digest {digest:.16}; arrived {}", shown_time(taken), shown_time(checked))
+}
+
+pub(crate) fn conflicts_text(ConflictList { count: all, lost }: &ConflictList) -> String {
+    let mut lines = Vec::new();
+    for LostVersion { key, version, modified, size: bytes, site, snapshot, .. } in lost {
+        let version = version.as_ref().map(|version| format!(", version {version}")).unwrap_or_default();
+        let place = site.as_ref().map_or_else(|| "here".to_owned(), |site| format!("at {site}"));
+        lines.push(format!("{key}{version}: {}, written {place} {}", size(*bytes), shown_time(modified)));
+        lines.push(format!("  kept {place} in s3://{snapshot}"));
+    }
+    let unlisted = (lost.len() as u64) < *all;
+    lines.push(format!("{}{}", count(*all, "conflict"), if unlisted { "; older ones are not listed" } else { "" }));
+    lines.iter().map(|line| printable(line)).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,121 @@
+//! [`Conflicts`]: the writes that have lost against one of the other side, and the snapshots that keep them.
+
+use std::collections::VecDeque;
+
+use canonical::protocol::Hold;
+use canonical::{Name, Record};
+use serde::{Deserialize, Serialize};
+
+use super::buckets::Buckets;
+use super::{BySide, Pair, Side};
+use crate::error::Result;
+use crate::stored::Stored;
+
+const LISTED_MAX: usize = 100;
+const SNAPSHOTS_MAX: usize = 100;
+const KEPT_SECONDS: u64 = 7 * 24 * 3600;
+
+/// What has lost, oldest first.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Conflicts {
+    /// How many there were.
+    pub(crate) count: u64,
+    /// The last ones.
+    pub(crate) listed: VecDeque<Conflict>,
+    /// The holders of the last snapshots, each of which has one.
+    pub(crate) holders: VecDeque<(Side, u64)>,
+}
+
+/// A version as it was before it lost.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Conflict {
+    pub(crate) name: Name,
+    pub(crate) stamp: [u8; 16],
+    pub(crate) modified: u64,
+    pub(crate) size: u64,
+    /// Where it was written, and is kept.
+    pub(crate) side: Side,
+    pub(crate) snapshot: Hold,
+    pub(crate) noticed: u64,
+}
+
+/// Keeps the losers of one pass, in as few snapshots as it can.
+#[derive(Default)]
+pub(super) struct Keeper {
+    newest: BySide<Option<Hold>>,
+}
+
+impl Keeper {
+    /// Returns once each side's losers are in a snapshot and on the list, so that they may be replaced.
+    pub(super) async fn keep(
+        &mut self,
+        buckets: &Buckets<'_>,
+        pair: &mut Stored<Pair>,
+        mut lost: BySide<Vec<Record>>,
+    ) -> Result<()> {
+        let (env, conflicts) = (&buckets.sites.env, &mut pair.value.conflicts);
+        let before = conflicts.count;
+        for side in Side::BOTH {
+            let mut losers = std::mem::take(&mut lost[side]);
+            let is_listed = |stamp| conflicts.listed.iter().any(|it| (it.side, it.stamp) == (side, stamp));
+            losers.retain(|loser| !is_listed(loser.stamp()));
+            if losers.is_empty() {
+                continue;
+            }
+            let (snapshot, kept) = self.snapshot(buckets, side, losers, conflicts).await?;
+            metrics::counter!("stonecrop_replication_conflicts_total").increment(kept.len() as u64);
+            for loser in kept {
+                let (stamp, size) = (loser.stamp(), loser.object.map_or(0, |object| object.content.size));
+                let (name, modified, noticed) = (loser.name, loser.modified, env.clock.now().0);
+                conflicts.add(Conflict { name, stamp, modified, size, side, snapshot, noticed });
+            }
+        }
+        if before < conflicts.count { pair.save(&buckets.sites.store).await } else { Ok(()) }
+    }
+
+    /// A snapshot, and the losers that it has. The others were replaced by a client of their own side meanwhile.
+    async fn snapshot(
+        &mut self,
+        buckets: &Buckets<'_>,
+        side: Side,
+        losers: Vec<Record>,
+        conflicts: &mut Conflicts,
+    ) -> Result<(Hold, Vec<Record>)> {
+        if let Some(newest) = self.newest[side]
+            && kept_in(buckets, side, newest, &losers).await?.len() == losers.len()
+        {
+            return Ok((newest, losers));
+        }
+        while let Some((side, holder)) = conflicts.holders.front().filter(|_| SNAPSHOTS_MAX <= conflicts.holders.len())
+        {
+            buckets.release(*side, *holder).await?;
+            conflicts.listed.retain(|conflict| conflict.snapshot.holder != *holder);
+            conflicts.holders.pop_front();
+        }
+        let snapshot = Hold::new((buckets.sites.env.random_u128() >> 64) as u64, 0);
+        buckets.hold(side, snapshot, KEPT_SECONDS).await?;
+        conflicts.holders.push_back((side, snapshot.holder));
+        self.newest[side] = Some(snapshot);
+        Ok((snapshot, kept_in(buckets, side, snapshot, &losers).await?))
+    }
+}
+
+impl Conflicts {
+    /// Those whose snapshots have not expired at `now`.
+    pub(super) fn kept(&self, now: u64) -> impl Iterator<Item = &Conflict> {
+        self.listed.iter().filter(move |conflict| now < conflict.noticed + KEPT_SECONDS * 1000)
+    }
+
+    fn add(&mut self, conflict: Conflict) {
+        self.count += 1;
+        self.listed.push_back(conflict);
+        self.listed.drain(..self.listed.len().saturating_sub(LISTED_MAX));
+    }
+}
+
+async fn kept_in(buckets: &Buckets<'_>, side: Side, snapshot: Hold, losers: &[Record]) -> Result<Vec<Record>> {
+    let names: Vec<_> = losers.iter().map(|loser| loser.name.clone()).collect();
+    let found = buckets.look_up(side, Some(snapshot), &names).await?.into_iter().map(|found| found.record);
+    // Its details may have changed meanwhile, and it loses all the same.
+    Ok(found.zip(losers).filter_map(|(found, loser)| found.filter(|found| found.has_same_body(loser))).collect())
+}

@@ -1,0 +1,259 @@
+//! [`Pass`]: finds how a snapshot of one side differs from the base, and merges that into the other side.
+//!
+//! The base is a snapshot of the target, so the two lie in different clusters. They can differ where the source has
+//! changed since its last pass, or where the target had changed before the base: there it may have undone what that
+//! pass brought. Sums show whether that was all.
+
+use std::collections::BTreeMap;
+
+use canonical::protocol::{Binding, Hold, Swap, Write};
+use canonical::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge, message};
+use env::Bug;
+use peer::REASON_LENGTH_MAX;
+
+use super::buckets::Buckets;
+use super::conflicts::Keeper;
+use super::{BySide, Pair, Side, Undelivered};
+use crate::error::{Error, Result};
+use crate::stored::Stored;
+
+/// How often a version is merged anew because the target's has changed meanwhile.
+const ATTEMPTS_MAX: usize = 4;
+/// Most versions that may fail in a pass which ends, and their size in the pair's document.
+const FAILED_COUNT_MAX: usize = 1000;
+const FAILED_SIZE_MAX: usize = 1 << 20;
+
+/// Names, and what the snapshot of each side has under them, as far as that is known.
+type Candidates = BTreeMap<Name, BySide<Option<Option<Record>>>>;
+
+/// Which names are looked at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Changed,
+    All,
+}
+
+/// A version that the source has changed.
+struct News {
+    name: Name,
+    base: Option<Record>,
+    source: Option<Record>,
+    /// What the target was expected to have when it failed, and why it did.
+    failure: Option<(Option<[u8; 16]>, String)>,
+}
+
+/// One attempt at a pass.
+pub(super) struct Pass<'a> {
+    buckets: &'a Buckets<'a>,
+    pair: &'a mut Stored<Pair>,
+    source: Side,
+    snapshot: Hold,
+    base: Option<Hold>,
+    /// Of the target.
+    binding: Binding,
+    /// The names that have failed in the last two passes; with their own base, those of the last one.
+    retried: BTreeMap<Name, Option<Option<Record>>>,
+    keeper: Keeper,
+    /// The base's sum, with the differences that were found so far.
+    reached: Sum,
+    written: u64,
+    failed: Vec<Undelivered>,
+    failed_size: usize,
+}
+
+impl<'a> Pass<'a> {
+    pub(super) fn new(buckets: &'a Buckets<'a>, pair: &'a mut Stored<Pair>, snapshot: Hold, binding: Binding) -> Self {
+        let progress = &pair.value.progress;
+        let mut retried: BTreeMap<_, _> = progress.failed().map(|it| (it.name.clone(), None)).collect();
+        if let Some(last) = progress.base().filter(|_| !Bug::FailuresForgotten.is_planted()) {
+            retried.extend(last.failed.iter().map(|it| (it.name.clone(), Some(it.base.clone()))));
+        }
+        let (source, base) = (progress.turn, progress.base().map(|base| base.snapshot));
+        let reached = progress.base().map(|base| base.sum.clone()).unwrap_or_default();
+        let (keeper, failed) = (Keeper::default(), Vec::new());
+        Self {
+            buckets,
+            pair,
+            source,
+            snapshot,
+            base,
+            binding,
+            retried,
+            keeper,
+            reached,
+            written: 0,
+            failed,
+            failed_size: 0,
+        }
+    }
+
+    /// Merges all of the snapshot, which has this sum. Returns how many versions were written, and which have failed.
+    pub(super) async fn run(mut self, sum: &Sum) -> Result<(u64, Vec<Undelivered>)> {
+        let progress = &self.pair.value.progress;
+        if progress.last[self.source].is_some() && progress.earlier.is_some() {
+            self.compare(Scope::Changed).await?;
+            if self.reached.readable() == sum.readable() {
+                return Ok((self.written, self.failed));
+            }
+            (self.failed, self.failed_size) = (Vec::new(), 0);
+        }
+        self.compare(Scope::All).await?;
+        Ok((self.written, self.failed))
+    }
+
+    /// Goes through the changes of both sides. Each page of those here is a range of names.
+    async fn compare(&mut self, scope: Scope) -> Result<()> {
+        self.examine(self.retried.keys().map(|name| (name.clone(), BySide::default())).collect()).await?;
+        let mut spans = self.spans(scope);
+        loop {
+            let Page { changes, next } = self.buckets.changes(Side::Here, spans[Side::Here].clone()).await?;
+            let range =
+                Span { after: spans[Side::Here].after.take(), until: next.clone(), ..spans[Side::There].clone() };
+            if scope == Scope::Changed || self.differs(&range, changes.clone()).await? {
+                self.range(scope, range, changes).await?;
+            }
+            if next.is_none() {
+                return Ok(());
+            }
+            spans[Side::Here].after = next;
+        }
+    }
+
+    /// Without a base the target is looked at as it is, so that what it has already is not asked for name by name.
+    fn spans(&self, scope: Scope) -> BySide<Span> {
+        let (progress, mut spans) = (&self.pair.value.progress, BySide::<Span>::default());
+        let last = progress.last[self.source].as_ref().map(|last| last.snapshot);
+        let ends = [(self.source, last, Some(self.snapshot)), (self.source.other(), progress.earlier, self.base)];
+        for (side, from, to) in ends {
+            let from = from.filter(|_| scope == Scope::Changed).map(Hold::name);
+            spans[side] = Span { from, to: to.map(Hold::name), ..Span::default() };
+        }
+        spans
+    }
+
+    /// Whether the site has other versions in a range than `ours`. None of them crosses the link for that.
+    async fn differs(&self, range: &Span, ours: Vec<Change>) -> Result<bool> {
+        let ours = self.buckets.sites.env.blocking(move || Sum::of(&ours)).await;
+        Ok(self.buckets.sum(Side::There, range.clone()).await?.readable() != ours.readable())
+    }
+
+    /// Goes through the site's changes in one range, page by page, each with `ours` that belong to it.
+    async fn range(&mut self, scope: Scope, mut range: Span, mut ours: Vec<Change>) -> Result<()> {
+        // Among all names, one that a side does not list is one that it lacks.
+        let unlisted = (scope == Scope::All).then_some(None);
+        loop {
+            let Page { changes: theirs, next } = self.buckets.changes(Side::There, range.clone()).await?;
+            let rest = ours.split_off(ours.partition_point(|change| next.is_none() || change.name() <= next.as_ref()));
+            let mut candidates = Candidates::new();
+            for (side, changes) in [(Side::Here, ours), (Side::There, theirs)] {
+                for change in changes {
+                    let Some(name) = change.name().filter(|name| !self.retried.contains_key(name)) else { continue };
+                    let new = || BySide::new(unlisted.clone(), unlisted.clone());
+                    candidates.entry(name.clone()).or_insert_with(new)[side] = Some(change.after.clone());
+                }
+            }
+            self.examine(candidates).await?;
+            (ours, range.after) = (rest, next);
+            if range.after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Delivers those candidates that the source has changed.
+    async fn examine(&mut self, mut candidates: Candidates) -> Result<()> {
+        let (source, target) = (self.source, self.source.other());
+        self.complete(&mut candidates, source, self.snapshot).await?;
+        match self.base {
+            Some(base) => self.complete(&mut candidates, target, base).await?,
+            None => candidates.values_mut().for_each(|sides| sides[target] = None),
+        }
+        let (mut differences, mut news) = (Vec::new(), Vec::new());
+        for (name, mut sides) in candidates {
+            let [before, after] = [target, source].map(|side| sides[side].take().flatten().filter(Record::is_readable));
+            let base = self.retried.get(&name).cloned().flatten().unwrap_or_else(|| before.clone());
+            if !is_same(&base, &after) {
+                news.push(News { name, base, source: after.clone(), failure: None });
+            }
+            differences.extend((!is_same(&before, &after)).then_some(Change { before, after }));
+        }
+        self.reached.add(&self.buckets.sites.env.blocking(move || Sum::of(&differences)).await);
+        let mut attempt = 0;
+        while !news.is_empty() {
+            (news, attempt) = (self.deliver(news, attempt).await?, attempt + 1);
+        }
+        Ok(())
+    }
+
+    async fn complete(&self, candidates: &mut Candidates, side: Side, snapshot: Hold) -> Result<()> {
+        let unknown = candidates.iter_mut().filter(|(_, sides)| sides[side].is_none());
+        let (names, sides): (Vec<_>, Vec<_>) = unknown.map(|(name, sides)| (name.clone(), sides)).unzip();
+        for (sides, found) in sides.into_iter().zip(self.buckets.look_up(side, Some(snapshot), &names).await?) {
+            sides[side] = Some(found.record);
+        }
+        Ok(())
+    }
+
+    /// Merges each into what the target has now, and writes the result. Returns those that this has failed for.
+    async fn deliver(&mut self, news: Vec<News>, attempt: usize) -> Result<Vec<News>> {
+        let (target, names) = (self.source.other(), Vec::from_iter(news.iter().map(|it| it.name.clone())));
+        let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
+        for (mut news, found) in news.into_iter().zip(self.buckets.look_up(target, None, &names).await?) {
+            if found.has_receipt {
+                // What seemed to fail has happened after all. Other receipts are of earlier attempts at the pass.
+                self.written += u64::from(news.failure.is_some());
+                continue;
+            }
+            let (had, failure) = (found.record, news.failure.take());
+            let expected = had.as_ref().map(Record::stamp);
+            if let Some((_, reason)) = failure.filter(|(tried, _)| *tried == expected || attempt == ATTEMPTS_MAX) {
+                self.fail(Undelivered { name: news.name, base: news.base, reason })?;
+                continue;
+            }
+            let Merged { record, losers } = merge(news.base.as_ref(), news.source.as_ref(), had.as_ref());
+            for loser in losers {
+                let (side, record) = if loser == Loser::Source { (self.source, &news.source) } else { (target, &had) };
+                lost[side].extend(record.clone());
+            }
+            if !is_same(&record, &had) {
+                writes.push(swap(news.name.clone(), had.as_ref(), record));
+                sent.insert(news.name.clone(), (news, expected));
+            }
+        }
+        self.keeper.keep(self.buckets, self.pair, lost).await?;
+        if writes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let failed = self.buckets.send(self.source, self.snapshot, self.binding, writes).await?;
+        let again =
+            |(name, reason)| sent.remove(&name).map(|(it, tried)| News { failure: Some((tried, reason)), ..it });
+        let failed = failed.into_iter().filter_map(again).collect();
+        self.written += sent.len() as u64;
+        Ok(failed)
+    }
+
+    fn fail(&mut self, mut version: Undelivered) -> Result<()> {
+        version.reason = version.reason.chars().take(REASON_LENGTH_MAX).collect();
+        self.failed_size += message::encode(&version).len();
+        self.failed.push(version);
+        if self.failed.len() <= FAILED_COUNT_MAX && self.failed_size <= FAILED_SIZE_MAX {
+            return Ok(());
+        }
+        let Undelivered { name, reason, .. } = self.failed.swap_remove(0);
+        Err(Error::TooManyFailures { key: name.key, reason })
+    }
+}
+
+fn is_same(one: &Option<Record>, other: &Option<Record>) -> bool {
+    match (one, other) {
+        (Some(one), Some(other)) => one.is_same(other),
+        _ => one.is_none() && other.is_none(),
+    }
+}
+
+fn swap(name: Name, had: Option<&Record>, mut record: Option<Record>) -> Write {
+    // Without the settings of their bucket, access control lists might let the public in.
+    record.iter_mut().for_each(|record| record.local.acl = None);
+    let pieces = record.as_ref().map(|record| record.pieces_beyond(had)).unwrap_or_default();
+    Write::Swap(Box::new(Swap { name, expected: had.map(Record::stamp), record, pieces }))
+}

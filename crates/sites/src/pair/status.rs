@@ -1,0 +1,74 @@
+//! How a pair stands, and what has lost in it. Both sides are asked now: nothing is called proven from memory.
+
+use env::{Bug, UnixMillis};
+use peer::Failures;
+use s3_wire::sites::{ConflictList, LostVersion, TargetState, TargetStatus, TwoWayStatus};
+use s3_wire::timestamp::iso_8601;
+use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
+
+use super::buckets::Buckets;
+use super::conflicts::Conflict;
+use super::{Ended, Pair, Side};
+use crate::error::{Error, Result};
+use crate::site::Sites;
+use crate::status::arrived;
+
+impl Sites {
+    /// What has lost against a write of the other side.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Invalid`] unless this cluster replicates the bucket both ways; [`Error::Store`].
+    pub async fn conflicts(&self, bucket: &Bucket) -> Result<ConflictList> {
+        let unpaired = Error::Invalid("only the site at which `replicate --two-way` was run knows of conflicts");
+        let pair = self.pair_of(bucket).await?.ok_or(unpaired)?.value;
+        let lost = |Conflict { name, modified, size, side, snapshot, noticed, .. }: &Conflict| {
+            let (site, bucket) =
+                if *side == Side::Here { (None, &pair.bucket) } else { (Some(&pair.site), &pair.target) };
+            LostVersion {
+                key: name.key.clone(),
+                version: name.id.map(|(time, site)| format!("{time:016x}{site:04x}")),
+                modified: iso_8601(UnixMillis(*modified)),
+                size: *size,
+                site: site.cloned(),
+                snapshot: format!("{bucket}{SNAPSHOT_SEPARATOR}{}", snapshot.name()),
+                noticed: iso_8601(UnixMillis(*noticed)),
+            }
+        };
+        Ok(ConflictList {
+            count: pair.conflicts.count,
+            lost: pair.conflicts.kept(self.env.clock.now().0).map(lost).collect(),
+        })
+    }
+
+    pub(crate) async fn pair_status(&self, bucket: &Bucket, pair: Pair) -> Result<TargetStatus> {
+        let last = |side| pair.progress.last[side].as_ref();
+        let is_site_unchanged = async {
+            let buckets = Buckets::open(self, bucket, &pair).await?;
+            buckets.inspect(&pair).await?;
+            let Some(last) = last(Side::There) else { return Ok(false) };
+            Ok(Bug::SiteUnasked.is_planted() || buckets.is_unchanged(Side::There, last.snapshot).await?)
+        };
+        let asked = self.in_time(is_site_unchanged).await;
+        let pending = self.pending(bucket, last(Side::Here).map(|last| last.snapshot), |_| true).await?;
+        let site_has_changes = !asked.as_ref().is_ok_and(|is_unchanged| *is_unchanged);
+        let agreed = pair.progress.agreed().filter(|_| !site_has_changes && pending == Default::default());
+        let error = asked.err().map(|error| error.to_string()).or(pair.error.clone()).filter(|_| agreed.is_none());
+        let mut failures = Failures::default();
+        pair.progress.failed().filter(|_| agreed.is_none()).for_each(|it| failures.add(&it.name.key, &it.reason));
+        let state = match agreed {
+            Some(last) if Side::BOTH.into_iter().any(|side| last[side].sum != last[side].sum.readable()) => {
+                TargetState::Incomplete
+            }
+            Some(_) => TargetState::Proven,
+            None if error.is_some() || 0 < failures.count => TargetState::Failing,
+            None => TargetState::Behind,
+        };
+        let whole = |last: &&Ended| last.failed.is_empty();
+        let [sent, received] =
+            Side::BOTH.map(|side| last(side).filter(whole).map(|it| arrived(&it.sum, it.taken, it.ended)));
+        let two_way = Some(TwoWayStatus { received, site_has_changes, conflicts: pair.conflicts.count });
+        let (site, bucket, failed, failures) = (pair.site, pair.target, failures.count, failures.named);
+        Ok(TargetStatus { site, bucket, state, exact: true, last: sent, pending, error, failed, failures, two_way })
+    }
+}

@@ -1,0 +1,211 @@
+"""Two servers that both take writes to a bucket: typed as commands, and looked at through boto3 on both sides."""
+
+import datetime
+import json
+import random
+
+import pytest
+
+import test_sites
+from machine_clock import machine_clock
+from member_tour import CUSTOMER
+from old_store import MIB, fill_with_everything
+from stonecrop import admin, body, wait_until
+from test_identities import allow, code
+from test_sites import SEEDS, Side
+from test_time_travel import call, contents, write
+from two_sites import RandomChanges, add_site, copy_disk, digest, observe, versions
+
+ANY_WINS = "--last-writer-wins"
+link, source, there = test_sites.link, test_sites.source, test_sites.there
+
+
+@pytest.fixture
+def here(source, link):
+    """The side that runs the passes, whose only site is `tokyo`."""
+    add_site(source.run, "tokyo", link.endpoint)
+    yield source
+    link.mend()
+    for bucket in source.s3.list_buckets()["Buckets"]:
+        call(source.server, "POST", f"{bucket['Name']}?stonecrop-replication&site=tokyo&stop")
+    source.run("site", "remove", "tokyo")
+
+
+def pair(here, bucket, *flags):
+    here.run("replicate", bucket, "tokyo", "--two-way", *flags)
+    here.wait(bucket)
+    return bucket
+
+
+def test_all_that_a_version_has_travels_both_ways_and_no_body_comes_back(here, there, link):
+    fill_with_everything(there.s3, "theirs")
+    there.s3.put_object(Bucket="theirs", Key="whole", Body=body(9 * MIB), ACL="public-read")
+    ours = here.bucket({"own": body(3 * MIB)}, is_versioned=True)
+    default = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+    here.s3.put_bucket_encryption(Bucket=ours, ServerSideEncryptionConfiguration={"Rules": [default]})
+    pair(here, ours, "--to", "theirs")
+    assert f"{ours} <-> tokyo/theirs: the same, proven" in here.run("replicate", "status", ours)
+    assert "by another site" in there.run("replicate", "status", "theirs", code=1)
+    assert digest(here.run, ours) == digest(there.run, "theirs") == here.status(ours)["last"]["digest"]
+    assert link.count < here.status(ours)["last"]["bytes"] + MIB
+    arrived = here.s3.get_object(Bucket=ours, Key="whole")
+    assert (arrived["Body"].read(), arrived["ServerSideEncryption"]) == (body(9 * MIB), "AES256")
+    assert here.s3.get_object_lock_configuration(Bucket=ours)["ObjectLockConfiguration"]["ObjectLockEnabled"] == "Enabled"
+
+    # Each side changes another detail of one version.
+    link.cut()
+    here.s3.put_object_tagging(Bucket=ours, Key="whole", Tagging={"TagSet": [{"Key": "new", "Value": "tag"}]})
+    there.s3.put_object_annotation(Bucket="theirs", Key="whole", AnnotationName="note", AnnotationPayload=b"text")
+    there.s3.put_object_retention(Bucket="theirs", Key="whole", Retention={"Mode": "COMPLIANCE", "RetainUntilDate": datetime.datetime(2090, 1, 1)})
+    link.mend()
+    assert here.wait(ours)["twoWay"]["conflicts"] == 0
+    for side, bucket, grants in [(here, ours, 1), (there, "theirs", 2)]:
+        [found] = [version for version in observe(side.s3, bucket) if version["Key"] == "whole"]
+        assert found["tags"] and list(found["notes"]) == ["note"] and "COMPLIANCE" in found["seen"]
+        assert len(side.s3.get_object_acl(Bucket=bucket, Key="whole")["Grants"]) == grants
+    wait_until(lambda: len(here.snapshots(ours)) + len(there.snapshots("theirs")) == 3)
+
+
+def test_with_versions_both_writes_stay_and_a_hold_wins_over_a_deletion(here, there, link):
+    bucket = here.bucket({"null": b"0"})
+    here.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    here.s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    held = {"Bucket": bucket, "Key": "held"}
+    held["VersionId"] = here.s3.put_object(**held, Body=b"evidence")["VersionId"]
+    pair(here, bucket)
+    link.cut()
+    write(here.s3, bucket, {"both": b"first", "null": b"1"})
+    write(there.s3, bucket, {"both": b"second", "null": None})
+    here.s3.delete_object(**held)
+    there.s3.put_object_legal_hold(**held, LegalHold={"Status": "ON"})
+    link.mend()
+    here.wait(bucket)
+    assert contents(here.s3, bucket) == {"both": b"second", "held": b"evidence"} and len(versions(here.s3, bucket)) == 6
+    assert observe(here.s3, bucket) == observe(there.s3, bucket)
+    suspend = {"Bucket": bucket, "VersioningConfiguration": {"Status": "Suspended"}}
+    assert code(there.s3.put_bucket_versioning, **suspend) == "InvalidBucketState"
+
+
+def test_without_versions_the_newer_write_stays_and_the_other_is_listed_and_kept(here, there, link):
+    bucket = here.bucket({"both": b"0", "deleted": b"0", "rewritten": b"0"})
+    here.run("replicate", bucket, "tokyo", "--two-way", code=1, said=ANY_WINS)
+    pair(here, bucket, ANY_WINS)
+    link.cut()
+    write(there.s3, bucket, {"both": b"older", "deleted": None, "rewritten": None})
+    write(here.s3, bucket, {"both": b"newer", "odd\x1b[2J": b"older", "rewritten": b"1"})
+    write(there.s3, bucket, {"odd\x1b[2J": b"newer"})
+    link.mend()
+    here.wait(bucket)
+    assert contents(here.s3, bucket) == contents(there.s3, bucket) == {"both": b"newer", "odd\x1b[2J": b"newer", "rewritten": b"1"}
+    lost = here.run.json("replicate", "conflicts", bucket)[0]["lost"]
+    assert {(found["key"], found["site"]) for found in lost} == {("both", "tokyo"), ("odd\x1b[2J", None)}
+    for found in lost:
+        assert (there if found["site"] else here).s3.get_object(Bucket=found["snapshot"], Key=found["key"])["Body"].read() == b"older"
+    told = here.run("replicate", "conflicts", bucket)
+    assert "2 conflicts" in told and "\x1b" not in told and "2 conflicts" in here.run("replicate", "status", bucket)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_both_sides_end_the_same_after_random_changes_cuts_and_kills(here, there, link, seed):
+    dice, buckets = random.Random(seed), [pair(here, here.bucket(is_versioned=True)), pair(here, here.bucket(), ANY_WINS)]
+    histories = [RandomChanges(side.s3, bucket, f"{seed}/{bucket}/{name}") for bucket in buckets for name, side in enumerate([here, there])]
+    for _ in range(3):
+        for history in histories * dice.randint(3, 8):
+            history.step()
+        link.cut(after=dice.randrange(10_000))
+        wait_until(lambda: link.limit <= link.count)
+        if victim := dice.choice([here, there, None]):
+            victim.server.kill()
+            victim.server.start()
+        link.mend()
+    for bucket in buckets:
+        here.wait(bucket)
+        assert observe(here.s3, bucket) == observe(there.s3, bucket)
+
+
+def test_more_than_a_page_goes_each_way_and_then_only_what_changes(here, there, link):
+    bucket = there.bucket(name=here.bucket())
+    for side, prefix in [(here, "b"), (there, "a"), (there, "c")]:
+        side.run("bench", "put", "--endpoint", side.server.endpoint, "--bucket", bucket, "--prefix", prefix, "--count", "1050", "--size", "10")
+    here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
+    here.run("replicate", "status", bucket, "--wait", "4m")
+    for number, side in enumerate([here, there, here]):
+        before = link.count
+        write(side.s3, bucket, {versions(side.s3, bucket)[1000 * number]["Key"]: None})
+        assert here.wait(bucket)["last"]["versions"] == 3149 - number
+    assert link.count - before < 300_000 and digest(here.run, bucket) == digest(there.run, bucket)
+
+
+def test_what_fails_is_told_holds_up_nothing_and_is_not_taken_for_deleted(here, there):
+    bucket = pair(here, here.bucket(), ANY_WINS)
+    admin(there.server.admin_port, "bucket", "quota", bucket, "--bytes", "1000").check_returncode()
+    write(here.s3, bucket, {"large": body(3 * MIB), "small": b"fits"})
+    assert here.wait(bucket, "failing", saying="large")["failed"] == 1
+    write(there.s3, bucket, {"theirs": b"1"})
+    wait_until(lambda: "theirs" in contents(here.s3, bucket) and "small" in contents(there.s3, bucket))
+    here.s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
+    admin(there.server.admin_port, "bucket", "quota", bucket, "--bytes", "1GiB").check_returncode()
+    here.wait(bucket, "incomplete")
+    assert list(contents(there.s3, bucket)) == ["large", "small", "theirs"] and len(versions(here.s3, bucket)) == 4
+
+
+def test_old_disks_on_either_side_get_all_back_and_delete_nothing(make_server, tmp_path):
+    here, there = Side(make_server(environment=machine_clock(tmp_path, ahead_seconds=600)).start()), Side(make_server().start())
+    add_site(here.run, "tokyo", there.server.endpoint)
+    bucket = pair(here, here.bucket({"key": b"1"}), ANY_WINS)
+    for number, side in enumerate([there, here]):
+        copy_disk(side.server, "disk1", "copy")
+        write(side.s3, bucket, {f"new-{number}": b"2"})
+        here.wait(bucket)
+        copy_disk(side.server, "copy", "disk1")
+        here.wait(bucket)
+    # A write that has seen another one replaces it, whatever the clocks say.
+    write(there.s3, bucket, {"key": b"3"})
+    here.wait(bucket)
+    assert contents(here.s3, bucket) == contents(there.s3, bucket) == {"key": b"3", "new-0": b"2", "new-1": b"2"}
+    there.run("rb", "--with-objects", "--yes", f"s3://{bucket}")
+    here.wait(bucket)
+    assert len(contents(there.s3, bucket)) == 3
+
+
+def test_either_side_ends_a_pair_and_a_replica_becomes_a_partner(here, there):
+    bucket = here.bucket({"key": b"1"}, is_versioned=True)
+    here.run("replicate", bucket, "tokyo")
+    here.wait(bucket)
+    here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="one way: stop that first")
+    here.run("replicate", "stop", bucket, "tokyo")
+    here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="is a read-only replica")
+    there.run("replicate", "promote", bucket, "--yes")
+    pair(here, bucket)
+    here.run("replicate", bucket, "tokyo", code=1, said="both ways: stop that first")
+    here.run("replicate", bucket, "tokyo", "--two-way", "--to", "third", code=1, said="with one other")
+    here.run("replicate", here.bucket(is_versioned=True), "tokyo", "--two-way", "--to", bucket, code=1, said="paired with another")
+    here.run("site", "remove", "tokyo", code=1, said=bucket)
+    there.run("replicate", "promote", bucket, "--yes")
+    here.wait(bucket, "failing", saying="promoted")
+    pair(here, bucket)
+    here.run("replicate", "stop", bucket, "tokyo")
+    for side in here, there:
+        assert "is not replicated" in side.run("replicate", "status", bucket, code=1) and contents(side.s3, bucket) == {"key": b"1"}
+        side.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})
+    assert not there.snapshots(bucket)
+    here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="suspended")
+
+
+def test_a_pair_needs_the_root_user_here_and_the_right_to_replace_all_there(here, there, link):
+    bucket, admin_user = here.bucket(is_versioned=True), here.root.user("almighty", allow("*"))
+    asked = f"{bucket}?stonecrop-replication&site=tokyo&two-way"
+    assert call(here.server, "POST", asked, (admin_user.access_key, admin_user.secret_key))[0] == 403
+    assert call(here.server, "POST", f"{asked}&overwrite")[0] == 400
+    here.run("replicate", bucket, "tokyo", ANY_WINS, code=2, said="--two-way")
+    here.run("replicate", there.bucket(name=here.bucket(), is_versioned=True), "tokyo", "--two-way", ANY_WINS, code=1, said="has versioning")
+    site = there.root.user("receiver", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))
+    add_site(here.run, "tokyo", link.endpoint, keys=(site.access_key, site.secret_key))
+    here.run("replicate", bucket, "tokyo", "--two-way")
+    here.wait(bucket, "failing", saying="stonecrop:RestoreBucket")
+    assert not json.loads(call(there.server, "GET", f"{bucket}?stonecrop-replication")[1])["paired"]
+    site = there.root.user("partner", allow(["s3:GetObjectVersion", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica", "stonecrop:RestoreBucket"]))
+    add_site(here.run, "tokyo", link.endpoint, keys=(site.access_key, site.secret_key))
+    write(there.s3, bucket, {"key": b"1"})
+    here.wait(bucket)
+    assert contents(here.s3, bucket) == {"key": b"1"}
