@@ -34,6 +34,9 @@ struct Arguments {
     /// Has the bucket shadow one of an old store.
     #[arg(long)]
     shadow: bool,
+    /// Has two clusters of one machine replicate a bucket, one way or both.
+    #[arg(long, conflicts_with_all = ["nodes", "past", "shadow"])]
+    sites: bool,
     /// Prints every event of the last world.
     #[arg(long)]
     trace: bool,
@@ -63,9 +66,10 @@ fn main() -> ExitCode {
     let is_well = match arguments.cuts {
         Some(cuts) => cut_power(cuts, &arguments),
         None if arguments.runs == 1 => {
-            let Arguments { seed, nodes, seconds, past, trace, .. } = arguments;
+            let Arguments { seed, nodes, seconds, past, shadow, sites, trace, .. } = arguments;
             let span = Duration::from_secs(seconds);
-            let world = World { seed, nodes, span, has_past: past, has_shadow: arguments.shadow, is_verbose: trace };
+            let world =
+                World { seed, nodes, span, has_past: past, has_shadow: shadow, has_sites: sites, is_verbose: trace };
             print(&arguments, &world.run())
         }
         None => sweep(&arguments),
@@ -115,16 +119,7 @@ fn sweep(arguments: &Arguments) -> bool {
 /// Runs one world in another process; whether it has passed.
 fn run_apart(seed: u64, arguments: &Arguments) -> bool {
     let mut command = Command::new(std::env::current_exe().expect("the program has a file"));
-    command.args(["--seed", &seed.to_string(), "--seconds", &arguments.seconds.to_string()]);
-    if let Some(nodes) = arguments.nodes {
-        command.args(["--nodes", &nodes.to_string()]);
-    }
-    if arguments.past {
-        command.arg("--past");
-    }
-    if arguments.shadow {
-        command.arg("--shadow");
-    }
+    command.args(flags(seed, arguments));
     #[cfg(feature = "probes")]
     if let Some(bug) = arguments.bug {
         command.args(["--bug", &format!("{bug:?}")]);
@@ -132,6 +127,16 @@ fn run_apart(seed: u64, arguments: &Arguments) -> bool {
     let output = command.output().expect("the program can be run");
     print!("{}", String::from_utf8_lossy(&output.stdout));
     output.status.success()
+}
+
+/// What makes the world of this seed.
+fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
+    let Arguments { nodes, seconds, past, shadow, sites, .. } = *arguments;
+    let kinds = [("--past", past), ("--shadow", shadow), ("--sites", sites)];
+    let mut flags = vec![format!("--seed={seed}"), format!("--seconds={seconds}")];
+    flags.extend(nodes.map(|nodes| format!("--nodes={nodes}")));
+    flags.extend(kinds.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.to_owned()));
+    flags
 }
 
 /// Prints what came of a world; whether it has passed.
@@ -144,10 +149,7 @@ fn print(arguments: &Arguments, report: &Report) -> bool {
     println!("seed {seed}: {operations} operations, {unanswered} without an answer, {elapsed:.0?}, trace {trace_hash}");
     if let Err(violation) = &report.result {
         println!("VIOLATION with seed {seed}: {violation}");
-        let nodes = arguments.nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
-        let (seconds, past) = (arguments.seconds, if arguments.past { " --past" } else { "" });
-        let shadow = if arguments.shadow { " --shadow" } else { "" };
-        println!("again: cargo run --release -p sim -- --seed {seed}{nodes} --seconds {seconds}{past}{shadow} --trace");
+        println!("again: cargo run --release -p sim -- {} --trace", flags(seed, arguments).join(" "));
     }
     report.result.is_ok()
 }

@@ -45,3 +45,9 @@ fn a_shadow_loses_nothing_of_either_store_and_ends() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "3", "--seconds", "3", "--shadow"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
 }
+
+#[test]
+fn sites_end_the_same_and_their_status_is_true_at_each_step() {
+    let (output, text) = simulate(&["--seed", "1", "--runs", "9", "--seconds", "12", "--sites"]);
+    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+}

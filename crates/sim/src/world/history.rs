@@ -16,6 +16,8 @@ const UNANSWERED_WANTED: usize = 8;
 /// Everything that happened, as clients see it.
 pub(super) struct History {
     keys: BTreeMap<String, KeyHistory>,
+    /// Operations of other kinds than those on keys.
+    pub(super) others: usize,
     events: u64,
     trace: blake3::Hasher,
     lines: Option<Vec<String>>,
@@ -38,7 +40,13 @@ pub(super) struct Begun {
 impl History {
     /// An empty history; keeps a line of text for each event if `is_verbose`.
     pub(super) fn new(is_verbose: bool) -> Self {
-        Self { keys: BTreeMap::new(), events: 0, trace: blake3::Hasher::new(), lines: is_verbose.then(Vec::new) }
+        Self {
+            keys: BTreeMap::new(),
+            others: 0,
+            events: 0,
+            trace: blake3::Hasher::new(),
+            lines: is_verbose.then(Vec::new),
+        }
     }
 
     /// Takes note of an event at virtual time `now`.
@@ -65,7 +73,7 @@ impl History {
     /// How many operations there were, and how many of them were never answered.
     pub(super) fn counts(&self) -> (usize, usize) {
         let all = || self.keys.values().flat_map(|key| &key.operations);
-        (all().count(), all().filter(|operation| operation.ended.is_none()).count())
+        (all().count() + self.others, all().filter(|operation| operation.ended.is_none()).count())
     }
 
     /// Whether `key` takes more operations.

@@ -17,6 +17,7 @@ use super::door::{Door, Node};
 use super::net::SimNet;
 use super::release::Release;
 use super::shadow::OldStore;
+use super::sites::Front;
 use crate::dice::Dice;
 
 /// Small extents, so that sealing and compaction happen in every run.
@@ -47,6 +48,8 @@ pub(super) struct Machine {
     pub(super) door: Door,
     /// What its shadows read, in a world that has any.
     pub(super) old_store: OnceLock<OldStore>,
+    /// What it answers other sites with, in a world that has any.
+    pub(super) front: OnceLock<Arc<Front>>,
     pub(super) clock: Arc<SimClock>,
     /// How often it has moved.
     moves: AtomicU16,
@@ -84,6 +87,7 @@ impl Machine {
             name: format!("node-{number}"),
             door: Door::default(),
             old_store: OnceLock::new(),
+            front: OnceLock::new(),
             clock: Arc::new(SimClock::new(number as u64)),
             moves: AtomicU16::new(0),
             disk_count,
@@ -168,6 +172,11 @@ impl Machine {
         }
         *self.node.lock() = None;
         *self.given_up.lock() = None;
+    }
+
+    /// Gives a machine that is down other disks.
+    pub(super) fn replace_disks(&self, files: SimFiles) {
+        *self.files.lock() = files;
     }
 
     /// From its next start on others reach it elsewhere. It is told where those are that have moved before, as it may
@@ -257,6 +266,11 @@ impl Machine {
             old.serve(&env, store.clone());
         }
         let node = Node { cluster, store, maintenance };
+        if let Some(front) = self.front.get()
+            && let Err(error) = front.clone().serve(&env, &node).await
+        {
+            return error;
+        }
         *self.node.lock() = Some(node.clone());
         let mut visits = self.door.open();
         loop {

@@ -33,6 +33,7 @@ mod past;
 mod power;
 mod release;
 mod shadow;
+mod sites;
 mod unknown_outcomes;
 mod usurper;
 
@@ -81,6 +82,8 @@ pub struct World {
     pub has_past: bool,
     /// Whether the bucket shadows one of an old store.
     pub has_shadow: bool,
+    /// Whether it has two clusters that replicate a bucket, and none of the above.
+    pub has_sites: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -111,7 +114,9 @@ impl World {
     fn run_here(self) -> Report {
         let history = Arc::new(Mutex::new(History::new(self.is_verbose)));
         let mut sim = self.new_sim();
-        let result = panics::catch(|| self.run_in(&mut sim, &history));
+        let result = panics::catch(|| {
+            if self.has_sites { sites::run(self, &mut sim, &history) } else { self.run_in(&mut sim, &history) }
+        });
         let mut history = history.lock();
         let (operations, unanswered) = history.counts();
         Report {

@@ -1,0 +1,112 @@
+//! [`Front`]: the S3 address of a machine, behind a link that loses requests and answers, and its replication.
+
+use std::error::Error;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use axum::body::Body;
+use env::{Env, Listener};
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use iam::{AccessKey, Account, Credential, SecretKey};
+use identity::Directory;
+use parking_lot::Mutex;
+use s3::Frontend;
+use sites::Sites;
+
+use crate::dice::Dice;
+use crate::world::door::Node;
+
+pub(super) const PORT: u16 = 9000;
+pub(super) const ACCESS_KEY: &str = "SIMULATEDROOTKEY";
+pub(super) const SECRET_KEY: &str = "simulated-root-secret";
+
+/// What a machine answers other sites with.
+pub(in crate::world) struct Front {
+    dice: Dice,
+    pub(super) link: Mutex<Link>,
+    /// Whether a second scheduler starts now and then, as that of a leader which does not know that it was deposed.
+    pub(super) has_rival: AtomicBool,
+    sites: Mutex<Option<Arc<Sites>>>,
+}
+
+/// How requests fare.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Link {
+    Sound,
+    /// Some requests and answers are lost, and others are late.
+    Lossy,
+    /// None arrives, and the answers of those under way are lost.
+    Cut,
+}
+
+impl Front {
+    pub(super) fn new(seed: u64) -> Self {
+        let (link, has_rival) = (Mutex::new(Link::Sound), AtomicBool::new(false));
+        Self { dice: Dice::new(seed), link, has_rival, sites: Mutex::new(None) }
+    }
+
+    /// The replication of the node that runs now.
+    pub(super) fn sites(&self) -> Arc<Sites> {
+        self.sites.lock().clone().expect("it is there before the door opens")
+    }
+
+    /// Starts all that lasts until the machine stops.
+    pub(in crate::world) async fn serve(self: Arc<Self>, env: &Env, node: &Node) -> Result<(), Box<dyn Error>> {
+        let (access_key, secret_key) = (AccessKey::parse(ACCESS_KEY)?, SecretKey::parse(SECRET_KEY)?);
+        let root = Credential { access_key, secret_key, account: Account::root() };
+        let directory = Arc::new(Directory::open(env.clone(), node.cluster.consensus(), root, None).await?);
+        let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, s3::Config::default()));
+        *self.sites.lock() = Some(frontend.sites.clone());
+        let listener = env.net.listen(format!("0.0.0.0:{PORT}")).await?;
+        drop(env.spawn.task("sites", Box::pin(frontend.sites.clone().run())));
+        drop(env.spawn.task("rival", Box::pin(self.clone().compete(env.clone(), frontend.sites.clone()))));
+        drop(env.spawn.task("s3", Box::pin(self.accept(env.clone(), listener, frontend))));
+        Ok(())
+    }
+
+    async fn compete(self: Arc<Self>, env: Env, sites: Arc<Sites>) {
+        loop {
+            env.clock.sleep(self.dice.millis(1000, 5000)).await;
+            if self.has_rival.load(Ordering::Relaxed) {
+                tokio::select! {
+                    biased;
+                    () = env.clock.sleep(self.dice.millis(1000, 2500)) => {}
+                    () = sites.clone().run() => {}
+                }
+            }
+        }
+    }
+
+    async fn accept(self: Arc<Self>, env: Env, mut listener: Box<dyn Listener>, frontend: Arc<Frontend>) {
+        while let Ok((stream, _)) = listener.accept().await {
+            let shared = (self.clone(), env.clone(), frontend.clone());
+            let service = service_fn(move |request: http::Request<Incoming>| {
+                let (front, env, frontend) = shared.clone();
+                async move {
+                    env.clock.sleep(front.travel()?).await;
+                    let response = frontend.handle(None, request.map(Body::new)).await;
+                    env.clock.sleep(front.travel()?).await;
+                    io::Result::Ok(response)
+                }
+            });
+            // Its date would be that of the real clock.
+            let connection =
+                http1::Builder::new().auto_date_header(false).serve_connection(TokioIo::new(stream), service);
+            drop(env.spawn.task("s3 connection", Box::pin(async move { drop(connection.await) })));
+        }
+    }
+
+    /// How long a request or an answer is late, unless it is lost.
+    fn travel(&self) -> io::Result<Duration> {
+        match (*self.link.lock(), self.dice.below(8)) {
+            (Link::Cut, _) | (Link::Lossy, 0) => Err(io::ErrorKind::ConnectionReset.into()),
+            (Link::Lossy, 1) => Ok(self.dice.millis(10, 400)),
+            (Link::Lossy | Link::Sound, _) => Ok(Duration::ZERO),
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Worlds of two clusters that replicate a bucket, with the real requests between them.
+//!
+//! `front` gives each machine its S3 address and its replication. `users` write to both buckets and ask for the status,
+//! while the `nemesis` cuts the link, stops machines and puts old disks back. `watch` looks into both
+//! buckets between any two steps, so that each status is compared with what they held at its time.
+
+mod front;
+mod nemesis;
+mod users;
+mod watch;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use placement::Profile;
+
+pub(super) use self::front::Front;
+use self::nemesis::Nemesis;
+use self::users::Users;
+use self::watch::Watch;
+use super::history::History;
+use super::machine::{Machine, Role};
+use super::release::Release;
+use super::{CONVALESCENCE, PATIENCE, World, run_steps};
+use crate::dice::Dice;
+use crate::oracle::Violation;
+
+/// The name of the bucket on both sides, and of the site.
+const NAME: &str = "travels";
+/// The side that replicates, and the site.
+const HOME: usize = 0;
+const SITE: usize = 1;
+
+/// How the bucket is replicated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    OneWay,
+    Versioned,
+    LastWriterWins,
+}
+
+/// What users and nemesis share.
+struct Sides {
+    mode: Mode,
+    machines: Vec<Arc<Machine>>,
+    history: Arc<Mutex<History>>,
+    watch: Mutex<Watch>,
+    /// Whether old disks were put back. What was deleted may then come back.
+    has_lost_base: AtomicBool,
+}
+
+impl Sides {
+    fn front(&self, side: usize) -> Arc<Front> {
+        self.machines[side].front.get().expect("both machines have one").clone()
+    }
+
+    fn note(&self, now: Duration, what: &str) {
+        self.history.lock().note(now, what);
+    }
+}
+
+pub(super) fn run(world: World, sim: &mut turmoil::Sim<'_>, history: &Arc<Mutex<History>>) -> Result<(), Violation> {
+    let dice = Dice::new(world.seed);
+    let mode = [Mode::OneWay, Mode::Versioned, Mode::LastWriterWins][usize::try_from(world.seed % 3).expect("below 3")];
+    let mut machines = Vec::new();
+    for side in [HOME, SITE] {
+        let machine =
+            Arc::new(Machine::new(side + 1, 1, Profile::default_for(1, 1), Release::NEWEST, dice.below(u64::MAX)));
+        machine.front.get_or_init(|| Arc::new(Front::new(dice.below(u64::MAX))));
+        machine.clock.set_skew(dice.pick(&[0, -20_000, 20_000]));
+        machine.take_role(Role::Alone);
+        machines.push(machine.clone());
+        sim.host(machine.name.clone(), move || machine.clone().serve());
+    }
+    let (history, watch, has_lost_base) = (history.clone(), Mutex::default(), AtomicBool::new(false));
+    let sides = Arc::new(Sides { mode, machines, history, watch, has_lost_base });
+    let users = Arc::new(Users::new(sides.clone(), dice.below(u64::MAX)));
+    let (first, second) = (users.clone(), users.clone());
+    sim.client("operator", async move { Ok(first.begin().await?) });
+    run_steps(sim, &sides.machines, PATIENCE, |_| ())?;
+
+    let mut nemesis = Nemesis::new(sides.clone(), dice.below(u64::MAX));
+    sim.client("users", async move { Ok(second.work(world.span).await?) });
+    run_steps(sim, &sides.machines, world.span + PATIENCE, |sim| {
+        sides.watch.lock().look(&sides.machines);
+        nemesis.act(sim);
+    })?;
+
+    nemesis.relent(sim);
+    sim.client("last-look", async move { Ok(users.look(CONVALESCENCE).await?) });
+    run_steps(sim, &sides.machines, 2 * CONVALESCENCE, |_| sides.watch.lock().look(&sides.machines))
+}

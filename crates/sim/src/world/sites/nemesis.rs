@@ -1,0 +1,93 @@
+//! [`Nemesis`]: does one thing after the other to a side or to the link.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use env::SimFiles;
+
+use super::front::Link;
+use super::{HOME, Mode, SITE, Sides};
+use crate::dice::Dice;
+
+/// Harms sides and link.
+pub(super) struct Nemesis {
+    sides: Arc<Sides>,
+    dice: Dice,
+    /// Whether it puts old disks back. In the other worlds nothing that was deleted may come back.
+    restores: bool,
+    images: [Vec<SimFiles>; 2],
+    down: Option<usize>,
+    next: Duration,
+}
+
+impl Nemesis {
+    pub(super) fn new(sides: Arc<Sides>, seed: u64) -> Self {
+        let dice = Dice::new(seed);
+        sides.front(HOME).has_rival.store(dice.below(4) == 0, Ordering::Relaxed);
+        Self { sides, restores: dice.below(3) == 0, dice, images: Default::default(), down: None, next: Duration::ZERO }
+    }
+
+    pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>) {
+        if sim.elapsed() < self.next {
+            return;
+        }
+        self.next = sim.elapsed() + self.dice.millis(50, 2000);
+        if self.start(sim) {
+            return;
+        }
+        let side = self.dice.pick(&[HOME, SITE]);
+        let what = match self.dice.below(8) {
+            0 | 1 => self.stop(sim, side),
+            2 if self.restores => {
+                self.images[side].push(self.sides.machines[side].files().image(self.dice.below(u64::MAX)));
+                format!("the disks of side {side} are copied")
+            }
+            // The source of a one-way replication stops for good once it is older than its target.
+            3 if !self.images[side].is_empty() && (side, self.sides.mode) != (HOME, Mode::OneWay) => {
+                self.restore(sim, side)
+            }
+            _ => {
+                let link = self.dice.pick(&[Link::Sound, Link::Sound, Link::Sound, Link::Lossy, Link::Cut]);
+                *self.sides.front(SITE).link.lock() = link;
+                format!("the link is {link:?}")
+            }
+        };
+        self.sides.note(sim.elapsed(), &what);
+    }
+
+    /// From now on nothing goes wrong.
+    pub(super) fn relent(&mut self, sim: &mut turmoil::Sim<'_>) {
+        self.start(sim);
+        *self.sides.front(SITE).link.lock() = Link::Sound;
+        self.sides.front(HOME).has_rival.store(false, Ordering::Relaxed);
+    }
+
+    fn stop(&mut self, sim: &mut turmoil::Sim<'_>, side: usize) -> String {
+        let machine = &self.sides.machines[side];
+        sim.crash(machine.name.as_str());
+        machine.lose_process(self.dice.below(2) == 0);
+        (self.down, self.next) = (Some(side), sim.elapsed() + self.dice.millis(10, 500));
+        format!("side {side} stops")
+    }
+
+    /// Starts the machine that is down, if one is.
+    fn start(&mut self, sim: &mut turmoil::Sim<'_>) -> bool {
+        let side = self.down.take();
+        side.inspect(|side| sim.bounce(self.sides.machines[*side].name.as_str())).is_some()
+    }
+
+    /// Puts any of a side's old disks back, also those of a history that an earlier restore has left.
+    fn restore(&mut self, sim: &mut turmoil::Sim<'_>, side: usize) -> String {
+        self.stop(sim, side);
+        let image = self.dice.pick(&Vec::from_iter(&self.images[side])).image(self.dice.below(u64::MAX));
+        self.sides.machines[side].replace_disks(image);
+        self.sides.has_lost_base.store(true, Ordering::Relaxed);
+        let mut watch = self.sides.watch.lock();
+        let only_there = &watch.bodies(side) - &watch.bodies(1 - side);
+        watch.gone_with_disks.extend(only_there);
+        // Until it runs again, nothing is known to be there.
+        watch.forget(side);
+        format!("side {side} gets old disks")
+    }
+}

@@ -1,0 +1,321 @@
+//! [`Users`]: change both buckets, one step at a time, and know what must be there in the end and what must not.
+//!
+//! Every body is unique, and every step names the version that it replaces, by its id or by a condition.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bucket_config::ReplicationRule;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use parking_lot::Mutex;
+use s3_wire::sites::{LostVersion, NewSite, SiteOptions, TargetState, TargetStatus};
+use sites::{Existing, Overwrites};
+use store::bucket::{Bucket, NewBucket, Quota, Versioning};
+use store::put::PutRequest;
+use store::{Deletion, Precondition, Store};
+
+use super::front::{ACCESS_KEY, PORT, SECRET_KEY};
+use super::watch::Version;
+use super::{HOME, Mode, NAME, SITE, Sides};
+use crate::dice::Dice;
+use crate::oracle::Violation;
+use crate::world::LOOK_PERIOD;
+use crate::world::client::{read, sleep};
+
+const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
+/// An object whose tag goes back and forth, and is changed only while both sides show the same.
+const FLAG: &str = "flag";
+const UNANSWERED: &str = "no answer";
+/// How long a status may take before the users go on.
+const STATUS_PATIENCE: Duration = Duration::from_millis(300);
+
+/// Who writes.
+pub(super) struct Users {
+    sides: Arc<Sides>,
+    dice: Dice,
+    told: Mutex<Told>,
+}
+
+/// Bodies are known by their entity tags.
+#[derive(Default)]
+struct Told {
+    written: BTreeSet<String>,
+    /// Somebody has tried to replace or delete them.
+    given_up: BTreeSet<String>,
+    /// And was told that it has worked.
+    ended: BTreeSet<String>,
+    /// A change of their tags wins over a deletion on the other side.
+    tagged: BTreeSet<String>,
+    /// The tag of the flag, unless its last change had no answer.
+    flag: Option<String>,
+}
+
+type Outcome<T> = Result<T, String>;
+
+impl Users {
+    pub(super) fn new(sides: Arc<Sides>, seed: u64) -> Self {
+        Self { sides, dice: Dice::new(seed), told: Mutex::default() }
+    }
+
+    /// Makes the bucket, with a null version or two, and has it replicated.
+    pub(super) async fn begin(&self) -> Result<(), Violation> {
+        while self.sides.machines.iter().any(|machine| machine.node().is_none()) {
+            sleep(LOOK_PERIOD).await;
+        }
+        let (front, mode) = (self.sides.front(HOME), self.sides.mode);
+        let url = format!("http://{}:{PORT}", self.sides.machines[SITE].name);
+        let begun = self.sides.machines[HOME].door.visit(async move |node| {
+            let (store, sites) = (node.store, front.sites());
+            store.buckets().create(NewBucket::new(NAME, iam::Account::root().canonical_id())).await?;
+            let bucket = store.buckets().find(NAME).await?;
+            for key in [FLAG, KEYS[0]] {
+                store.put_object(&bucket, key, PutRequest::default(), Box::new(Bytes::from(key))).await?;
+            }
+            if mode != Mode::LastWriterWins {
+                store.buckets().set_versioning(&bucket, Versioning::Enabled).await?;
+            }
+            sites.add(site(url)).await?;
+            match mode {
+                Mode::OneWay => sites.start(&bucket, rule(), Existing::Refuse).await,
+                _ => sites.start_pair(&bucket, (NAME, NAME), Overwrites::LastWriterWins).await,
+            }
+        });
+        match begun.await {
+            Ok(Ok(())) => self.settle(Duration::from_secs(60)).await,
+            failed => Err(Violation(format!("the replication does not begin: {failed:?}"))),
+        }
+    }
+
+    /// Takes steps until virtual time `until`, in bursts, and asks for the status after each.
+    pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
+        while turmoil::elapsed() < until {
+            let side = if self.sides.mode == Mode::OneWay { HOME } else { self.dice.pick(&[HOME, SITE]) };
+            let (what, outcome) = match self.dice.below(20) {
+                0..6 => ("put", self.put(side).await),
+                6..10 => ("remove", self.remove(side).await),
+                10..12 => ("hide or tag", self.hide_or_tag(side).await),
+                12..17 => ("flip", self.flip(side).await),
+                17 => ("quota", self.set_quota(self.dice.pick(&[HOME, SITE]), self.dice.pick(&[None, Some(1)])).await),
+                _ => ("rest", sleep(self.dice.millis(0, 1500)).map(Ok).await),
+            };
+            let state = self.status(STATUS_PATIENCE).await?.map(|status| (status.state, status.error));
+            self.sides.history.lock().others += 1;
+            self.sides
+                .note(turmoil::sim_elapsed().unwrap_or_default(), &format!("{what} at {side}: {outcome:?}, {state:?}"));
+            sleep(self.dice.millis(1, 60)).await;
+        }
+        Ok(())
+    }
+
+    /// Demands that both sides become the same, with all that nobody has given up and nothing that has ended.
+    pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
+        for side in [HOME, SITE] {
+            while self.set_quota(side, None).await.is_err() && turmoil::elapsed() < deadline {
+                sleep(LOOK_PERIOD).await;
+            }
+        }
+        self.settle(deadline).await?;
+        let losers = self.losers().await?;
+        let (told, watch) = (self.told.lock(), self.sides.watch.lock());
+        let (there, has_lost_base) = (watch.bodies(HOME), self.sides.has_lost_base.load(Ordering::Relaxed));
+        let excuses = [&there, &told.given_up, &losers, &watch.gone_with_disks];
+        // Conflicts, and the snapshots that keep them, go back with the disks too.
+        let is_sure = !has_lost_base || self.sides.mode != Mode::LastWriterWins;
+        if let Some(lost) = told.written.iter().find(|body| is_sure && excuses.iter().all(|all| !all.contains(*body))) {
+            return Err(Violation(format!("{lost} is lost on both sides")));
+        }
+        if let Some(back) = (&(&there & &told.ended) - &told.tagged).first().filter(|_| !has_lost_base) {
+            return Err(Violation(format!("{back} has come back")));
+        }
+        drop((told, watch));
+        self.agreed_flag().map(drop)
+    }
+
+    async fn settle(&self, deadline: Duration) -> Result<(), Violation> {
+        loop {
+            let status = self.status(deadline).await?;
+            if status.as_ref().is_some_and(|status| status.state == TargetState::Proven) {
+                return Ok(());
+            }
+            if deadline < turmoil::elapsed() {
+                return Err(Violation(format!("the sides do not become the same: {status:?}")));
+            }
+            sleep(LOOK_PERIOD).await;
+        }
+    }
+
+    /// Asks for the status, and holds it against what both sides held meanwhile.
+    async fn status(&self, patience: Duration) -> Result<Option<TargetStatus>, Violation> {
+        self.agreed_flag()?;
+        self.sides.watch.lock().mark();
+        let front = self.sides.front(HOME);
+        let asked = self.at(HOME, async move |_, bucket| front.sites().status(&bucket).await);
+        let Ok(Ok(mut status)) = tokio::time::timeout(patience, asked).await else { return Ok(None) };
+        // The watch looks between steps.
+        sleep(Duration::from_millis(2)).await;
+        let (status, [home, site]) = (status.targets.pop(), &self.sides.watch.lock().seen);
+        let is_true = |status: &TargetStatus| {
+            let count = status.last.as_ref().map(|last| last.versions);
+            home.iter().any(|it| site.contains(it) && count.is_none_or(|count| count == it.len() as u64))
+        };
+        match status {
+            Some(status) if status.state == TargetState::Proven && !is_true(&status) => {
+                Err(Violation(format!("the status says more than is true: {status:?}, of {home:?} and {site:?}")))
+            }
+            status => Ok(status),
+        }
+    }
+
+    async fn put(&self, side: usize) -> Outcome<()> {
+        let key = self.dice.pick(&KEYS);
+        let replaces = self.sides.mode == Mode::LastWriterWins;
+        let replaced = self.versions(side).into_iter().find(|version| replaces && version.key == key);
+        let condition = match replaced.as_ref().and_then(|version| version.etag.clone()) {
+            Some(etag) => Precondition::matches(etag),
+            None if replaces => Precondition::absent(),
+            None => Precondition::default(),
+        };
+        let body = Bytes::from(format!("{:016x}", self.dice.below(u64::MAX)).repeat(self.dice.pick(&[1, 1, 1100])));
+        let request = PutRequest { condition, ..PutRequest::default() };
+        let put =
+            self.at(side, async move |store, bucket| store.put_object(&bucket, key, request, Box::new(body)).await);
+        let etag = self.end(replaced.as_ref(), put).await?.etag;
+        self.told.lock().written.insert(etag.to_string());
+        Ok(())
+    }
+
+    async fn remove(&self, side: usize) -> Outcome<()> {
+        let version = self.any_version(side)?;
+        let conditions = version.etag.clone().map(Precondition::matches).unwrap_or_default();
+        let deletion = Deletion { version: Some(version.name), conditions, ..Deletion::of(&version.key) };
+        let removed = self.at(side, async move |store, bucket| store.delete_object(&bucket, deletion).await);
+        self.end(Some(&version), removed).await.map(drop)
+    }
+
+    async fn hide_or_tag(&self, side: usize) -> Outcome<()> {
+        let Version { key, name, etag, .. } = self.any_version(side)?;
+        if self.sides.mode != Mode::LastWriterWins && self.dice.below(2) == 0 {
+            return self
+                .at(side, async move |store, bucket| store.delete_object(&bucket, Deletion::of(&key)).await.map(drop))
+                .await;
+        }
+        let tags = [("tag".to_owned(), self.dice.below(3).to_string())].into();
+        let tagged = self.at(side, async move |store, bucket| {
+            store.object_settings().set_tags(&bucket, &key, Some(name), tags).await
+        });
+        self.told.lock().tagged.extend(etag.map(|etag| etag.to_string()));
+        tagged.await
+    }
+
+    async fn flip(&self, side: usize) -> Outcome<()> {
+        let Ok(Some(old)) = self.agreed_flag() else { return Err("the sides differ".to_owned()) };
+        let new = if old == "on" { "off" } else { "on" }.to_owned();
+        let tags = [(FLAG.to_owned(), new.clone())].into();
+        self.told.lock().flag = None;
+        self.at(side, async move |store, bucket| store.object_settings().set_tags(&bucket, FLAG, None, tags).await)
+            .await?;
+        self.told.lock().flag = Some(new);
+        Ok(())
+    }
+
+    /// The tag of the flag if both sides run and show the same, which must be the one that was set last.
+    fn agreed_flag(&self) -> Result<Option<String>, Violation> {
+        let shown = |side: usize| {
+            self.sides.machines[side].node()?;
+            let flag = self.versions(side).into_iter().find(|version| version.key == FLAG)?;
+            Some(flag.tags.get(FLAG).cloned().unwrap_or_default())
+        };
+        self.sides.watch.lock().look(&self.sides.machines);
+        let agreed = shown(HOME).filter(|home| shown(SITE).as_ref() == Some(home));
+        let is_sure = self.sides.mode != Mode::OneWay && !self.sides.has_lost_base.load(Ordering::Relaxed);
+        match (&agreed, &self.told.lock().flag) {
+            (Some(shown), Some(set)) if shown != set && is_sure => {
+                Err(Violation(format!("a tag was {set}, and is undone")))
+            }
+            _ => Ok(agreed),
+        }
+    }
+
+    /// A quota of one byte refuses most writes, those of the replication too.
+    async fn set_quota(&self, side: usize, bytes: Option<u64>) -> Outcome<()> {
+        let quota = bytes.map(|bytes| Quota { bytes: Some(bytes), objects: None });
+        self.at(side, async move |store, bucket| store.buckets().set_quota(&bucket, quota).await).await
+    }
+
+    /// The bodies that are listed as conflicts, each read from where it is said to be kept.
+    async fn losers(&self) -> Result<BTreeSet<String>, Violation> {
+        let (front, mut losers) = (self.sides.front(HOME), BTreeSet::new());
+        let listed = self.at(HOME, async move |_, bucket| front.sites().conflicts(&bucket).await).await;
+        for LostVersion { key, site, snapshot, version, .. } in listed.into_iter().flat_map(|list| list.lost) {
+            let side = if site.is_some() { SITE } else { HOME };
+            match self.at(side, async move |store, _| read(&store, &snapshot, &key).await).await {
+                Ok((etag, _)) => drop(losers.insert(etag.to_string())),
+                Err(_) if version.is_some() || self.sides.mode == Mode::Versioned => {}
+                Err(_) if self.sides.has_lost_base.load(Ordering::Relaxed) => {}
+                Err(error) => return Err(Violation(format!("what has lost a conflict is not kept: {error}"))),
+            }
+        }
+        Ok(losers)
+    }
+
+    /// Waits for a step that ends `version`.
+    async fn end<T>(&self, version: Option<&Version>, step: impl Future<Output = Outcome<T>>) -> Outcome<T> {
+        let body = version.and_then(|version| Some(version.etag.as_ref()?.to_string()));
+        let outcome = step.await;
+        let mut told = self.told.lock();
+        told.given_up.extend(body.clone().filter(|_| outcome.as_ref().err().is_none_or(|error| error == UNANSWERED)));
+        told.ended.extend(body.filter(|_| outcome.is_ok()));
+        outcome
+    }
+
+    fn versions(&self, side: usize) -> Vec<Version> {
+        self.sides.watch.lock().now(side)
+    }
+
+    fn any_version(&self, side: usize) -> Outcome<Version> {
+        let versions = Vec::from_iter(self.versions(side).into_iter().filter(|version| version.key != FLAG));
+        if versions.is_empty() {
+            Err("nothing is there".to_owned())
+        } else {
+            Ok(self.dice.pick(&Vec::from_iter(&versions)).clone())
+        }
+    }
+
+    /// Has the machine of `side` do something with its bucket.
+    async fn at<T, E, F>(&self, side: usize, work: impl FnOnce(Store, Bucket) -> F + Send + 'static) -> Outcome<T>
+    where
+        T: Send + 'static,
+        E: ToString,
+        F: Future<Output = Result<T, E>> + Send,
+    {
+        let visit = self.sides.machines[side].door.visit(|node| async move {
+            let bucket = node.store.buckets().find(NAME).await.map_err(|error| error.to_string())?;
+            work(node.store, bucket).await.map_err(|error| error.to_string())
+        });
+        visit.await.unwrap_or_else(|_| Err(UNANSWERED.to_owned()))
+    }
+}
+
+fn site(url: String) -> NewSite {
+    let (region, limits) = ("us-east-1".to_owned(), Vec::new());
+    let options =
+        SiteOptions { url, region, plain: false, identities: false, every_seconds: 1, hold_seconds: 3600, limits };
+    NewSite { name: NAME.to_owned(), access_key: ACCESS_KEY.to_owned(), secret_key: SECRET_KEY.to_owned(), options }
+}
+
+fn rule() -> ReplicationRule {
+    let [id, site, bucket] = [NAME; 3].map(str::to_owned);
+    ReplicationRule {
+        id,
+        priority: 0,
+        is_enabled: true,
+        prefix: String::new(),
+        site,
+        bucket,
+        sends_markers: true,
+        removes: true,
+    }
+}

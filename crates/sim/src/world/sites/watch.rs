@@ -1,0 +1,87 @@
+//! [`Watch`]: what both buckets hold between any two steps, read from their metadata without the code of replication.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use meta::View;
+use meta::query::{self, ListVersions, VersionEntry};
+use meta::record::VersionName;
+use store::Etag;
+
+use super::NAME;
+use crate::world::machine::Machine;
+
+/// All versions of a bucket, in the order in which they are listed.
+pub(super) type Contents = Vec<Version>;
+
+/// A version.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Version {
+    pub(super) key: String,
+    pub(super) name: VersionName,
+    /// `None` of a delete marker.
+    pub(super) etag: Option<Etag>,
+    pub(super) tags: BTreeMap<String, String>,
+}
+
+/// What both buckets hold.
+#[derive(Default)]
+pub(super) struct Watch {
+    /// All that each has held since [`Watch::mark`]; the last is what it held when it last ran.
+    pub(super) seen: [Vec<Contents>; 2],
+    /// Of the metadata at the last look.
+    effects: [Option<[u8; 32]>; 2],
+    /// The bodies that old disks have taken from the only side that had them.
+    pub(super) gone_with_disks: BTreeSet<String>,
+}
+
+impl Watch {
+    pub(super) fn look(&mut self, machines: &[Arc<Machine>]) {
+        for (side, machine) in machines.iter().enumerate() {
+            let Some(node) = machine.node() else { continue };
+            let (_, effects) = node.cluster.engine().effects_hash();
+            if self.effects[side] != Some(effects)
+                && let Ok(found) = contents(node.cluster.engine().view().as_ref())
+            {
+                self.effects[side] = Some(effects);
+                if self.seen[side].last() != Some(&found) {
+                    self.seen[side].push(found);
+                }
+            }
+        }
+    }
+
+    /// Takes a side for empty until it is seen again.
+    pub(super) fn forget(&mut self, side: usize) {
+        self.seen[side].push(Contents::new());
+        self.effects[side] = None;
+    }
+
+    /// Forgets all but the present.
+    pub(super) fn mark(&mut self) {
+        self.seen.iter_mut().for_each(|seen| drop(seen.drain(..seen.len().saturating_sub(1))));
+    }
+
+    pub(super) fn now(&self, side: usize) -> Contents {
+        self.seen[side].last().cloned().unwrap_or_default()
+    }
+
+    /// The entity tags of a side's objects.
+    pub(super) fn bodies(&self, side: usize) -> BTreeSet<String> {
+        self.now(side).into_iter().filter_map(|version| Some(version.etag?.to_string())).collect()
+    }
+}
+
+fn contents(view: &dyn View) -> meta::Result<Contents> {
+    let Some(bucket) = query::bucket(view, NAME)? else { return Ok(Contents::new()) };
+    let mut contents = Contents::new();
+    for entry in
+        query::list_versions(view, bucket.id, &ListVersions { limit: 100_000, ..ListVersions::default() })?.entries
+    {
+        let VersionEntry::Version { key, name, .. } = entry else { continue };
+        let object = query::version_without_body(view, bucket.id, &key, name)?.and_then(|version| version.object());
+        let (etag, tags) = object.map(|object| (object.etag, object.tags)).unzip();
+        contents.push(Version { key, name, etag, tags: tags.unwrap_or_default() });
+    }
+    Ok(contents)
+}
