@@ -4,7 +4,6 @@ import concurrent.futures
 import contextlib
 import itertools
 import json
-import os
 import random
 import subprocess
 import sys
@@ -259,9 +258,8 @@ def write_until(stop, clients, writer):
 
 
 def test_no_event_is_missing_whatever_is_killed(tmp_path):
-    """STONECROP_TEST_MINUTES makes it last."""
+    """scripts/chaos-sites does the like for an hour."""
     port, journal, stop = free_port(), tmp_path / "journal", threading.Event()
-    until = time.monotonic() + 60 * float(os.environ.get("STONECROP_TEST_MINUTES", 0))
     start_hook = lambda: subprocess.Popen([sys.executable, ROOT / "tests/blackbox/webhook.py", str(port), journal])
     cluster = Cluster(tmp_path / "nodes", loopback=True, settings={"STONECROP_NOTIFY": f"hook=http://127.0.0.1:{port}"})
     with contextlib.ExitStack() as stack:
@@ -277,10 +275,10 @@ def test_no_event_is_missing_whatever_is_killed(tmp_path):
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor())
         writers = [pool.submit(write_until, stop, [*map(cluster.client, cluster.nodes)], writer) for writer in range(2)]
         stack.callback(stop.set)
-        for turn in itertools.takewhile(lambda turn: turn < 3 or time.monotonic() < until, itertools.count()):
+        for turn in range(3):
             enough = journal.stat().st_size + random.randrange(10_000, 40_000)
             wait_until(lambda enough=enough: enough < journal.stat().st_size, what="deliveries")
-            nodes = [[cluster.leader()], cluster.nodes, [random.choice(cluster.nodes)]][turn % 3]
+            nodes = [[cluster.leader()], cluster.nodes, [random.choice(cluster.nodes)]][turn]
             if turn % 2:
                 hook.kill()
                 time.sleep(1)
