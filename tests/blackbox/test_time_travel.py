@@ -51,12 +51,12 @@ def spoil(s3, bucket):
     return contents(s3, bucket)
 
 
-def call(server, method, path, credentials=(ACCESS_KEY, SECRET_KEY)):
+def call(server, method, path, credentials=(ACCESS_KEY, SECRET_KEY), data=None):
     """The status and the body of the answer to a signed request."""
-    request = AWSRequest(method, f"{server.endpoint}/{path}")
+    request = AWSRequest(method, f"{server.endpoint}/{path}", data=data)
     S3SigV4Auth(Credentials(*credentials), "s3", REGION).add_auth(request)
     try:
-        with urllib.request.urlopen(urllib.request.Request(request.url, headers=dict(request.headers), method=method)) as answer:
+        with urllib.request.urlopen(urllib.request.Request(request.url, data, headers=dict(request.headers), method=method)) as answer:
             return answer.status, answer.read()
     except urllib.error.HTTPError as error:
         return error.code, error.read()

@@ -14,7 +14,7 @@ from stonecrop import admin, body, wait_until
 from test_identities import allow, code
 from test_sites import SEEDS, Side
 from test_time_travel import call, contents, write
-from two_sites import RandomChanges, add_site, copy_disk, digest, observe, versions
+from two_sites import RandomChanges, add_site, copy_disk, digest, observe, release_message, versions
 
 ANY_WINS = "--last-writer-wins"
 link, source, there = test_sites.link, test_sites.source, test_sites.there
@@ -149,6 +149,42 @@ def test_what_fails_is_told_holds_up_nothing_and_is_not_taken_for_deleted(here, 
     assert list(contents(there.s3, bucket)) == ["large", "small", "theirs"] and len(versions(here.s3, bucket)) == 4
 
 
+def test_nothing_is_dropped_that_the_operator_has_not_given_up(here, there):
+    bucket = there.bucket({"null": b"theirs", "sealed": b"plain"}, here.bucket({"null": b"ours"}))
+    here.s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
+    here.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    here.run("replicate", bucket, "tokyo", "--two-way")
+    wait_until(lambda: here.status(bucket)["failed"] == 3)
+    assert ANY_WINS in json.dumps(here.status(bucket)) and "customer's key" in json.dumps(here.status(bucket))
+    assert contents(there.s3, bucket) == {"null": b"theirs", "sealed": b"plain"}
+    for key in "null", "sealed":
+        here.s3.delete_object(Bucket=bucket, Key=key, VersionId="null")
+    here.wait(bucket)
+    assert contents(here.s3, bucket) == {"null": b"theirs", "sealed": b"plain"}
+
+
+def test_too_many_failures_hold_a_pair_up_until_their_objects_are_deleted(here, there, link):
+    bucket = pair(here, here.bucket({"first": b"1"}), ANY_WINS)
+    admin(there.server.admin_port, "bucket", "quota", bucket, "--bytes", "5").check_returncode()
+    link.cut()
+    here.run("bench", "put", "--endpoint", here.server.endpoint, "--bucket", bucket, "--prefix", "many", "--count", "1010", "--size", "10")
+    link.mend()
+    wait_until(lambda: "both directions wait" in json.dumps(here.status(bucket)), 120)
+    write(there.s3, bucket, {"first": None})
+    here.run("rm", "--recursive", f"s3://{bucket}/many/")
+    here.run("replicate", "status", bucket, "--wait", "3m")
+    assert contents(here.s3, bucket) == {}
+
+
+def test_who_may_only_export_cannot_exchange_the_snapshots_of_a_pair(here, there):
+    bucket, user = pair(here, here.bucket(is_versioned=True)), there.root.user("saver", allow("stonecrop:ExportBucket"))
+    held = there.snapshots(bucket)[0]
+    assert code(there.s3.create_bucket, Bucket=held[:-16] + "0" * 16) == "InvalidBucketName"
+    holder, keys = int(held.split("-")[-2], 16), (user.access_key, user.secret_key)
+    releases = [release_message(other) for other in (holder, holder ^ 1, holder ^ 1 << 40)]
+    assert [call(there.server, "POST", f"{bucket}?stonecrop-export", keys, message)[0] for message in releases] == [403, 403, 200]
+
+
 def test_old_disks_on_either_side_get_all_back_and_delete_nothing(make_server, tmp_path):
     here, there = Side(make_server(environment=machine_clock(tmp_path, ahead_seconds=600)).start()), Side(make_server().start())
     add_site(here.run, "tokyo", there.server.endpoint)
@@ -203,7 +239,10 @@ def test_a_pair_needs_the_root_user_here_and_the_right_to_replace_all_there(here
     add_site(here.run, "tokyo", link.endpoint, keys=(site.access_key, site.secret_key))
     here.run("replicate", bucket, "tokyo", "--two-way")
     here.wait(bucket, "failing", saying="stonecrop:RestoreBucket")
-    assert not json.loads(call(there.server, "GET", f"{bucket}?stonecrop-replication")[1])["paired"]
+    failed = here.server.metrics()["stonecrop_replication_failed_rounds_total"]
+    wait_until(lambda: failed + 2 <= here.server.metrics()["stonecrop_replication_failed_rounds_total"])
+    assert len(here.snapshots(bucket)) <= 1
+    assert not any(json.loads(call(side.server, "GET", f"{bucket}?stonecrop-replication")[1])["paired"] for side in (here, there))
     site = there.root.user("partner", allow(["s3:GetObjectVersion", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica", "stonecrop:RestoreBucket"]))
     add_site(here.run, "tokyo", link.endpoint, keys=(site.access_key, site.secret_key))
     write(there.s3, bucket, {"key": b"1"})

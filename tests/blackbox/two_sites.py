@@ -6,6 +6,7 @@ import random
 import shutil
 import socket
 import socketserver
+import struct
 import threading
 
 from botocore.exceptions import ClientError
@@ -35,6 +36,28 @@ def copy_disk(server, source, target):
 
 def digest(run, bucket):
     return run.json("digest", bucket)[0]["digest"]
+
+
+def release_message(holder):
+    """`Export::Release(holder, None)` as docs/formats/canonical.md has it."""
+    groups = [holder >> shift & 0x7F for shift in range(0, holder.bit_length(), 7)]
+    covered = bytes([1, 3, *(group | 0x80 for group in groups[:-1]), groups[-1], 0])
+    return covered + short_blake3(covered)[:16]
+
+
+def short_blake3(data):
+    """BLAKE3 of at most one block."""
+    iv = [0x6A09E667, 0xBB67AE85, 0x3C6EF372, 0xA54FF53A, 0x510E527F, 0x9B05688C, 0x1F83D9AB, 0x5BE0CD19]
+    words, state = struct.unpack("<16I", data.ljust(64, b"\0")), [*iv, *iv[:4], 0, 0, len(data), 0b1011]
+    quarters = [(0, 4, 8, 12), (1, 5, 9, 13), (2, 6, 10, 14), (3, 7, 11, 15), (0, 5, 10, 15), (1, 6, 11, 12), (2, 7, 8, 13), (3, 4, 9, 14)]
+    for _ in range(7):
+        for (a, b, c, d), first, second in zip(quarters, words[::2], words[1::2]):
+            for total, term, mixed, word, bits in [(a, b, d, first, 16), (c, d, b, 0, 12), (a, b, d, second, 8), (c, d, b, 0, 7)]:
+                state[total] = state[total] + state[term] + word & 0xFFFFFFFF
+                value = state[mixed] ^ state[total]
+                state[mixed] = (value >> bits | value << 32 - bits) & 0xFFFFFFFF
+        words = [words[index] for index in (2, 6, 3, 10, 7, 0, 4, 13, 1, 11, 12, 5, 9, 14, 15, 8)]
+    return struct.pack("<8I", *(low ^ high for low, high in zip(state, state[8:])))
 
 
 def versions(s3, bucket):

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::{Object, Record};
+use crate::{Annotation, Object, Record, Retention};
 
 /// What a version is to be at the target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,8 +42,7 @@ pub fn merge(base: Option<&Record>, source: Option<&Record>, target: Option<&Rec
 
 /// Two writes that have not seen each other.
 fn bodies(source: &Record, target: &Record) -> Merged {
-    let is_locked = |object: &Object| object.hold == Some(true) || object.retention.is_some();
-    let rank = |it: &Record| (it.object.as_ref().is_some_and(is_locked), it.modified);
+    let rank = |it: &Record| (it.is_locked(), it.modified);
     let (winner, lost, loser) =
         if rank(target) < rank(source) { (source, target, Loser::Target) } else { (target, source, Loser::Source) };
     let is_loss = lost.object.is_some() && lost.object != winner.object;
@@ -63,16 +62,10 @@ fn details(base: Option<&Record>, source: &Record, target: &Record) -> Merged {
 }
 
 fn object_details(base: &Object, sides: [&Object; 2], losers: &mut BTreeSet<Loser>) -> Object {
-    let strength = |it: &Option<crate::Retention>| it.map(|retention| (retention.is_compliance, retention.until));
+    let strength = |it: &Option<Retention>| it.map(|retention| (retention.is_compliance, retention.until));
     let names: BTreeSet<_> = sides.iter().flat_map(|side| side.annotations.keys()).collect();
-    let mut annotation = |name: &String| {
-        let values = sides.map(|side| side.annotations.get(name));
-        // As with versions, a write wins over a deletion, which loses nothing.
-        let only = uncontested(&base.annotations.get(name), values).or(values[0].xor(values[1]).map(Some));
-        let chosen = only.unwrap_or_else(|| strongest(values, |_| (), losers));
-        Some((name.clone(), chosen?.clone()))
-    };
-    let annotations = names.into_iter().filter_map(&mut annotation).collect();
+    let annotation = |name: &String| Some((name.clone(), annotation(base, sides, name, losers)?.clone()));
+    let annotations = names.into_iter().filter_map(annotation).collect();
     let (tags, retentions, holds) =
         (sides.map(|side| &side.tags), sides.map(|side| side.retention), sides.map(|side| side.hold));
     Object {
@@ -82,6 +75,27 @@ fn object_details(base: &Object, sides: [&Object; 2], losers: &mut BTreeSet<Lose
         hold: uncontested(&base.hold, holds).unwrap_or(holds[0].max(holds[1])),
         annotations,
     }
+}
+
+fn annotation<'a>(
+    base: &'a Object,
+    sides: [&'a Object; 2],
+    name: &str,
+    losers: &mut BTreeSet<Loser>,
+) -> Option<&'a Annotation> {
+    let (old, values) = (base.annotations.get(name), sides.map(|side| side.annotations.get(name)));
+    // A side that has set compliance mode can never again replace or delete what it has.
+    let is_compliance = |object: &Object| object.retention.is_some_and(|retention| retention.is_compliance);
+    let is_pinned = |side: usize| values[side].is_some() && is_compliance(sides[side]) && !is_compliance(base);
+    if let Some((side, other, loser)) =
+        [(0, 1, Loser::Target), (1, 0, Loser::Source)].into_iter().find(|it| is_pinned(it.0))
+    {
+        losers.extend((values[other].is_some() && ![old, values[side]].contains(&values[other])).then_some(loser));
+        return values[side];
+    }
+    // As with versions, a write wins over a deletion, which loses nothing.
+    let only = uncontested(&old, values).or(values[0].xor(values[1]).map(Some));
+    only.unwrap_or_else(|| strongest(values, |_| (), losers))
 }
 
 /// The value of source and target, unless they have changed it in different ways.
@@ -100,7 +114,7 @@ fn strongest<T, K: Ord>([source, target]: [T; 2], strength: impl Fn(&T) -> K, lo
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Annotation, Content, Local, Name, Retention};
+    use crate::{Content, Local, Name};
 
     /// A date, then details: `t1` tags, `a1` an annotation, `g1` and `c1` retentions, `h1` a hold, `p1` a place.
     fn record(text: &str) -> Option<Record> {
@@ -146,6 +160,8 @@ mod tests {
             (["5 a1", "5 t1 b1", "5 a1 h1"], "5 t1 b1 h1", None),
             (["5 a1", "5 a2", "5"], "5 a2", None),
             (["5 a1", "5 a2", "5 a3"], "5 a3", Some(Loser::Source)),
+            (["5 a1", "5 a2", "5 a1 c8"], "5 a1 c8", Some(Loser::Source)),
+            (["5 a1", "5 a1 c8", "5 a2"], "5 a1 c8", Some(Loser::Target)),
             (["5", "5 t1", "5 t2"], "5 t2", Some(Loser::Source)),
             (["5", "5 h1", "5 h0"], "5 h1", None),
             (["5 g7", "5 g9", "5"], "5 g9", Some(Loser::Target)),
@@ -159,7 +175,7 @@ mod tests {
 
     #[test]
     fn the_change_of_one_side_is_taken_whatever_its_date() {
-        let all = ["", "3", "5", "5 t1", "5 h1", "5 h0", "5 g9", "5 c8", "5 a1", "5 a2 b1", "5 p6", "7 h1"];
+        let all = ["", "3", "5", "5 t1", "5 h1", "5 h0", "5 g9", "5 c8", "5 c8 a3", "5 a1", "5 a2 b1", "5 p6", "7 h1"];
         for (base, changed) in all.into_iter().flat_map(|base| all.map(|changed| (base, changed))) {
             for texts in [[base, changed, base], [base, base, changed], [base, changed, changed]] {
                 assert_eq!(merged(texts), Merged { record: record(changed), losers: BTreeSet::new() }, "{texts:?}");

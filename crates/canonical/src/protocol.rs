@@ -249,6 +249,13 @@ impl Hold {
         format!("{}{:016x}", Self::prefix(self.holder), self.tag)
     }
 
+    /// Whether a snapshot has a name that only holds may have. Those who compare with one know it by its name alone.
+    pub fn is_name(name: &str) -> bool {
+        let digits = name.strip_prefix("held-").and_then(|rest| rest.split_once('-'));
+        let is_number = |digits: &str| digits.len() == 16 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+        digits.is_some_and(|(holder, tag)| is_number(holder) && is_number(tag))
+    }
+
     /// The tag in the name of a snapshot, if that is one of `holder`.
     pub fn tag_of(holder: u64, name: &str) -> Option<u64> {
         u64::from_str_radix(name.strip_prefix(&Self::prefix(holder))?, 16).ok()

@@ -159,6 +159,11 @@ impl Record {
         *blake3::hash(&encoded).as_bytes().first_chunk().expect("hashes have 32 bytes")
     }
 
+    /// Whether it has a legal hold, or a retention, which may have ended.
+    pub fn is_locked(&self) -> bool {
+        self.object.as_ref().is_some_and(|object| object.hold == Some(true) || object.retention.is_some())
+    }
+
     /// Whether the server can read its bytes.
     pub fn is_readable(&self) -> bool {
         self.local.encryption != Encryption::Customer

@@ -8,7 +8,7 @@ use s3_wire::sites::{Limit, SiteOptions};
 use store::bucket::BucketId;
 
 use crate::link::{Base, Existing, Link};
-use crate::pair::{BySide, Conflict, Conflicts, Ended, Pair, Progress, Side, Undelivered};
+use crate::pair::{BySide, Conflict, Conflicts, Ended, Overwrites, Pair, Progress, Side, Undelivered};
 use crate::site::Site;
 
 #[test]
@@ -51,7 +51,9 @@ fn pair() -> Pair {
     let (snapshot, name) = (Hold { holder: 2, tag: 3 }, Name { key: "key".into(), id: Some((600, 2)) });
     let failed = vec![Undelivered { name: name.clone(), base: None, reason: "reason".into() }];
     let last = BySide::new(None, Some(Ended { snapshot, taken: 400, ended: 500, sum: Sum::default(), failed }));
-    let progress = Progress { turn: Side::Here, open: Some((snapshot, 700)), last, earlier: None, site_round: 8 };
+    let keeping = BySide::new(Some((snapshot, 900)), None);
+    let progress =
+        Progress { turn: Side::Here, open: Some((snapshot, 700)), keeping, last, earlier: None, site_round: 8 };
     let conflict =
         Conflict { name, stamp: [9; 16], modified: 300, size: 10, side: Side::There, snapshot, noticed: 800 };
     Pair {
@@ -60,6 +62,7 @@ fn pair() -> Pair {
         site: "site".into(),
         target: "target".into(),
         source: 6,
+        overwrites: Overwrites::LastWriterWins,
         starts: 1,
         is_made: true,
         progress,

@@ -163,6 +163,18 @@ impl Sites {
         self.change_links(bucket, Vec::new(), change).await
     }
 
+    /// Whether a replication from or to `bucket` keeps snapshots of it under this holder. Those of conflicts have the
+    /// upper half of their pair's.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`].
+    pub async fn is_holder(&self, bucket: &Bucket, holder: u64) -> Result<bool> {
+        let bound = self.store.records().describe(bucket).await?.binding.map(Binding::holder);
+        let mut holders = self.links(bucket).await?.into_iter().map(|link| link.value.holder).chain(bound);
+        Ok(holders.any(|known| known >> 32 == holder >> 32))
+    }
+
     pub(crate) async fn links(&self, bucket: &Bucket) -> Result<Vec<Stored<Link>>> {
         Stored::list(&self.store, &format!("{}{}/", Link::PREFIX, bucket.id.0)).await
     }

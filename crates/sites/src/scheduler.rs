@@ -27,7 +27,7 @@ const IDLE_SECONDS: u64 = 3600;
 enum Job {
     Identities(Site),
     Link { name: String, site: Option<Site>, configuration: Option<String>, existing: Existing },
-    Pair { name: String, site: Option<Site>, starts: u64 },
+    Pair { name: String, site: Option<Site>, start: (u128, u64) },
 }
 
 /// A loop, which ends when this is dropped.
@@ -83,8 +83,8 @@ impl Sites {
                 (name.clone(), Job::Link { name, site: sites.get(&site).cloned(), configuration, existing })
             });
         let pairs = Stored::<Pair>::list(&self.store, Pair::PREFIX).await?.into_iter();
-        let pairs = pairs.map(|Stored { name, value: Pair { site, starts, .. }, .. }| {
-            (name.clone(), Job::Pair { name, site: sites.get(&site).cloned(), starts })
+        let pairs = pairs.map(|Stored { name, value: Pair { site, source, starts, .. }, .. }| {
+            (name.clone(), Job::Pair { name, site: sites.get(&site).cloned(), start: (source, starts) })
         });
         let identities = sites.values().filter(|site| site.options.identities);
         Ok(links

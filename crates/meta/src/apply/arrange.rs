@@ -10,7 +10,7 @@ use super::version::{self, Key};
 use super::{lifecycle, manifest};
 use crate::keys;
 use crate::query::{self, PlacedVersion};
-use crate::record::{Body, BodyRecord, Current, EventObject, UnknownFields, VersionName, VersionRecord};
+use crate::record::{Body, BodyRecord, Current, EventObject, UnknownFields, VersionId, VersionName, VersionRecord};
 
 /// A version that the command may move.
 pub(super) struct Candidate {
@@ -32,12 +32,14 @@ impl Candidate {
 }
 
 /// Puts `new` among the other versions of its key, of which the newest is current unless it is a delete marker. Removes
-/// the records under the `vacated` keys that nothing replaces. Returns what is current then.
+/// the records under the `vacated` keys that nothing replaces. A current null version without a place gets
+/// `null_place`. Returns what is current then.
 pub(super) fn arrange(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
     (name, new): (VersionName, Option<Candidate>),
     mut vacated: BTreeSet<Vec<u8>>,
+    null_place: Option<VersionId>,
 ) -> Decision<Current> {
     let current = draft.current(key.bucket, key.name)?.map(|object| (key.current(), VersionRecord::Object(object)));
     draft.grow(key, 0, -i64::from(current.is_some()));
@@ -47,7 +49,10 @@ pub(super) fn arrange(
         Vec::new()
     };
     let newest = current.into_iter().chain(others).find(|(_, record)| record.name() != name);
-    let newest = newest.map(|(at, record)| Candidate { version: PlacedVersion::at(&at, record), tree_key: Some(at) });
+    let newest = newest.map(|(at, record)| {
+        let PlacedVersion { record, place } = PlacedVersion::at(&at, record);
+        Candidate { version: PlacedVersion { record, place: place.or(null_place) }, tree_key: Some(at) }
+    });
     let slot = |it: &Candidate| it.version.place.map_or_else(|| key.current(), |place| keys::version(key.name, place));
     let mut candidates: Vec<Candidate> = newest.into_iter().chain(new).collect();
     candidates.sort_by_key(slot);

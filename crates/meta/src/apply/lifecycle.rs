@@ -385,21 +385,25 @@ fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, n
 
 /// The object stays below a delete marker, where versions are kept.
 fn expire_current(draft: &mut Draft<'_>, key: &Key<'_>, object: ObjectRecord) -> Decision<()> {
-    let place = object.version.map(|id| id.committed).or(object.noncurrent_since);
-    match (key.versioning, key.site.and(place)) {
+    match (key.versioning, key.site) {
         (None, _) => delete_only_version(draft, key, Some(object), &Precondition::default()).map(drop),
         (Some(_), None) => hide(draft, key, Some(object), &Precondition::default()).map(drop),
-        (Some(_), Some(place)) => hide_only(draft, key, place),
+        (Some(_), Some(_)) => hide_only(draft, key, &object),
     }
 }
 
 /// In a paired bucket the marker lies right above what expires, and so below newer versions that have not arrived.
-fn hide_only(draft: &mut Draft<'_>, key: &Key<'_>, place: Hlc) -> Decision<()> {
+fn hide_only(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<()> {
+    let below = query::newest_versions(draft.view(), key.bucket, key.name, 1)?.pop();
+    let above_others = below.and_then(|(at, _)| keys::parse_version(&at)).map(|(_, place)| place.committed.next());
+    let by_date = object.modified.max(above_others.unwrap_or_default());
+    let place = object.version.map(|id| id.committed).or(object.noncurrent_since).unwrap_or(by_date);
     let id = VersionId { committed: place.next(), site: EXPIRY_SITE };
     let (modified, unknown) = (draft.date(), UnknownFields::default());
     let marker = MarkerRecord { modified, version: Some(id), noncurrent_since: None, unknown };
     let version = PlacedVersion { record: VersionRecord::Marker(marker), place: Some(id) };
-    arrange(draft, key, (VersionName::Id(id), Some(Candidate { version, tree_key: None })), BTreeSet::new())?;
+    let marker = (VersionName::Id(id), Some(Candidate { version, tree_key: None }));
+    arrange(draft, key, marker, BTreeSet::new(), Some(VersionId::at(place)))?;
     event::hidden(draft, key.name, VersionName::Id(id));
     Ok(())
 }

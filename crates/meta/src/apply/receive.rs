@@ -84,7 +84,7 @@ fn write(
         annotate(draft, &key, command, new)?;
     }
     let comes_or_goes = new.as_ref().map_or(!vacated.is_empty(), |new| new.tree_key.is_none());
-    let current = arrange(draft, &key, (command.name, new), vacated)?;
+    let current = arrange(draft, &key, (command.name, new), vacated, None)?;
     if comes_or_goes {
         event::received(draft, command, current);
     }

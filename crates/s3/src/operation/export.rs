@@ -6,6 +6,7 @@ use canonical::protocol::{
     BATCH_COUNT_MAX, Cluster, Excerpt, Export, Hold, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, Secrets, Settings,
 };
 use futures_util::{StreamExt, TryStreamExt, stream};
+use iam::Action;
 use identity::Identities;
 use serde::Serialize;
 use store::Store;
@@ -31,6 +32,13 @@ pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
     let export = message::decode(&request.body.read_whole(&frontend.buffered_bodies, EXPORT_SIZE_MAX).await?)?;
     if matches!(export, Export::Read(..)) && !request.caller.is_operator() {
         frontend.check_reads_all(&request, request.access())?;
+    }
+    // Who could take such a snapshot anew, under its old name, could have the replication delete what has come since.
+    if let Export::Hold(Hold { holder, .. }, _) | Export::Release(holder, _) = export
+        && !request.caller.is_operator()
+        && frontend.sites.is_holder(request.found(), holder).await?
+    {
+        frontend.check_bucket(&request, request.access(), Action::ReceiveReplica)?;
     }
     let (records, bucket) = (frontend.store.records(), request.found());
     Ok(match export {

@@ -46,7 +46,8 @@ pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -
             store.records().claim(bucket, claim).await?;
         }
         Receive::Pair(claim) => {
-            if claim.expected.is_none_or(|expected| expected.source != claim.binding.source) {
+            let goes_on = claim.expected.is_some_and(|expected| expected.source == claim.binding.source);
+            if !(goes_on && store.records().pairing(bucket).await?.is_paired) {
                 check_replaces_all(frontend, &request)?;
             }
             store.records().pair(bucket, claim).await?;

@@ -1,6 +1,7 @@
 //! Taking, listing, locking and scheduling snapshots. Any client takes one by the name of a bucket: whoever creates
 //! `photos--at-before-deploy` keeps `photos` as it is.
 
+use canonical::protocol::Hold;
 use http::StatusCode;
 use http::header::LOCATION;
 use iam::Action;
@@ -115,6 +116,8 @@ pub(super) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
         "The name of a snapshot has 1 to 40 of a-z, 0-9 and '-', with no '-' at an end and no two in a row."
     } else if is_time_name(name) {
         "Only the server calls a snapshot after a time. Choose another name."
+    } else if Hold::is_name(name) {
+        "Only replication and backup call a snapshot so. Choose another name."
     } else {
         return Ok(name.to_owned());
     };

@@ -7,13 +7,15 @@ use canonical::{Name, Record};
 use serde::{Deserialize, Serialize};
 
 use super::buckets::Buckets;
-use super::{BySide, Pair, Side};
+use super::{BySide, Pair, Progress, Side, holder};
 use crate::error::Result;
 use crate::stored::Stored;
 
 const LISTED_MAX: usize = 100;
 const SNAPSHOTS_MAX: usize = 100;
 const KEPT_SECONDS: u64 = 7 * 24 * 3600;
+/// How long a snapshot takes further losers of its pass.
+const REUSED_SECONDS: u64 = 24 * 3600;
 
 /// What has lost, oldest first.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -39,65 +41,54 @@ pub(crate) struct Conflict {
     pub(crate) noticed: u64,
 }
 
-/// Keeps the losers of one pass, in as few snapshots as it can.
-#[derive(Default)]
-pub(super) struct Keeper {
-    newest: BySide<Option<Hold>>,
+/// Returns once each side's losers are in a snapshot and on the list, so that they may be replaced.
+pub(super) async fn keep(buckets: &Buckets<'_>, pair: &mut Stored<Pair>, mut lost: BySide<Vec<Record>>) -> Result<()> {
+    let before = pair.value.conflicts.count;
+    for side in Side::BOTH {
+        let mut losers = std::mem::take(&mut lost[side]);
+        let is_listed = |stamp| pair.value.conflicts.listed.iter().any(|it| (it.side, it.stamp) == (side, stamp));
+        losers.retain(|loser| !is_listed(loser.stamp()));
+        if losers.is_empty() {
+            continue;
+        }
+        let (snapshot, kept) = snapshot(buckets, &mut pair.value, side, losers).await?;
+        metrics::counter!("stonecrop_replication_conflicts_total").increment(kept.len() as u64);
+        for loser in kept {
+            let (stamp, size) = (loser.stamp(), loser.object.map_or(0, |object| object.content.size));
+            let (name, modified, noticed) = (loser.name, loser.modified, buckets.sites.env.clock.now().0);
+            pair.value.conflicts.add(Conflict { name, stamp, modified, size, side, snapshot, noticed });
+        }
+    }
+    if before < pair.value.conflicts.count { pair.save(&buckets.sites.store).await } else { Ok(()) }
 }
 
-impl Keeper {
-    /// Returns once each side's losers are in a snapshot and on the list, so that they may be replaced.
-    pub(super) async fn keep(
-        &mut self,
-        buckets: &Buckets<'_>,
-        pair: &mut Stored<Pair>,
-        mut lost: BySide<Vec<Record>>,
-    ) -> Result<()> {
-        let (env, conflicts) = (&buckets.sites.env, &mut pair.value.conflicts);
-        let before = conflicts.count;
-        for side in Side::BOTH {
-            let mut losers = std::mem::take(&mut lost[side]);
-            let is_listed = |stamp| conflicts.listed.iter().any(|it| (it.side, it.stamp) == (side, stamp));
-            losers.retain(|loser| !is_listed(loser.stamp()));
-            if losers.is_empty() {
-                continue;
-            }
-            let (snapshot, kept) = self.snapshot(buckets, side, losers, conflicts).await?;
-            metrics::counter!("stonecrop_replication_conflicts_total").increment(kept.len() as u64);
-            for loser in kept {
-                let (stamp, size) = (loser.stamp(), loser.object.map_or(0, |object| object.content.size));
-                let (name, modified, noticed) = (loser.name, loser.modified, env.clock.now().0);
-                conflicts.add(Conflict { name, stamp, modified, size, side, snapshot, noticed });
-            }
-        }
-        if before < conflicts.count { pair.save(&buckets.sites.store).await } else { Ok(()) }
+/// A snapshot, and the losers that it has. The others were replaced by a client of their own side meanwhile. A pass
+/// takes as few as it can, however often it is repeated.
+async fn snapshot(
+    buckets: &Buckets<'_>,
+    pair: &mut Pair,
+    side: Side,
+    losers: Vec<Record>,
+) -> Result<(Hold, Vec<Record>)> {
+    let Pair { source, conflicts, progress: Progress { keeping, .. }, .. } = pair;
+    let now = buckets.sites.env.clock.now().0;
+    if let Some((newest, _)) = keeping[side].filter(|(_, taken)| now.abs_diff(*taken) < REUSED_SECONDS * 1000)
+        && kept_in(buckets, side, newest, &losers).await.is_ok_and(|kept| kept.len() == losers.len())
+    {
+        return Ok((newest, losers));
     }
-
-    /// A snapshot, and the losers that it has. The others were replaced by a client of their own side meanwhile.
-    async fn snapshot(
-        &mut self,
-        buckets: &Buckets<'_>,
-        side: Side,
-        losers: Vec<Record>,
-        conflicts: &mut Conflicts,
-    ) -> Result<(Hold, Vec<Record>)> {
-        if let Some(newest) = self.newest[side]
-            && kept_in(buckets, side, newest, &losers).await?.len() == losers.len()
-        {
-            return Ok((newest, losers));
-        }
-        while let Some((side, holder)) = conflicts.holders.front().filter(|_| SNAPSHOTS_MAX <= conflicts.holders.len())
-        {
-            buckets.release(*side, *holder).await?;
-            conflicts.listed.retain(|conflict| conflict.snapshot.holder != *holder);
-            conflicts.holders.pop_front();
-        }
-        let snapshot = Hold::new((buckets.sites.env.random_u128() >> 64) as u64, 0);
-        buckets.hold(side, snapshot, KEPT_SECONDS).await?;
-        conflicts.holders.push_back((side, snapshot.holder));
-        self.newest[side] = Some(snapshot);
-        Ok((snapshot, kept_in(buckets, side, snapshot, &losers).await?))
+    while SNAPSHOTS_MAX <= conflicts.holders.len() {
+        let (side, holder) = conflicts.holders[0];
+        buckets.release(side, holder).await?;
+        conflicts.listed.retain(|conflict| conflict.snapshot.holder != holder);
+        conflicts.holders.pop_front();
     }
+    let own_half = (buckets.sites.env.random_u128() >> 96) as u64;
+    let snapshot = Hold { holder: holder(*source) ^ own_half.max(1), tag: 0 };
+    buckets.hold(side, snapshot, KEPT_SECONDS + REUSED_SECONDS).await?;
+    conflicts.holders.push_back((side, snapshot.holder));
+    keeping[side] = Some((snapshot, now));
+    Ok((snapshot, kept_in(buckets, side, snapshot, &losers).await?))
 }
 
 impl Conflicts {

@@ -11,7 +11,7 @@ mod round;
 mod side;
 mod status;
 
-use canonical::protocol::{Hold, Receive, Versioning};
+use canonical::protocol::{Binding, Hold, Receive, Versioning};
 use canonical::{Name, Record, Sum};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId};
@@ -27,9 +27,9 @@ use crate::site::Sites;
 use crate::stored::Stored;
 
 /// Whether the operator accepts that of two writes to a key only one stays.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Overwrites {
-    /// No: the bucket must have versioning.
+    /// No: the bucket must have versioning, and two null versions of a key fail.
     KeptAsVersions,
     /// Yes.
     LastWriterWins,
@@ -44,6 +44,7 @@ pub(crate) struct Pair {
     pub(crate) target: String,
     /// Of the bindings of both buckets.
     pub(crate) source: u128,
+    pub(crate) overwrites: Overwrites,
     /// How often an operator has asked for it.
     pub(crate) starts: u64,
     /// Whether both buckets have had its binding since.
@@ -61,6 +62,8 @@ pub(crate) struct Progress {
     pub(crate) turn: Side,
     /// The snapshot of that pass once it has begun, and when it was taken.
     pub(crate) open: Option<(Hold, u64)>,
+    /// The newest snapshot on each side that keeps losers of that pass, and when it was taken.
+    pub(crate) keeping: BySide<Option<(Hold, u64)>>,
     /// The last pass of each side that has ended.
     pub(crate) last: BySide<Option<Ended>>,
     /// The snapshot that the base's side had before the base.
@@ -140,7 +143,7 @@ impl Sites {
                 return Err(Error::Invalid("a bucket is replicated both ways with one other: stop that first"));
             }
             let (starts, progress) = (pair.value.starts + 1, Progress::default());
-            pair.value = Pair { starts, is_made: false, progress, error: None, ..pair.value };
+            pair.value = Pair { overwrites, starts, is_made: false, progress, error: None, ..pair.value };
             let found = self.in_time(Buckets::open(self, bucket, &pair.value).await?.inspect(&pair.value)).await?;
             if found.versioning == Versioning::Never && overwrites == Overwrites::KeptAsVersions {
                 return Err(Error::Invalid(
@@ -201,6 +204,7 @@ impl Sites {
             site: site.to_owned(),
             target: target.to_owned(),
             source: self.env.random_u128(),
+            overwrites: Overwrites::KeptAsVersions,
             starts: 0,
             is_made: false,
             progress: Progress::default(),
@@ -209,4 +213,9 @@ impl Sites {
         };
         Stored::new(Pair::name_of(bucket), pair)
     }
+}
+
+/// The holder of the snapshots of a pair's passes, on both sides.
+fn holder(source: u128) -> u64 {
+    Binding { source, round: 0 }.holder()
 }

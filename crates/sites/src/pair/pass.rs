@@ -4,7 +4,7 @@
 //! changed since its last pass, or where the target had changed before the base: there it may have undone what that
 //! pass brought. Sums show whether that was all.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use canonical::protocol::{Binding, Hold, Swap, Write};
 use canonical::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge, message};
@@ -12,8 +12,7 @@ use env::Bug;
 use peer::REASON_LENGTH_MAX;
 
 use super::buckets::Buckets;
-use super::conflicts::Keeper;
-use super::{BySide, Pair, Side, Undelivered};
+use super::{BySide, Overwrites, Pair, Side, Undelivered, conflicts};
 use crate::error::{Error, Result};
 use crate::stored::Stored;
 
@@ -53,7 +52,6 @@ pub(super) struct Pass<'a> {
     binding: Binding,
     /// The names that have failed in the last two passes; with their own base, those of the last one.
     retried: BTreeMap<Name, Option<Option<Record>>>,
-    keeper: Keeper,
     /// The base's sum, with the differences that were found so far.
     reached: Sum,
     written: u64,
@@ -70,21 +68,8 @@ impl<'a> Pass<'a> {
         }
         let (source, base) = (progress.turn, progress.base().map(|base| base.snapshot));
         let reached = progress.base().map(|base| base.sum.clone()).unwrap_or_default();
-        let (keeper, failed) = (Keeper::default(), Vec::new());
-        Self {
-            buckets,
-            pair,
-            source,
-            snapshot,
-            base,
-            binding,
-            retried,
-            keeper,
-            reached,
-            written: 0,
-            failed,
-            failed_size: 0,
-        }
+        let failed = Vec::new();
+        Self { buckets, pair, source, snapshot, base, binding, retried, reached, written: 0, failed, failed_size: 0 }
     }
 
     /// Merges all of the snapshot, which has this sum. Returns how many versions were written, and which have failed.
@@ -198,6 +183,7 @@ impl<'a> Pass<'a> {
     async fn deliver(&mut self, news: Vec<News>, attempt: usize) -> Result<Vec<News>> {
         let (target, names) = (self.source.other(), Vec::from_iter(news.iter().map(|it| it.name.clone())));
         let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
+        let mut undelivered = Vec::new();
         for (mut news, found) in news.into_iter().zip(self.buckets.look_up(target, None, &names).await?) {
             if found.has_receipt {
                 // What seemed to fail has happened after all. Other receipts are of earlier attempts at the pass.
@@ -206,11 +192,13 @@ impl<'a> Pass<'a> {
             }
             let (had, failure) = (found.record, news.failure.take());
             let expected = had.as_ref().map(Record::stamp);
-            if let Some((_, reason)) = failure.filter(|(tried, _)| *tried == expected || attempt == ATTEMPTS_MAX) {
-                self.fail(Undelivered { name: news.name, base: news.base, reason })?;
+            let Merged { record, losers } = merge(news.base.as_ref(), news.source.as_ref(), had.as_ref());
+            let failure = failure.filter(|(tried, _)| *tried == expected || attempt == ATTEMPTS_MAX).map(|it| it.1);
+            let obstacle = news.source.as_ref().zip(had.as_ref()).and_then(|both| self.obstacle(both, &losers));
+            if let Some(reason) = failure.or(obstacle.map(str::to_owned)) {
+                undelivered.push(Undelivered { name: news.name, base: news.base, reason });
                 continue;
             }
-            let Merged { record, losers } = merge(news.base.as_ref(), news.source.as_ref(), had.as_ref());
             for loser in losers {
                 let (side, record) = if loser == Loser::Source { (self.source, &news.source) } else { (target, &had) };
                 lost[side].extend(record.clone());
@@ -220,7 +208,8 @@ impl<'a> Pass<'a> {
                 sent.insert(news.name.clone(), (news, expected));
             }
         }
-        self.keeper.keep(self.buckets, self.pair, lost).await?;
+        self.fail_all(undelivered).await?;
+        conflicts::keep(self.buckets, self.pair, lost).await?;
         if writes.is_empty() {
             return Ok(Vec::new());
         }
@@ -230,6 +219,30 @@ impl<'a> Pass<'a> {
         let failed = failed.into_iter().filter_map(again).collect();
         self.written += sent.len() as u64;
         Ok(failed)
+    }
+
+    /// Why neither the source's version nor the target's may take the place of the other.
+    fn obstacle(&self, (source, target): (&Record, &Record), losers: &BTreeSet<Loser>) -> Option<&'static str> {
+        if !target.is_readable() {
+            Some("the other side has an object under a customer's key in its place")
+        } else if losers.is_empty() || source.has_same_body(target) {
+            None
+        } else if source.is_locked() && target.is_locked() {
+            Some("each side has another null version, and both are locked")
+        } else {
+            let reason = "each side has another null version: delete one, or pair again with --last-writer-wins";
+            (self.pair.value.overwrites == Overwrites::KeptAsVersions).then_some(reason)
+        }
+    }
+
+    /// Notes versions that have failed, but for new ones that the source has deleted meanwhile: so deleting what cannot
+    /// be sent lets a pass end.
+    async fn fail_all(&mut self, versions: Vec<Undelivered>) -> Result<()> {
+        let names = Vec::from_iter(versions.iter().map(|version| version.name.clone()));
+        let now = self.buckets.look_up(self.source, None, &names).await?;
+        let mut left =
+            versions.into_iter().zip(now).filter(|(version, now)| version.base.is_some() || now.record.is_some());
+        left.try_for_each(|(version, _)| self.fail(version))
     }
 
     fn fail(&mut self, mut version: Undelivered) -> Result<()> {

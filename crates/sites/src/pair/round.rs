@@ -9,7 +9,7 @@ use http::HeaderMap;
 
 use super::buckets::{Buckets, Found};
 use super::pass::Pass;
-use super::{BySide, Ended, Pair, Progress, Side};
+use super::{BySide, Ended, Pair, Progress, Side, holder};
 use crate::error::{Error, Result};
 use crate::site::Sites;
 use crate::stored::Stored;
@@ -64,12 +64,17 @@ impl Round<'_> {
     fn doubt(&mut self, found: &Found) {
         let progress = &mut self.pair.value.progress;
         let (source, target) = (progress.turn, progress.turn.other());
-        let is_known = |Binding { round, .. }| {
-            let is_of_open_pass = progress.open.is_some_and(|(open, _)| (open.tag ^ round) & !STEP_MASK == 0);
-            round == progress.site_round || is_of_open_pass || Bug::OldSiteTrusted.is_planted()
+        let is_of_open_pass = |side| {
+            let both = progress.open.zip(found.binding(side));
+            both.is_some_and(|((open, _), Binding { round, .. })| (open.tag ^ round) & !STEP_MASK == 0)
         };
+        let is_site_known = found.binding(Side::There).is_some_and(|binding| {
+            binding.round == progress.site_round || is_of_open_pass(Side::There) || Bug::OldSiteTrusted.is_planted()
+        });
         let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
-        if !(has_base && found.binding(Side::Here).is_some() && found.binding(Side::There).is_some_and(is_known)) {
+        // Nothing tells what a pass has brought whose snapshot is gone.
+        let has_open = progress.open.is_none_or(|(open, _)| found.has(source, open) || !is_of_open_pass(target));
+        if !(has_base && has_open && is_site_known && found.binding(Side::Here).is_some()) {
             *progress = Progress::default();
         }
         progress.open.take_if(|(open, _)| !found.has(source, *open));
@@ -96,10 +101,10 @@ impl Round<'_> {
     async fn pass(&mut self, found: &Found) -> Result<()> {
         let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
         let (target, sum) = (source.other(), self.sum(snapshot).await?);
-        let mut bindings = BySide::new(
-            self.claim(Side::Here, found, found.binding(Side::Here), snapshot).await?,
-            self.claim(Side::There, found, found.binding(Side::There), snapshot).await?,
-        );
+        // The site first: if it refuses, the bucket here stays an ordinary one.
+        let there = self.claim(Side::There, found, found.binding(Side::There), snapshot).await?;
+        let mut bindings =
+            BySide::new(self.claim(Side::Here, found, found.binding(Side::Here), snapshot).await?, there);
         if !std::mem::replace(&mut self.pair.value.is_made, true) {
             self.save().await?;
         }
@@ -116,7 +121,7 @@ impl Round<'_> {
         let progress = &mut self.pair.value.progress;
         progress.earlier = progress.last[source].replace(ended).map(|last| last.snapshot);
         (progress.turn, progress.open, progress.site_round) = (target, None, bindings[Side::There].round);
-        self.pair.value.error = None;
+        (progress.keeping, self.pair.value.error) = (BySide::default(), None);
         self.save().await?;
         self.release(bindings).await
     }
@@ -135,6 +140,10 @@ impl Round<'_> {
         self.pair.value.progress.open = Some((snapshot, taken));
         self.pair.save(&sites.store).await?;
         if open.is_none() {
+            // Only a pass that ends releases snapshots otherwise, and the first one may never do.
+            if self.pair.value.progress.base().is_none() {
+                self.buckets.release(turn, snapshot.holder).await?;
+            }
             self.buckets.hold(turn, snapshot, connection.site.options.hold_seconds).await?;
         }
         Ok((snapshot, taken))
@@ -177,9 +186,4 @@ impl Round<'_> {
     fn now(&self) -> u64 {
         self.buckets.sites.env.clock.now().0
     }
-}
-
-/// The holder of the snapshots of a pair's passes, on both sides.
-fn holder(source: u128) -> u64 {
-    Binding { source, round: 0 }.holder()
 }

@@ -192,12 +192,14 @@ fn an_old_null_version_does_not_hide_a_newer_write() {
 
 #[test]
 fn what_expires_hides_no_newer_version_that_arrives_later() {
-    let mut fixture = expiring(Expiration::Days(3));
-    receive_object(&mut fixture, theirs(100_000), 100_000).unwrap();
-    expire_after(&mut fixture, 1);
-    assert_eq!((fixture.object(KEY), names(&fixture).len()), (None, 2));
-    receive_object(&mut fixture, theirs(999_000), 999_000).unwrap();
-    assert_eq!(fixture.object(KEY).map(|object| object.version.into()), Some(theirs(999_000)));
+    for old in [theirs(100_000), VersionName::Null] {
+        let mut fixture = expiring(Expiration::Days(3));
+        receive_object(&mut fixture, old, 100_000).unwrap();
+        expire_after(&mut fixture, 1);
+        assert_eq!((fixture.object(KEY), names(&fixture).len()), (None, 2));
+        receive_object(&mut fixture, theirs(999_000), 999_000).unwrap();
+        assert_eq!(fixture.object(KEY).map(|object| object.version.into()), Some(theirs(999_000)));
+    }
 }
 
 #[test]
