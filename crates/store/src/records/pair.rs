@@ -2,6 +2,7 @@
 
 use canonical::protocol::{Binding, Hold, Lookup, PairClaim, Pairing, Versioning};
 use canonical::{Name, Record};
+use env::Bug;
 use meta::command::{PairBucket, PairVersioning};
 use meta::{Command, View, level, query};
 
@@ -114,7 +115,7 @@ impl Records<'_> {
         }
         let (id, name) = (bucket.id, name.clone());
         let fingerprint = move |view: &dyn View| {
-            if record(view, id, &name)?.as_ref().map(Record::stamp) != stamp {
+            if record(view, id, &name)?.as_ref().map(Record::stamp) != stamp && !Bug::SwapUnchecked.is_planted() {
                 return Err(Error::from(meta::Refusal::PreconditionFailed));
             }
             let (key, version) = convert::version_key(&name);

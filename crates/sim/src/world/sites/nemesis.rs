@@ -39,12 +39,12 @@ impl Nemesis {
         let side = self.dice.pick(&[HOME, SITE]);
         let what = match self.dice.below(8) {
             0 | 1 => self.stop(sim, side),
-            2 if self.restores => {
+            2 | 5 if self.restores => {
                 self.images[side].push(self.sides.machines[side].files().image(self.dice.below(u64::MAX)));
                 format!("the disks of side {side} are copied")
             }
             // The source of a one-way replication stops for good once it is older than its target.
-            3 if !self.images[side].is_empty() && (side, self.sides.mode) != (HOME, Mode::OneWay) => {
+            3 | 4 if !self.images[side].is_empty() && (side, self.sides.mode) != (HOME, Mode::OneWay) => {
                 self.restore(sim, side)
             }
             _ => {

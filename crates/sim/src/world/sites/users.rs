@@ -17,7 +17,7 @@ use store::bucket::{Bucket, NewBucket, Quota, Versioning};
 use store::put::PutRequest;
 use store::{Deletion, Precondition, Store};
 
-use super::front::{ACCESS_KEY, PORT, SECRET_KEY};
+use super::front::{ACCESS_KEY, Link, PORT, SECRET_KEY};
 use super::watch::Version;
 use super::{HOME, Mode, NAME, SITE, Sides};
 use crate::dice::Dice;
@@ -28,6 +28,8 @@ use crate::world::client::{read, sleep};
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 /// An object whose tag goes back and forth, and is changed only while both sides show the same.
 const FLAG: &str = "flag";
+/// How long a user waits for a pass to meet.
+const RACE_PATIENCE: Duration = Duration::from_millis(1500);
 const UNANSWERED: &str = "no answer";
 /// How long a status may take before the users go on.
 const STATUS_PATIENCE: Duration = Duration::from_millis(300);
@@ -94,8 +96,9 @@ impl Users {
         while turmoil::elapsed() < until {
             let side = if self.sides.mode == Mode::OneWay { HOME } else { self.dice.pick(&[HOME, SITE]) };
             let (what, outcome) = match self.dice.below(20) {
-                0..6 => ("put", self.put(side).await),
-                6..10 => ("remove", self.remove(side).await),
+                0..5 => ("put", self.put(side, self.dice.pick(&KEYS)).await),
+                5..8 => ("remove", self.remove(side, self.any_version(side)).await),
+                8..10 if self.sides.mode != Mode::OneWay => ("race", self.race(side).await),
                 10..12 => ("hide or tag", self.hide_or_tag(side).await),
                 12..17 => ("flip", self.flip(side).await),
                 17 => ("quota", self.set_quota(self.dice.pick(&[HOME, SITE]), self.dice.pick(&[None, Some(1)])).await),
@@ -169,8 +172,33 @@ impl Users {
         }
     }
 
-    async fn put(&self, side: usize) -> Outcome<()> {
+    /// Writes at the other side, and meets the pass that brings this: just before its write, or right after it with the
+    /// link cut. Chance alone hardly hits these few milliseconds.
+    async fn race(&self, side: usize) -> Outcome<()> {
         let key = self.dice.pick(&KEYS);
+        self.put(1 - side, key).await?;
+        sleep(Duration::from_millis(2)).await;
+        let sent = self.versions(1 - side).into_iter().find(|version| version.key == key).ok_or("it is gone")?;
+        let (until, round) = (turmoil::elapsed() + RACE_PATIENCE, self.sides.watch.lock().rounds[side]);
+        let is_early = self.sides.mode == Mode::LastWriterWins && self.dice.below(2) == 0;
+        while turmoil::elapsed() < until {
+            if is_early && self.sides.watch.lock().rounds[side] != round {
+                sleep(self.dice.millis(0, 150)).await;
+                return self.put(side, key).await;
+            }
+            if self.versions(side).contains(&sent) {
+                *self.sides.front(SITE).link.lock() = Link::Cut;
+                let removed = self.remove(side, Ok(sent)).await;
+                sleep(self.dice.millis(10, 100)).await;
+                *self.sides.front(SITE).link.lock() = Link::Sound;
+                return removed;
+            }
+            sleep(Duration::from_millis(1)).await;
+        }
+        Err("it has not arrived".to_owned())
+    }
+
+    async fn put(&self, side: usize, key: &'static str) -> Outcome<()> {
         let replaces = self.sides.mode == Mode::LastWriterWins;
         let replaced = self.versions(side).into_iter().find(|version| replaces && version.key == key);
         let condition = match replaced.as_ref().and_then(|version| version.etag.clone()) {
@@ -187,8 +215,8 @@ impl Users {
         Ok(())
     }
 
-    async fn remove(&self, side: usize) -> Outcome<()> {
-        let version = self.any_version(side)?;
+    async fn remove(&self, side: usize, version: Outcome<Version>) -> Outcome<()> {
+        let version = version?;
         let conditions = version.etag.clone().map(Precondition::matches).unwrap_or_default();
         let deletion = Deletion { version: Some(version.name), conditions, ..Deletion::of(&version.key) };
         let removed = self.at(side, async move |store, bucket| store.delete_object(&bucket, deletion).await);

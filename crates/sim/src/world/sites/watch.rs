@@ -29,6 +29,8 @@ pub(super) struct Version {
 pub(super) struct Watch {
     /// All that each has held since [`Watch::mark`]; the last is what it held when it last ran.
     pub(super) seen: [Vec<Contents>; 2],
+    /// The round of each, which changes when a pass begins.
+    pub(super) rounds: [Option<u64>; 2],
     /// Of the metadata at the last look.
     effects: [Option<[u8; 32]>; 2],
     /// The bodies that old disks have taken from the only side that had them.
@@ -41,9 +43,9 @@ impl Watch {
             let Some(node) = machine.node() else { continue };
             let (_, effects) = node.cluster.engine().effects_hash();
             if self.effects[side] != Some(effects)
-                && let Ok(found) = contents(node.cluster.engine().view().as_ref())
+                && let Ok((round, found)) = contents(node.cluster.engine().view().as_ref())
             {
-                self.effects[side] = Some(effects);
+                (self.effects[side], self.rounds[side]) = (Some(effects), round);
                 if self.seen[side].last() != Some(&found) {
                     self.seen[side].push(found);
                 }
@@ -72,8 +74,8 @@ impl Watch {
     }
 }
 
-fn contents(view: &dyn View) -> meta::Result<Contents> {
-    let Some(bucket) = query::bucket(view, NAME)? else { return Ok(Contents::new()) };
+fn contents(view: &dyn View) -> meta::Result<(Option<u64>, Contents)> {
+    let Some(bucket) = query::bucket(view, NAME)? else { return Ok((None, Contents::new())) };
     let mut contents = Contents::new();
     for entry in
         query::list_versions(view, bucket.id, &ListVersions { limit: 100_000, ..ListVersions::default() })?.entries
@@ -83,5 +85,5 @@ fn contents(view: &dyn View) -> meta::Result<Contents> {
         let (etag, tags) = object.map(|object| (object.etag, object.tags)).unzip();
         contents.push(Version { key, name, etag, tags: tags.unwrap_or_default() });
     }
-    Ok(contents)
+    Ok((bucket.record.binding.map(|binding| binding.round), contents))
 }
