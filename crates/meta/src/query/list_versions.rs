@@ -267,7 +267,7 @@ impl Start {
         let tree_key = keys::version(key, place);
         let is_passed = match current {
             None => false,
-            Some(VersionName::Id(current)) => place <= current,
+            Some(VersionName::Id(current)) => keys::version(key, current) <= tree_key,
             // Newer than all others; but not than a marker that is gone, perhaps.
             Some(VersionName::Null) => view.get(tree, &tree_key)?.is_some(),
         };

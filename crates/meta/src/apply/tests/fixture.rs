@@ -367,7 +367,7 @@ fn check_versions(view: &MemoryView, bucket: BucketId, is_versioned: bool) {
             assert!(is_marker, "an object is newest, but not current");
             (VersionId { committed: place.committed.next(), ..place }, false)
         });
-        assert!(place < *newer, "versions are out of order");
+        assert!(keys::version(&key, *newer) < keys::version(&key, place), "versions are out of order");
         *newer = place;
         check_found(view, bucket, &key, &version);
         if let VersionRecord::Object(object) = &version {

@@ -2,6 +2,7 @@
 
 use env::UnixMillis;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::fixture::Fixture;
 use super::lifecycle::{index_faults, rules};
@@ -136,6 +137,21 @@ fn versions_of_clients_have_the_site_number_and_lie_above_what_has_arrived() {
 }
 
 #[test]
+fn pages_list_versions_of_one_moment_and_two_sites_once_each() {
+    let mut fixture = paired(PairVersioning::Enabled);
+    put(&mut fixture);
+    let ours = names(&fixture)[0];
+    let twin = VersionName::Id(VersionId { site: 3, ..ours.id().unwrap() });
+    receive_object(&mut fixture, twin, 1_000_000).unwrap();
+    assert_eq!(names(&fixture), [ours, twin]);
+    for (marker, rest) in [(ours, 1), (twin, 0)] {
+        let behind =
+            ListVersions { key_marker: KEY, version_marker: Some(marker), limit: 9, ..ListVersions::default() };
+        assert_eq!(query::list_versions(&fixture.view, fixture.bucket, &behind).unwrap().entries.len(), rest);
+    }
+}
+
+#[test]
 fn a_swap_is_refused_once_a_client_has_changed_the_version() {
     let mut fixture = paired(PairVersioning::Never);
     put(&mut fixture);
@@ -215,7 +231,7 @@ fn a_marker_that_looks_alone_expires_only_where_it_was_written() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: ProptestConfig::default().cases / 2, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
     fn lifecycle_rules_know_of_every_version_whoever_has_written_it(
