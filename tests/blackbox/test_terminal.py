@@ -176,6 +176,13 @@ def test_requests_are_traced_while_they_come(make_server):
         # They begin with what comes after their first question.
         traced = wait_until(lambda: client.list_objects_v2(Bucket="photos") and select.select([everything.stdout], [], [], 0.2)[0], 20, "a trace")
         assert traced
+
+        def is_error_traced():
+            with pytest.raises(client.exceptions.ClientError):
+                client.head_bucket(Bucket="absent")
+            return select.select([errors.stdout], [], [], 0.2)[0]
+
+        wait_until(is_error_traced, 20, "a trace of errors")
         client.list_buckets()
         client.put_object(Bucket="photos", Key="a\x1b[2Jb", Body=b"x" * 5000)
         with pytest.raises(client.exceptions.ClientError):
@@ -186,7 +193,7 @@ def test_requests_are_traced_while_they_come(make_server):
         put = requests[-2]
         assert (put["operation"], put["key"], put["received"], put["status"], put["node"]) == ("PutObject", "a\x1b[2Jb", 5000, 200, 1)
         assert {request["bucket"] for request in requests} == {"photos"}
-        line = errors.stdout.readline()
+        line = next(line for line in errors.stdout if "absent" not in line)
         assert " 404 " in line and line.endswith(" GetObject photos/missing NoSuchKey\n")
     finally:
         everything.kill()
