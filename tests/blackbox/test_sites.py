@@ -18,7 +18,7 @@ from old_store import MIB, fill_with_everything, seen
 from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, body, wait_until
 from test_identities import Identity, allow, code
 from test_time_travel import call, contents, write
-from two_sites import Link, RandomChanges, add_site, commands, copy_disk, digest, observe, versions
+from two_sites import Link, RandomChanges, add_site, commands, copy_disk, digest, interrupt, observe, versions
 
 SEEDS = range(int(os.environ.get("STONECROP_TEST_SEEDS", "1")))
 NUMBERS = itertools.count()
@@ -145,12 +145,7 @@ def test_status_never_says_more_than_is_true(here, there, link, seed):
             history.step()
             digests[history.bucket].add(digest(here.run, history.bucket))
             check(history.bucket)
-        link.cut(after=dice.randrange(60_000))
-        wait_until(lambda: link.limit <= link.count)
-        if victim := dice.choice([here, there, None]):
-            victim.server.kill()
-            victim.server.start()
-        link.mend()
+        interrupt(link, after=dice.randrange(60_000), victim=dice.choice([here, there, None]))
         for bucket in digests:
             wait_until(lambda: check(bucket))  # noqa: B023
 

@@ -14,7 +14,7 @@ from stonecrop import admin, body, wait_until
 from test_identities import allow, code
 from test_sites import SEEDS, Side
 from test_time_travel import call, contents, write
-from two_sites import RandomChanges, add_site, copy_disk, digest, observe, release_message, versions
+from two_sites import RandomChanges, add_site, copy_disk, digest, interrupt, observe, release_message, versions
 
 ANY_WINS = "--last-writer-wins"
 link, source, there = test_sites.link, test_sites.source, test_sites.there
@@ -112,12 +112,7 @@ def test_both_sides_end_the_same_after_random_changes_cuts_and_kills(here, there
     for _ in range(3):
         for history in histories * dice.randint(3, 8):
             history.step()
-        link.cut(after=dice.randrange(10_000))
-        wait_until(lambda: link.limit <= link.count)
-        if victim := dice.choice([here, there, None]):
-            victim.server.kill()
-            victim.server.start()
-        link.mend()
+        interrupt(link, after=dice.randrange(10_000), victim=dice.choice([here, there, None]))
     for bucket in buckets:
         here.wait(bucket)
         assert observe(here.s3, bucket) == observe(there.s3, bucket)

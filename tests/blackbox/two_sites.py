@@ -11,7 +11,7 @@ import threading
 
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, body
+from stonecrop import ACCESS_KEY, SECRET_KEY, body, wait_until
 from test_client import Commands
 
 SHOWN = "ETag LastModified ContentType CacheControl Metadata StorageClass ChecksumCRC32 ChecksumSHA256 ChecksumCRC64NVME".split()
@@ -36,6 +36,16 @@ def copy_disk(server, source, target):
 
 def digest(run, bucket):
     return run.json("digest", bucket)[0]["digest"]
+
+
+def interrupt(link, after, victim):
+    """Cuts the link `after` more bytes, kills and starts the server of `victim`, if any, and mends the link."""
+    link.cut(after=after)
+    wait_until(lambda: link.limit <= link.count)
+    if victim:
+        victim.server.kill()
+        victim.server.start()
+    link.mend()
 
 
 def release_message(holder):
