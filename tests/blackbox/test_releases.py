@@ -20,7 +20,7 @@ ARCHIVES = sorted(RELEASES.glob("*/*.tar.xz"))
 
 
 def test_releases_are_kept():
-    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "0.4", "0.5"}
+    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "level-4", "level-5"}
 
 
 @pytest.mark.timeout(600)
