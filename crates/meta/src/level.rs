@@ -8,15 +8,17 @@
 //! | level | release | content |
 //! |---|---|---|
 //! | 1 | 0.1 | everything that has no level of its own |
-//! | 2 | 0.2 | the command `RaiseLevel`; field 6 of the state record; what has certainly passed, in entries of the log |
-//! | 3 | 0.3 | manifests in the index by write; snapshots, restores and forks of buckets; copies of records |
-//! | 4 | 0.4 | lasting addresses of pages; snapshots of deleted buckets; parts that share a write; replicas and shadows |
-//! | 5 | 0.5 | notifications and change feeds; inventory configurations; bound buckets and sites |
+//! | 2 | 0.6 | the command `RaiseLevel`; field 6 of the state record; what has certainly passed, in entries of the log |
+//! | 3 | 0.6 | manifests in the index by write; snapshots, restores and forks of buckets; copies of records |
+//! | 4 | 0.6 | lasting addresses of pages; snapshots of deleted buckets; parts that share a write; replicas and shadows |
+//! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
 //!
-//! The first change after a release adds a level: a row here, and [`HIGHEST`]. Further ones join its row until that
-//! release is published; then the row never changes. How each kind of change is made, `docs/formats/compatibility.md`
-//! says.
+//! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
+//!
+//! The first format change after a release adds a row with the release `unreleased`, and raises [`HIGHEST`]. Further
+//! changes join that row until the level is published. A published row never changes.
+//! `docs/formats/compatibility.md` describes each kind of change.
 //!
 //! * What a command decides: `if draft.view().level() >= 2`, and the old branch stays.
 //! * A new command: [`Command::level`](crate::Command::level) says from which level on there is one. Until then it is
