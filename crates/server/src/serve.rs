@@ -29,7 +29,7 @@ use crate::banner::{Banner, redundancy};
 use crate::browser;
 use crate::certificates::KeptCertificates;
 use crate::cli::ServerArguments;
-use crate::config::{Config, KeyPair, MinioVariables};
+use crate::config::{Config, KeyPair, MinioVariables, UnknownVariable};
 use crate::credentials::{self, ROOT};
 use crate::descriptors::Descriptors;
 use crate::exit;
@@ -58,6 +58,9 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     }
     if !unknown.is_empty() {
         tracing::warn!(variables = unknown.join(" "), "these settings of MinIO mean nothing here");
+    }
+    for UnknownVariable { name, similar } in &config.unknown_variables {
+        tracing::warn!(variable = name.as_str(), similar = similar.as_deref(), "unknown environment variable ignored");
     }
     exit::end_on_second_interrupt()?;
     let runtime =

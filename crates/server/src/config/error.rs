@@ -22,8 +22,9 @@ pub(crate) enum Error {
     Target(notify::Error),
     #[error("--create-bucket: {reason}")]
     Bucket { reason: String },
-    #[error("unknown variable {name}: is {nearest} meant? `stonecrop server --help` has all of them")]
-    UnknownVariable { name: String, nearest: String },
+    /// A near miss of a variable for credentials, keys or TLS.
+    #[error("unknown variable {name}: is {similar} meant? Correct the name, or unset the variable")]
+    MisspeltVariable { name: String, similar: String },
     /// Settings that do not go together, or of which one is missing.
     #[error("{0}")]
     Together(&'static str),

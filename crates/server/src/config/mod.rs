@@ -58,6 +58,7 @@ pub(crate) use minio::MinioVariables;
 pub(crate) use observers::ObserversConfig;
 pub(crate) use root::{KeyPair, RootConfig};
 pub(crate) use tls::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
+pub(crate) use variables::UnknownVariable;
 
 /// All settings as they were given, group by group.
 #[derive(Debug, Default, Args)]
@@ -112,13 +113,16 @@ pub(crate) struct Config {
     pub(crate) plan: Plan,
     /// For the log, once there is one.
     pub(crate) minio: MinioVariables,
+    /// Logged as warnings once logging has started.
+    pub(crate) unknown_variables: Vec<UnknownVariable>,
 }
 
 impl Config {
     /// Merges `arguments` over the configuration file they name and checks everything.
     pub(crate) fn load(arguments: &ServerArguments, files: &dyn Files) -> Result<Self, Error> {
+        let unknown_variables = variables::check(environment().keys())?;
         let (settings, minio) = Settings::load(arguments, files)?;
-        Ok(Self { minio, ..settings.check(files)? })
+        Ok(Self { minio, unknown_variables, ..settings.check(files)? })
     }
 }
 
@@ -130,16 +134,13 @@ impl Settings {
     }
 
     fn load(arguments: &ServerArguments, files: &dyn Files) -> Result<(Self, MinioVariables), Error> {
-        let text = |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
-        let variables: BTreeMap<String, String> = std::env::vars_os().filter_map(text).collect();
-        variables::check(variables.keys())?;
         let (mut settings, filed) = match &arguments.config {
             Some(path) => file::read(path, files)?,
             None => Default::default(),
         };
         settings.update_from_arg_matches(&arguments.given)?;
         let is_set = |id: &str| filed.contains(id) || arguments.given.contains_id(id);
-        let minio = minio::fill(&mut settings, &variables, is_set)?;
+        let minio = minio::fill(&mut settings, &environment(), is_set)?;
         Ok((settings, minio))
     }
 
@@ -178,8 +179,15 @@ impl Settings {
             targets,
             plan,
             minio: MinioVariables::default(),
+            unknown_variables: Vec::new(),
         })
     }
+}
+
+/// The environment variables of this process, except those that are not UTF-8.
+fn environment() -> BTreeMap<String, String> {
+    let text = |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
+    std::env::vars_os().filter_map(text).collect()
 }
 
 /// A secret that is given itself, or else by a file that has nothing else in it.

@@ -1,5 +1,8 @@
-//! Environment variables called `STONECROP_…` that are no settings: a misspelt one is refused, as an unknown key of the
-//! configuration file is, and those that others set are passed over.
+//! Checks the `STONECROP_…` environment variables that are not settings.
+//!
+//! Scripts use the same prefix for their own variables, so an unknown variable only causes a warning. The exception is
+//! a near miss of a variable for credentials, keys or TLS. Ignoring it could start the server with generated
+//! credentials, with the wrong encryption key or without TLS.
 
 use clap::{Args, Command};
 
@@ -8,26 +11,76 @@ use crate::cli::ServerArguments;
 
 const PREFIX: &str = "STONECROP_";
 
-/// Variables of `stonecrop admin` and `import`, and of the scripts and tests of this project.
+/// Variables of the other commands, and of the scripts and tests of this project. They cause no warning.
 const OTHERS: [&str; 6] = ["ADMIN_URL", "BINARY", "OLDER_BINARY", "CLUSTER_DIR", "CLUSTER_ERASURE", "CLUSTER_PORT"];
 const OTHER_GROUPS: [&str; 6] = ["BACKUP_", "BENCH_", "FUZZ_", "GOLDEN_", "SOURCE_", "TEST_"];
 
-/// Refuses the first of `names` that was meant to be a setting, and is none.
-pub(super) fn check<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<(), Error> {
-    let command = ServerArguments::augment_args(Command::new("server"));
-    let known = command.get_arguments().filter_map(|argument| argument.get_env()?.to_str());
-    let known: Vec<&str> = known.collect();
+/// A setting with one of these words in its name configures credentials, keys or TLS.
+const SENSITIVE_WORDS: [&str; 7] = ["KEY", "SECRET", "PASSWORD", "TOKEN", "KMS", "TLS", "CERTS"];
+
+/// Names of at least this length, without the prefix, match with two typing errors. Shorter names match with one,
+/// because two edits turn them into other words: `PEM_FILE` is not a misspelling of `KEY_FILE`.
+const LONG_NAME_LENGTH: usize = 15;
+
+/// A variable that the server ignores.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct UnknownVariable {
+    pub(crate) name: String,
+    /// The variable of which `name` is a near miss, if any.
+    pub(crate) similar: Option<String>,
+}
+
+/// Returns the unknown variables among `names`.
+///
+/// # Errors
+///
+/// [`Error::MisspeltVariable`] for the first near miss of a variable for credentials, keys or TLS.
+pub(super) fn check<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<Vec<UnknownVariable>, Error> {
+    let settings = settings();
+    let mut unknown = Vec::new();
     for name in names {
         let Some(rest) = name.strip_prefix(PREFIX) else { continue };
-        if known.contains(&name.as_str()) || is_of_others(rest) || is_of_kubernetes(rest) {
+        if settings.iter().any(|setting| setting == rest) || is_of_others(rest) || is_of_kubernetes(rest) {
             continue;
         }
-        let written = name.to_uppercase();
-        let nearest = known.iter().min_by_key(|known| strsim::damerau_levenshtein(known, &written));
-        let nearest = nearest.map(|nearest| (*nearest).to_owned()).unwrap_or_default();
-        return Err(Error::UnknownVariable { name: name.clone(), nearest });
+        let written = rest.to_uppercase();
+        let candidates = settings.iter().filter(|setting| is_near_miss(&written, setting));
+        match candidates.min_by_key(|setting| strsim::damerau_levenshtein(setting, &written)) {
+            Some(setting) if is_sensitive(setting) => {
+                return Err(Error::MisspeltVariable { name: name.clone(), similar: format!("{PREFIX}{setting}") });
+            }
+            setting => {
+                let similar = setting.map(|setting| format!("{PREFIX}{setting}"));
+                unknown.push(UnknownVariable { name: name.clone(), similar });
+            }
+        }
     }
-    Ok(())
+    Ok(unknown)
+}
+
+/// The variables of all server settings, without the prefix.
+fn settings() -> Vec<String> {
+    let command = ServerArguments::augment_args(Command::new("server"));
+    let names = command.get_arguments().filter_map(|argument| argument.get_env()?.to_str()?.strip_prefix(PREFIX));
+    names.map(str::to_owned).collect()
+}
+
+fn is_sensitive(setting: &str) -> bool {
+    setting.split('_').any(|word| SENSITIVE_WORDS.contains(&word))
+}
+
+/// Whether `written` is probably meant to be `setting`. Both are in upper case and have no prefix.
+fn is_near_miss(written: &str, setting: &str) -> bool {
+    match written.strip_prefix(setting) {
+        // Many secrets have a `_FILE` variant, so users expect `TLS_KEY_FILE` to exist, too.
+        Some("" | "_" | "_FILE") => true,
+        // A script derives its own names by a number or a further word: `SECRET_KEY2`, `ACCESS_KEY_B`.
+        Some(suffix) if suffix.starts_with(|first: char| first == '_' || first.is_ascii_digit()) => false,
+        _ => {
+            let edits_max = if setting.len() < LONG_NAME_LENGTH { 1 } else { 2 };
+            strsim::damerau_levenshtein(written, setting) <= edits_max
+        }
+    }
 }
 
 fn is_of_others(rest: &str) -> bool {
@@ -50,37 +103,62 @@ pub(super) fn is_of_kubernetes(rest: &str) -> bool {
 mod tests {
     use super::*;
 
+    fn check_one(rest: &str) -> Result<Vec<UnknownVariable>, Error> {
+        check([&format!("{PREFIX}{rest}")])
+    }
+
     #[test]
-    fn a_misspelt_variable_is_refused_and_those_of_others_are_not() {
-        let refused = |name: &str| match check([&name.to_owned()]) {
-            Ok(()) => None,
-            Err(Error::UnknownVariable { nearest, .. }) => Some(nearest),
-            Err(other) => panic!("{other}"),
-        };
-        for (name, nearest) in [
-            ("STONECROP_REGOIN", "STONECROP_REGION"),
-            ("STONECROP_ACCES_KEY", "STONECROP_ACCESS_KEY"),
-            ("STONECROP_JOIN_TOKN", "STONECROP_JOIN_TOKEN"),
-            ("STONECROP_region", "STONECROP_REGION"),
+    fn a_near_miss_of_credentials_keys_or_tls_is_refused() {
+        for (written, setting) in [
+            ("ACCES_KEY", "ACCESS_KEY"),
+            ("SECRETKEY", "SECRET_KEY"),
+            ("secret_key", "SECRET_KEY"),
+            ("SECRET_KEY_FIEL", "SECRET_KEY_FILE"),
+            ("PREVIUS_SECRET_KY", "PREVIOUS_SECRET_KEY"),
+            ("JOIN_TOKN", "JOIN_TOKEN"),
+            ("LDAP_BIND_PASWORD", "LDAP_BIND_PASSWORD"),
+            ("KEYFILE", "KEY_FILE"),
+            ("KMS_VAULT_ADRESS", "KMS_VAULT_ADDRESS"),
+            ("TLS_CRT", "TLS_CERT"),
+            ("TLS_CERT_FILE", "TLS_CERT"),
+            ("TLS_KEY_FILE", "TLS_KEY"),
+            ("CERT_DIR", "CERTS_DIR"),
         ] {
-            assert_eq!(refused(name).as_deref(), Some(nearest), "{name}");
+            let Err(Error::MisspeltVariable { similar, .. }) = check_one(written) else { panic!("{written} passes") };
+            assert_eq!(similar, format!("{PREFIX}{setting}"));
         }
-        for name in [
-            "STONECROP_REGION",
-            "STONECROP_CONFIG",
-            "STONECROP_ADMIN_URL",
-            "STONECROP_TEST_MINUTES",
-            "STONECROP_PORT",
-            "STONECROP_PORT_9000_TCP",
-            "STONECROP_PORT_9000_TCP_ADDR",
-            "STONECROP_SERVICE_HOST",
-            "STONECROP_SERVICE_PORT",
-            "STONECROP_SERVICE_PORT_S3_API",
-            "STONECROP_CONSOLE_SERVICE_HOST",
-            "STONECROP_CONSOLE_PORT_9001_TCP_PROTO",
-            "OTHER_REGOIN",
-        ] {
-            assert_eq!(refused(name), None, "{name}");
+    }
+
+    #[test]
+    fn other_unknown_variables_cause_a_warning() {
+        let unrelated = ["BIN", "URL", "KEY", "SECRET", "TOKEN", "TLS", "VERSION", "PEM_FILE", "LOGIN_TOKEN", ""];
+        let derived = ["SECRET_KEY2", "ACCESS_KEY_2", "ACCESS_KEY_B", "ACCESS_KEY_ID"];
+        let misspelt = [("REGOIN", Some("STONECROP_REGION")), ("region", Some("STONECROP_REGION"))];
+        for (written, similar) in unrelated.into_iter().chain(derived).map(|name| (name, None)).chain(misspelt) {
+            let expected = UnknownVariable { name: format!("{PREFIX}{written}"), similar: similar.map(str::to_owned) };
+            assert_eq!(check_one(written).unwrap(), [expected]);
         }
+    }
+
+    #[test]
+    fn settings_and_variables_of_other_commands_and_kubernetes_cause_no_warning() {
+        let others = [
+            "ADMIN_URL",
+            "BACKUP_KEY_FILE",
+            "SOURCE_SECRET_KEY",
+            "TEST_MINUTES",
+            "PORT",
+            "PORT_9000_TCP",
+            "PORT_9000_TCP_ADDR",
+            "SERVICE_HOST",
+            "SERVICE_PORT",
+            "SERVICE_PORT_S3_API",
+            "CONSOLE_SERVICE_HOST",
+            "CONSOLE_PORT_9001_TCP_PROTO",
+        ];
+        for written in settings().into_iter().chain(others.map(str::to_owned)) {
+            assert!(check_one(&written).unwrap().is_empty(), "{written}");
+        }
+        assert!(check([&"OTHER_SECRET_KY".to_owned()]).unwrap().is_empty());
     }
 }
