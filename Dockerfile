@@ -9,6 +9,7 @@ FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --release --locked --package stonecrop
+RUN scripts/third-party-notices > THIRD-PARTY-NOTICES
 
 FROM $BASE
 # curl is what health checks of compose files call.
@@ -20,6 +21,8 @@ RUN useradd --system --uid 10001 stonecrop \
     && ln -s /usr/local/bin/stonecrop /usr/bin/mc && ln -s /usr/local/bin/minio /usr/bin/minio
 COPY packaging/container/ /usr/local/bin/
 COPY --from=build /source/target/release/stonecrop /usr/local/bin/stonecrop
+COPY LICENSE /usr/share/licenses/stonecrop/
+COPY --from=build /source/THIRD-PARTY-NOTICES /usr/share/licenses/stonecrop/
 USER stonecrop
 # /dev/shm can be written to where the root file system cannot.
 ENV HOME=/home/stonecrop STONECROP_ADDRESS=0.0.0.0:9000 STONECROP_ADMIN_ADDRESS=0.0.0.0:9001 STONECROP_URL_FILE=/dev/shm/stonecrop.url

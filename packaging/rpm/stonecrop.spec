@@ -47,4 +47,5 @@ fi
 /usr/share/zsh/site-functions/_stonecrop
 /usr/share/man/man1/*
 /usr/share/doc/stonecrop
+/usr/share/licenses/stonecrop
 /usr/share/stonecrop
