@@ -1,0 +1,26 @@
+# `.ci/run nightly` defines all checks. This workflow only starts it.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    # See ci.yml for the choice of the container.
+    container:
+      image: rust:1.95-bookworm
+      options: --init --privileged
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade tests build earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: .ci/run nightly
