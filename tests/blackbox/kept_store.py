@@ -71,9 +71,13 @@ class KeptStore:
         for node in self.nodes:
             node.kill()
 
+    def other_paths(self):
+        """The files that an archive has besides the disks."""
+        return [self.root / "keys.toml"]
+
     def pack(self, archive):
         """Writes all disks and the keys into `archive`, copies of a file side by side."""
-        paths = [self.root / "keys.toml", *(path for node in self.nodes for disk in node.disks for path in [disk, *disk.rglob("*")])]
+        paths = [*self.other_paths(), *(path for node in self.nodes for disk in node.disks for path in [disk, *disk.rglob("*")])]
         filters = [{"id": lzma.FILTER_LZMA2, "preset": 9 | lzma.PRESET_EXTREME, "dict_size": WINDOW_BYTES}]
         with lzma.open(archive, "wb", filters=filters) as packed, tarfile.open(fileobj=packed, mode="w") as tar:
             for path in sorted(paths, key=lambda path: (path.is_file(), path.name, path)):

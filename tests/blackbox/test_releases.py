@@ -6,6 +6,7 @@ scripts/keep-release makes them. What a manifest says is what the release itself
 import contextlib
 import hashlib
 import json
+import urllib.parse
 
 import pytest
 
@@ -14,13 +15,17 @@ from kept_description import ENDING, describe, differences
 from kept_store import RELEASES, KeptStore, addresses_held
 from machine_clock import machine_clock
 from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
+from support.kept_sites import ARCHIVE_NAME, EVENTS, LINKS, PAIRS, TARGETS, KeptSites, Site
+from support.receiver import Receiver
 from test_identities import Identity, allow, code, policy
 
-ARCHIVES = sorted(RELEASES.glob("*/*.tar.xz"))
+SITE_ARCHIVES = sorted(RELEASES.glob(f"*/{ARCHIVE_NAME}.tar.xz"))
+ARCHIVES = sorted(set(RELEASES.glob("*/*.tar.xz")) - set(SITE_ARCHIVES))
 
 
 def test_releases_are_kept():
     assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "level-4", "level-5"}
+    assert {archive.parent.name for archive in SITE_ARCHIVES} >= {"0.6"}
 
 
 @pytest.mark.timeout(600)
@@ -127,3 +132,99 @@ def write(node, manifest):
         assert reader.get_object(Bucket=bucket, Key="no/user")["Body"].read() == b"no/user"
         assert code(reader.get_object, Bucket=bucket, Key="no/group") == "AccessDenied"
     return written
+
+
+@pytest.mark.parametrize("archive", SITE_ARCHIVES, ids=lambda archive: archive.parent.name)
+def test_sites_of_an_earlier_release_continue_their_work(archive, tmp_path):
+    manifest = json.loads((archive.parent / f"{ARCHIVE_NAME}.json").read_text())
+    with addresses_held(), Receiver() as webhook:
+        sites = KeptSites(tmp_path, webhook.url).unpack(archive)
+        try:
+            # Each site is read while the other is down, because replication changes both.
+            assert sites.tokyo.start().contents() == manifest["tokyo"]
+            sites.tokyo.stop()
+            assert sites.home.start().contents() == manifest["home"]
+            sites.tokyo.start()
+            check_events(sites.home, webhook, manifest["changes"])
+            check_pending_replication(sites, manifest)
+            check_new_replication(sites, manifest)
+            check_backup(sites, manifest)
+            sites.stop()
+            for site in sites.nodes:
+                report = site.fsck()
+                assert report.returncode == 0, report.stdout
+        finally:
+            sites.kill()
+
+
+def check_events(home, webhook, changes):
+    """The feed has its old changes and accepts an old cursor. Both targets get the queued events, then a new one."""
+    assert len(changes) == 4 and home.changes() == changes
+    home.put(EVENTS, "new")
+    [new] = home.changes(after=changes[-1]["cursor"])
+    assert (new["event"], new["key"]) == ("ObjectCreated:Put", "new")
+
+    def delivered(target):
+        """Delivery is at least once, and ordered only for each key."""
+        records = [record for message in webhook.messages(f"/{target}") for record in message["Records"]]
+        events = {record["s3"]["object"]["sequencer"]: (record["eventName"], record["s3"]["object"]) for record in records}
+        return [(name, urllib.parse.unquote_plus(found["key"]), found["versionId"]) for _, (name, found) in sorted(events.items())]
+
+    for target in TARGETS:
+        prefix = "s3:" if target == "minio" else ""
+        expected = [(prefix + change["event"], change["key"], change["version"]) for change in [*changes, new]]
+        wait_until(lambda: len(expected) <= len(delivered(target)), what=f"the delivery to {target}")
+        assert delivered(target) == expected
+
+
+def check_pending_replication(sites, manifest):
+    """The changes that were pending at the kill arrive. A pair that had lost its base would bring the deleted objects back."""
+    sites.wait_for_replication()
+    for bucket in LINKS:
+        home, tokyo = manifest["home"][bucket]["objects"], manifest["tokyo"][bucket]["objects"]
+        assert "pending at home" in home.keys() - tokyo.keys() and "deleted at home" in tokyo.keys() - home.keys()
+        expected = dict(home)
+        if bucket in PAIRS:
+            expected["pending at tokyo"] = tokyo["pending at tokyo"]
+            del expected["deleted at tokyo"]
+        assert sites.home.objects(bucket) == expected, bucket
+        assert sites.tokyo.objects(bucket) == (tokyo | expected if bucket == "keeping" else expected), bucket
+    conflicts = sites.home.conflicts()
+    assert conflicts["count"] == manifest["conflicts"]["count"] == 1
+    # The list omits a conflict after 7 days by the local clock. The count includes it permanently.
+    assert conflicts["lost"] in (manifest["conflicts"]["lost"], [])
+    assert code(sites.tokyo.s3.put_object, Bucket="exact", Key="refused", Body=b"") == "InvalidBucketState"
+
+
+def check_new_replication(sites, manifest):
+    """New objects replicate over every link and in both directions of each pair. New identities replicate, too."""
+    for bucket in LINKS:
+        sites.home.put(bucket, "new at home")
+    for bucket in PAIRS:
+        sites.tokyo.put(bucket, "new at tokyo")
+    root(sites.home).iam.create_user(UserName="bob")
+    sites.wait_for_replication()
+    for bucket in LINKS:
+        assert sites.tokyo.s3.get_object(Bucket=bucket, Key="new at home")["Body"].read().startswith(b"home new at home")
+    for bucket in PAIRS:
+        assert sites.home.s3.get_object(Bucket=bucket, Key="new at tokyo")["Body"].read().startswith(b"tokyo new at tokyo")
+    for bucket in ["exact", *PAIRS]:
+        assert sites.home.versions(bucket) == sites.tokyo.versions(bucket), bucket
+    iam = root(sites.tokyo).iam
+    wait_until(lambda: [user["UserName"] for user in iam.list_users()["Users"]] == ["ann", "bob"], what="the replication of a user")
+    assert Identity(sites.tokyo, *manifest["key"]).s3.list_objects_v2(Bucket="exact")["KeyCount"]
+
+
+def check_backup(sites, manifest):
+    """The old repository verifies, restores into an empty store, and accepts a new restore point."""
+    assert "0 problems" in sites.home.run("backup", "verify", "vault", "--read", "100%")
+    empty = Site(sites.root / "empty")
+    try:
+        empty.start().run("backup", "restore", "vault")
+        assert empty.contents() == manifest["backup"]
+        assert Identity(empty, *manifest["key"]).s3.list_objects_v2(Bucket="exact")["KeyCount"]
+        sites.home.run("backup", "run", "vault", "--all", "--with-secrets")
+        empty.run("backup", "restore", "vault", "paired", "--into", "newest")
+        assert empty.objects("newest") == sites.home.objects("paired")
+    finally:
+        empty.kill()
