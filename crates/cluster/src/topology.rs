@@ -59,6 +59,17 @@ impl Topology {
         self.members.get(&disk)?.disk()
     }
 
+    /// Returns a handle of `disk` whose calls bypass the circuit breaker of its node. The handle is the last resort of
+    /// a request that would fail without the disk.
+    ///
+    /// Returns `None` for a disk of this node, and for a disk whose node the failure detector reports as down.
+    pub fn last_resort(&self, disk: DiskId) -> Option<DiskHandle> {
+        match self.members.get(&disk).filter(|member| member.answers())?.disk()? {
+            DiskHandle::Local(_) => None,
+            DiskHandle::Remote(disk) => Some(DiskHandle::Remote(disk.without_breaker())),
+        }
+    }
+
     /// The open disks of this node.
     pub fn local_disks(&self) -> impl Iterator<Item = &Arc<Disk>> {
         self.members.values().filter_map(Member::local)

@@ -1,5 +1,6 @@
 //! Reaches the shards of a stripe on the disks that hold them.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::pin::Pin;
@@ -69,6 +70,26 @@ pub(crate) enum ShardFault {
     Corrupt,
     /// No disk that may hold it answers.
     Unreachable,
+}
+
+/// How a request treats a node whose circuit breaker is open.
+///
+/// A breaker also opens for a node that is slow for one second. While another node is down, most stripes need the slow
+/// node. A stripe therefore fails only after a second attempt as the last resort.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effort {
+    /// Calls to the node fail at once, and the request uses other disks.
+    Normal,
+    /// Calls are sent to the node, unless the failure detector reports it as down.
+    LastResort,
+}
+
+impl Effort {
+    /// Returns the handle to call for `disk`, or `None` when the disk is absent.
+    fn handle(self, topology: &Topology, disk: DiskId) -> Option<Cow<'_, DiskHandle>> {
+        let forced = if self == Self::LastResort { topology.last_resort(disk) } else { None };
+        forced.map(Cow::Owned).or_else(|| topology.disk(disk).map(Cow::Borrowed))
+    }
 }
 
 /// Why a shard could not be written.
@@ -293,8 +314,14 @@ impl Shards {
     }
 
     /// Stores a shard on one disk. Durable on return.
-    pub(crate) async fn append(&self, disk: DiskId, shard: Shard, destination: Destination) -> Result<(), AppendFault> {
-        let disk = self.cluster.topology().disk(disk).cloned().ok_or(AppendFault::Unavailable)?;
+    pub(crate) async fn append(
+        &self,
+        disk: DiskId,
+        shard: Shard,
+        destination: Destination,
+        effort: Effort,
+    ) -> Result<(), AppendFault> {
+        let disk = effort.handle(&self.cluster.topology(), disk).ok_or(AppendFault::Unavailable)?.into_owned();
         let begun = self.env.clock.monotonic();
         match disk.append(shard, destination).await {
             Ok(()) => {
@@ -314,13 +341,24 @@ impl Shards {
 
     /// Reads bytes of a shard from whichever disk has it. They have been verified.
     pub(crate) async fn read(&self, stripe: &Stripe, index: u8, bytes: Range<usize>) -> Result<Bytes, ShardFault> {
+        self.read_with(stripe, index, bytes, Effort::Normal).await
+    }
+
+    /// Reads as [`Shards::read`] does, with the given `effort`.
+    pub(crate) async fn read_with(
+        &self,
+        stripe: &Stripe,
+        index: u8,
+        bytes: Range<usize>,
+        effort: Effort,
+    ) -> Result<Bytes, ShardFault> {
         let topology = self.cluster.topology();
-        match self.read_by(&topology, stripe, index, &bytes).await {
+        match self.read_by(&topology, stripe, index, &bytes, effort).await {
             Err(ShardFault::Absent) => {
                 // It may have been moved meanwhile, and deleted where it was.
                 let newer = self.cluster.topology();
                 let moved = newer.table().version() != topology.table().version();
-                if moved { self.read_by(&newer, stripe, index, &bytes).await } else { Err(ShardFault::Absent) }
+                if moved { self.read_by(&newer, stripe, index, &bytes, effort).await } else { Err(ShardFault::Absent) }
             }
             read => read,
         }
@@ -332,10 +370,11 @@ impl Shards {
         stripe: &Stripe,
         index: u8,
         bytes: &Range<usize>,
+        effort: Effort,
     ) -> Result<Bytes, ShardFault> {
         let mut fault = ShardFault::Unreachable;
         for disk in stripe.locations(topology.table(), index) {
-            let Some(disk) = topology.disk(disk) else { continue };
+            let Some(disk) = effort.handle(topology, disk) else { continue };
             let begun = self.env.clock.monotonic();
             match disk.read(&stripe.identity(index), bytes.start as u64..bytes.end as u64).await {
                 Ok(payload) => {

@@ -4,6 +4,8 @@
 //! hedge delay, further shards are read over the same bytes until `k` of them decode what is missing; those may be
 //! slow, too, and are hedged in turn. The slow ones may still win. Every byte used was verified against its shard's
 //! identity by the disk that read it (I15). What is read often comes from memory (`shard_cache`).
+//!
+//! Before a read fails, it asks once more for the shards on unreachable nodes ([`Effort::LastResort`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -17,7 +19,7 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::error::{Error, Result};
 use crate::layout::{ShardRange, StripeRange};
-use crate::shards::{ShardFault, Shards, Stripe};
+use crate::shards::{Effort, ShardFault, Shards, Stripe};
 
 /// Decoding less than this is done on the reactor; it takes less than 20 µs.
 const INLINE_DECODE_SIZE_MAX: usize = 64 * 1024;
@@ -53,6 +55,7 @@ struct StripeRead<'a> {
     faults: Vec<(u8, ShardFault)>,
     /// Shards that were still running when a hedge delay passed: nobody counts on them any more.
     slow: BTreeSet<u8>,
+    effort: Effort,
 }
 
 impl<'a> StripeRead<'a> {
@@ -75,6 +78,7 @@ impl<'a> StripeRead<'a> {
             running: BTreeMap::new(),
             faults: Vec::new(),
             slow: BTreeSet::new(),
+            effort: Effort::Normal,
         };
         for shard in read.wanted.clone() {
             let bytes = blocks(&shard.bytes);
@@ -95,7 +99,7 @@ impl<'a> StripeRead<'a> {
             if self.wanted.iter().all(|shard| self.arrived.contains_key(&shard.index)) {
                 return Ok(self.pieces());
             }
-            let decoding = hedged || !self.faults.is_empty();
+            let decoding = hedged || !self.faults.is_empty() || self.effort == Effort::LastResort;
             if decoding {
                 if self.geometry_data() <= self.covering() {
                     return self.decode().await;
@@ -106,6 +110,7 @@ impl<'a> StripeRead<'a> {
                 biased;
                 arrival = self.pending.next() => match arrival {
                     Some(arrival) => self.arrive(arrival),
+                    None if self.retry_unreachable() => {}
                     None => return Err(self.unavailable()),
                 },
                 () = &mut hedge, if !self.spare_indices().is_empty() => {
@@ -134,11 +139,28 @@ impl<'a> StripeRead<'a> {
         paid
     }
 
+    /// Reads the unreachable shards again as the last resort. Returns whether a read was started.
+    fn retry_unreachable(&mut self) -> bool {
+        if std::mem::replace(&mut self.effort, Effort::LastResort) == Effort::LastResort {
+            return false;
+        }
+        let topology = self.shards.cluster().topology();
+        for (index, fault) in std::mem::take(&mut self.faults) {
+            let disks = self.stripe.locations(topology.table(), index);
+            if fault == ShardFault::Unreachable && disks.into_iter().any(|disk| topology.last_resort(disk).is_some()) {
+                self.start(index, self.span.clone());
+            } else {
+                self.faults.push((index, fault));
+            }
+        }
+        !self.running.is_empty()
+    }
+
     fn start(&mut self, index: u8, bytes: Range<usize>) {
-        let (shards, stripe) = (self.shards, self.stripe);
+        let (shards, stripe, effort) = (self.shards, self.stripe, self.effort);
         self.running.insert(index, bytes.clone());
         self.pending.push(Box::pin(async move {
-            let result = shards.read(stripe, index, bytes.clone()).await;
+            let result = shards.read_with(stripe, index, bytes.clone(), effort).await;
             (index, bytes, result)
         }));
     }

@@ -14,10 +14,10 @@ use placement::{DiskId, Epoch, GroupId};
 
 use crate::error::{Error, Result};
 use crate::shard_targets::ShardTargets;
-use crate::shards::{AppendFault, Shards, WriteTicket};
+use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
 
-/// How often a stripe is begun again because the placement changed meanwhile.
-const ATTEMPTS_MAX: usize = 4;
+/// Most attempts to write a stripe. An attempt is repeated when the placement changes, and once as the last resort.
+const ATTEMPTS_MAX: usize = 5;
 
 /// How a stripe came to lie.
 #[derive(Clone, Debug)]
@@ -58,14 +58,16 @@ pub(crate) async fn write_stripe(
     let write_id = ticket.write_id.0;
     let buffers = shards.env().buffers.clone();
     let framed = shards.env().blocking(move || frame(&codec, &buffers, write_id, number, &data())).await?;
+    let mut effort = Effort::Normal;
     for _ in 0..ATTEMPTS_MAX {
-        match StripeWrite::new(shards, ticket, targets, &framed).run().await? {
+        match StripeWrite::new(shards, ticket, targets, &framed, effort).run().await? {
             Attempt::Written(written) => return Ok(written),
             Attempt::Stale(version) => {
                 shards.wait_for_topology(|topology| version <= topology.table().version()).await;
-                targets = shards.choose_targets(ticket, number)?;
             }
+            Attempt::Unreachable => effort = Effort::LastResort,
         }
+        targets = shards.choose_targets(ticket, number)?;
     }
     Err(Error::Unavailable { reason: "the placement changes faster than a stripe can be written".to_owned() })
 }
@@ -137,6 +139,8 @@ enum Attempt {
     Written(WrittenStripe),
     /// The placement has changed: write the stripe by the table of this version.
     Stale(Epoch),
+    /// The quorum was missed, and nodes that are not down were unreachable: write the stripe as the last resort.
+    Unreachable,
 }
 
 struct StripeWrite<'a> {
@@ -154,10 +158,19 @@ struct StripeWrite<'a> {
     settled: BTreeMap<u8, ShardOutcome>,
     /// The newest version of the placement table that a disk refused a shard for.
     stale: Option<Epoch>,
+    /// Disks that returned [`AppendFault::Unavailable`].
+    unavailable: Vec<DiskId>,
+    effort: Effort,
 }
 
 impl<'a> StripeWrite<'a> {
-    fn new(shards: &'a Shards, ticket: &'a WriteTicket, targets: ShardTargets, framed: &'a [FramedShard]) -> Self {
+    fn new(
+        shards: &'a Shards,
+        ticket: &'a WriteTicket,
+        targets: ShardTargets,
+        framed: &'a [FramedShard],
+        effort: Effort,
+    ) -> Self {
         Self {
             shards,
             ticket,
@@ -169,6 +182,8 @@ impl<'a> StripeWrite<'a> {
             unplaced: BTreeSet::new(),
             settled: BTreeMap::new(),
             stale: None,
+            unavailable: Vec::new(),
+            effort,
         }
     }
 
@@ -195,6 +210,7 @@ impl<'a> StripeWrite<'a> {
                 biased;
                 appended = self.pending.next() => match appended {
                     Some(appended) => self.settle(appended),
+                    None if self.has_last_resort() => return Ok(Attempt::Unreachable),
                     None => return Err(self.failure()),
                 },
                 () = &mut hedge => {
@@ -222,16 +238,19 @@ impl<'a> StripeWrite<'a> {
             epoch: self.targets.epoch.0,
             intent_epoch: self.ticket.intent_epoch.0,
         };
-        let shards = self.shards;
+        let (shards, effort) = (self.shards, self.effort);
         self.running.insert((index, disk));
         self.pending.push(Box::pin(async move {
-            let result = shards.append(disk, shard, destination).await;
+            let result = shards.append(disk, shard, destination, effort).await;
             (index, disk, result)
         }));
     }
 
     fn settle(&mut self, (index, disk, result): Appended) {
         self.running.remove(&(index, disk));
+        if result == Err(AppendFault::Unavailable) {
+            self.unavailable.push(disk);
+        }
         match result {
             Ok(()) => self.note_durable(index, disk),
             Err(AppendFault::Stale(version)) => self.stale = self.stale.max(Some(version)),
@@ -304,6 +323,12 @@ impl<'a> StripeWrite<'a> {
         };
         self.start(index, disk, Destination::Substitute);
         true
+    }
+
+    /// Returns whether an attempt with [`Effort::LastResort`] could reach a disk that this attempt did not.
+    fn has_last_resort(&self) -> bool {
+        let topology = self.shards.cluster().topology();
+        self.effort == Effort::Normal && self.unavailable.iter().any(|disk| topology.last_resort(*disk).is_some())
     }
 
     fn is_running(&self, index: u8) -> bool {

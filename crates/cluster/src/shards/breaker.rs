@@ -3,6 +3,9 @@
 //! A node is taken for dead after a few failures in a row, or when calls are under way and none was answered for a
 //! while: a machine that vanished refuses nothing. After a pause one call may try it; the pauses grow until one
 //! succeeds.
+//!
+//! A node that is only slow opens the breaker too. A request that would fail without the node therefore bypasses the
+//! breaker ([`Breaker::force`]).
 
 use std::time::Duration;
 
@@ -54,9 +57,14 @@ impl Breaker {
             State::Open { .. } | State::Probing { .. } => return false,
             State::Closed => {}
         }
+        self.force(now);
+        true
+    }
+
+    /// Counts a call that starts in any state of the breaker. The caller reports its end with [`Breaker::end`].
+    pub(crate) fn force(&mut self, now: Duration) {
         self.pending += 1;
         self.silent_since.get_or_insert(now.saturating_sub(self.silence));
-        true
     }
 
     /// Notes the end of a call that had begun: whether the node answered, or `None` when the caller lost interest.
@@ -123,6 +131,18 @@ mod tests {
         assert!(!breaker.begin(at(106)), "and no other beside it");
         breaker.end(at(107), Some(true));
         assert!(breaker.begin(at(107)));
+    }
+
+    #[test]
+    fn a_forced_call_that_is_answered_closes_it() {
+        let mut breaker = Breaker::default();
+        for _ in 0..3 {
+            fail(&mut breaker, at(0));
+        }
+        assert!(!breaker.begin(at(1)));
+        breaker.force(at(1));
+        breaker.end(at(2), Some(true));
+        assert!(breaker.begin(at(3)));
     }
 
     #[test]

@@ -41,7 +41,7 @@ impl RemoteDisks {
             Arc::new(Link { env, peers, node, breaker: Mutex::default(), retries: Mutex::default() })
         };
         let link = self.links.lock().entry(node).or_insert_with(link).clone();
-        DiskHandle::Remote(RemoteDisk { disk, link })
+        DiskHandle::Remote(RemoteDisk { disk, link, admission: Admission::ByBreaker })
     }
 }
 
@@ -50,6 +50,16 @@ impl RemoteDisks {
 pub struct RemoteDisk {
     disk: DiskId,
     link: Arc<Link>,
+    admission: Admission,
+}
+
+/// Which calls are sent to a node.
+#[derive(Clone, Copy)]
+enum Admission {
+    /// The node's circuit breaker decides.
+    ByBreaker,
+    /// Every call is sent.
+    Always,
 }
 
 /// What all disks of a node have in common.
@@ -62,6 +72,11 @@ struct Link {
 }
 
 impl RemoteDisk {
+    /// Returns a handle of the same disk whose calls bypass the node's circuit breaker.
+    pub(crate) fn without_breaker(&self) -> Self {
+        Self { admission: Admission::Always, ..self.clone() }
+    }
+
     /// See [`DiskHandle::append`].
     pub(crate) async fn append(&self, shard: Shard, destination: Destination) -> Result<(), ShardError> {
         let Shard { framed, group, epoch, intent_epoch } = shard;
@@ -75,7 +90,7 @@ impl RemoteDisk {
         };
         let mut call = Call::new(Method::ShardAppend, &head, DEADLINE);
         call.body = vec![encode_checksums(framed.checksums()).into(), framed.payload().clone()];
-        let answer = self.link.call(call).await?;
+        let answer = self.link.call(call, self.admission).await?;
         self.link.outcome(&answer)
     }
 
@@ -83,7 +98,7 @@ impl RemoteDisk {
     pub(crate) async fn read(&self, shard: &ShardIdentity, range: Range<u64>) -> Result<Bytes, ShardError> {
         let size = range.end.saturating_sub(range.start);
         let head = Read { disk: self.disk, shard: (*shard).into(), start: range.start, end: range.end };
-        let answer = self.link.call_again(Call::new(Method::ShardRead, &head, DEADLINE)).await?;
+        let answer = self.link.call_again(Call::new(Method::ShardRead, &head, DEADLINE), self.admission).await?;
         let expected: u64 = self.link.outcome(&answer)?;
         let body = answer.body.into_iter().next().unwrap_or_default();
         if body.len() as u64 != size || crc_fast::crc64_nvme(&body) != expected {
@@ -98,7 +113,7 @@ impl RemoteDisk {
         for shards in shards.chunks(LOOKUP_MAX) {
             let names = shards.iter().map(|shard| (*shard).into()).collect();
             let head = Lookup { disk: self.disk, shards: names };
-            let answer = self.link.call_again(Call::new(Method::ShardLookup, &head, DEADLINE)).await?;
+            let answer = self.link.call_again(Call::new(Method::ShardLookup, &head, DEADLINE), self.admission).await?;
             let found: Vec<Option<Entry>> = self.link.outcome(&answer)?;
             if found.len() != shards.len() {
                 return Err(self.link.unavailable("it answered another question"));
@@ -113,7 +128,7 @@ impl RemoteDisk {
         let mut count = 0;
         for writes in writes.chunks(DELETE_MAX) {
             let head = Delete { disk: self.disk, writes: writes.to_vec() };
-            let answer = self.link.call(Call::new(Method::ShardDelete, &head, DEADLINE)).await?;
+            let answer = self.link.call(Call::new(Method::ShardDelete, &head, DEADLINE), self.admission).await?;
             count += self.link.outcome::<u64>(&answer)?;
         }
         Ok(count)
@@ -134,30 +149,34 @@ impl Drop for Counted<'_> {
 
 impl Link {
     /// Calls the node, unless it is known not to answer.
-    async fn call(&self, call: Call) -> Result<Answer, ShardError> {
-        self.attempt(call).await.map_err(|error| self.unavailable(error))
+    async fn call(&self, call: Call, admission: Admission) -> Result<Answer, ShardError> {
+        self.attempt(call, admission).await.map_err(|error| self.unavailable(error))
     }
 
     /// As [`Link::call`], for what may be asked twice: once more when a connection broke, as far as the budget goes.
-    async fn call_again(&self, call: Call) -> Result<Answer, ShardError> {
-        match self.attempt(call.clone()).await {
+    async fn call_again(&self, call: Call, admission: Admission) -> Result<Answer, ShardError> {
+        match self.attempt(call.clone(), admission).await {
             Ok(answer) => {
                 self.retries.lock().earn();
                 Ok(answer)
             }
             Err(CallError::Broken { .. }) if self.retries.lock().spend() => {
                 metrics::counter!("stonecrop_node_calls_repeated_total").increment(1);
-                self.call(call).await
+                self.call(call, admission).await
             }
             Err(error) => Err(self.unavailable(error)),
         }
     }
 
-    async fn attempt(&self, call: Call) -> Result<Answer, CallError> {
-        let node = self.node;
-        if !self.breaker.lock().begin(self.env.clock.monotonic()) {
-            metrics::counter!("stonecrop_node_calls_spared_total").increment(1);
-            return Err(CallError::Unreachable { node, reason: "it has not answered recently".to_owned() });
+    async fn attempt(&self, call: Call, admission: Admission) -> Result<Answer, CallError> {
+        let (node, now) = (self.node, self.env.clock.monotonic());
+        match admission {
+            Admission::Always => self.breaker.lock().force(now),
+            Admission::ByBreaker if self.breaker.lock().begin(now) => {}
+            Admission::ByBreaker => {
+                metrics::counter!("stonecrop_node_calls_spared_total").increment(1);
+                return Err(CallError::Unreachable { node, reason: "it has not answered recently".to_owned() });
+            }
         }
         let mut counted = Counted { link: self, answered: None };
         let answer = self.peers.call(node, call).await;

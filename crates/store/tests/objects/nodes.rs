@@ -1,5 +1,8 @@
 //! One of several nodes goes; the others serve on and rebuild what it held.
 
+use std::path::PathBuf;
+use std::time::Duration;
+
 use crate::members::{Settings, World};
 use crate::node::{Node, bytes};
 
@@ -41,5 +44,36 @@ async fn a_node_may_go_and_the_others_rebuild_what_it_held() {
             assert!(member.get(key).await.unwrap() == *body, "{key} on three nodes");
         }
     }
+    world.close().await;
+}
+
+/// Returns a cluster whose first node has opened the circuit breaker of the second node, which works again. Every
+/// stripe needs both nodes, as it needs all remaining nodes of a larger cluster after one has stopped.
+async fn cluster_with_open_breaker(key: &str, body: Vec<u8>) -> World {
+    let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("4+2", Node::config()) };
+    let world = World::start(settings, 2, 3).await;
+    let (asking, slow) = (&world.members[0], &world.members[1]);
+    asking.put(key, body).await.unwrap();
+    let extents: Vec<PathBuf> = slow.disks().iter().map(|disk| disk.path().join("extents")).collect();
+    extents.iter().for_each(|directory| slow.files.hang(directory));
+    // The breaker opens after one second without a response.
+    let abandoned = tokio::time::timeout(Duration::from_millis(1500), asking.get(key)).await;
+    assert!(abandoned.is_err(), "the read needs the slow node");
+    extents.iter().for_each(|directory| slow.files.release(directory));
+    world
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_read_that_needs_a_node_bypasses_its_open_breaker() {
+    let world = cluster_with_open_breaker("old", bytes(1, 100_000)).await;
+    assert!(world.members[0].get("old").await.unwrap() == bytes(1, 100_000));
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_that_needs_a_node_bypasses_its_open_breaker() {
+    let world = cluster_with_open_breaker("old", bytes(1, 100_000)).await;
+    world.members[0].put("new", bytes(2, 100_000)).await.unwrap();
+    assert!(world.members[1].get("new").await.unwrap() == bytes(2, 100_000));
     world.close().await;
 }
