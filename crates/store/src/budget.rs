@@ -5,6 +5,8 @@
 //! download is given up when its client takes nothing and others need the memory
 //! ([`MemoryBudget::add_reclaimable`]). Small requests have a share of their own, too: they never stand behind large
 //! ones.
+//!
+//! Every wait of an upload has a timeout and ends in `SlowDown`.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -12,7 +14,7 @@ use std::time::Duration;
 
 use env::Clock;
 use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use crate::error::{Error, Result};
 
@@ -28,6 +30,10 @@ const SPILLS_MAX: usize = 16;
 
 /// How often whoever waits looks again for what others hold in vain.
 const RECLAIM_PERIOD: Duration = Duration::from_millis(10);
+
+/// How many times longer an upload in progress may wait than a new request. The queue is first in, first out, so an
+/// overloaded server refuses the new requests first. The default of 40 seconds is below boto3's timeout of 60 seconds.
+const IN_PROGRESS_PATIENCE_FACTOR: u32 = 2;
 
 /// A bound on the bytes that all uploads and downloads buffer together.
 #[derive(Clone)]
@@ -49,6 +55,8 @@ struct Shares {
     /// How many wait for some of `held`.
     wanting: AtomicUsize,
     reclaimables: Mutex<Vec<Weak<dyn Reclaimable>>>,
+    /// Wakes the waiters when `reclaimables` gets its first entry.
+    first_reclaimable: Notify,
     reclaimed_at_millis: AtomicU64,
 }
 
@@ -105,6 +113,7 @@ impl MemoryBudget {
             spills: Semaphore::new(SPILLS_MAX),
             wanting: AtomicUsize::new(0),
             reclaimables: Mutex::default(),
+            first_reclaimable: Notify::new(),
             reclaimed_at_millis: AtomicU64::new(0),
         };
         Self { shares: Arc::new(shares), patience, clock }
@@ -116,32 +125,53 @@ impl MemoryBudget {
     ///
     /// `SlowDown` when the wait takes too long.
     pub(crate) async fn reserve(&self, bytes: usize) -> Result<Reservation> {
-        tokio::select! {
-            biased;
-            reservation = self.reserve_more(bytes) => reservation,
-            () = self.clock.sleep(self.patience) => Err(Error::SlowDown),
-        }
+        self.within(self.patience, self.reserve_without_timeout(bytes)).await
     }
 
-    /// Waits for `bytes` as long as it takes: for a request that has begun and is better slowed down than broken off.
+    /// Waits for `bytes` for an upload in progress, which has a longer timeout than a new request.
+    ///
+    /// # Errors
+    ///
+    /// `SlowDown` when the wait takes too long.
+    pub(crate) async fn reserve_more(&self, bytes: usize) -> Result<Reservation> {
+        self.within(self.in_progress_patience(), self.reserve_without_timeout(bytes)).await
+    }
+
+    /// Waits for `bytes` for work that cannot answer `SlowDown`: a repair, or a download whose status has been sent.
     ///
     /// # Errors
     ///
     /// None at present; the semaphores are never closed.
-    pub(crate) async fn reserve_more(&self, bytes: usize) -> Result<Reservation> {
+    pub(crate) async fn reserve_without_timeout(&self, bytes: usize) -> Result<Reservation> {
         if let Some(reservation) = self.try_reserve(bytes) {
             return Ok(reservation);
         }
         let mut turn = std::pin::pin!(self.share_for(bytes).take(bytes));
         loop {
             self.reclaim();
+            // Created before the check, so that an entry that is added after the check is not missed.
+            let first_reclaimable = self.shares.first_reclaimable.notified();
             let has_reclaimables = !self.shares.reclaimables.lock().is_empty();
             tokio::select! {
                 biased;
                 reservation = &mut turn => return reservation,
                 () = self.clock.sleep(RECLAIM_PERIOD), if has_reclaimables => tokio::task::yield_now().await,
+                () = first_reclaimable => {}
             }
         }
+    }
+
+    /// Runs `wait`, and fails with `SlowDown` after `timeout`. The timer starts only if `wait` is not ready at once.
+    async fn within<T>(&self, timeout: Duration, wait: impl Future<Output = Result<T>>) -> Result<T> {
+        tokio::select! {
+            biased;
+            outcome = wait => outcome,
+            () = async { self.clock.sleep(timeout).await } => Err(Error::SlowDown),
+        }
+    }
+
+    fn in_progress_patience(&self) -> Duration {
+        self.patience.saturating_mul(IN_PROGRESS_PATIENCE_FACTOR)
     }
 
     /// Takes `bytes` if they are there.
@@ -172,14 +202,23 @@ impl MemoryBudget {
     }
 
     /// As [`MemoryBudget::try_hold`], but waits for them. The caller holds nothing then.
+    ///
+    /// # Errors
+    ///
+    /// `SlowDown` when the wait takes too long.
     pub(crate) async fn hold(&self, bytes: usize) -> Result<Reservation> {
         let _wanting = Wanting::new(&self.shares.wanting);
-        self.shares.held.take(bytes).await
+        self.within(self.in_progress_patience(), self.shares.held.take(bytes)).await
     }
 
     /// Waits until fewer than [`SPILLS_MAX`] uploads spill. The caller has no memory to work with then.
+    ///
+    /// # Errors
+    ///
+    /// `SlowDown` when the wait takes too long.
     pub(crate) async fn turn_to_spill(&self) -> Result<SemaphorePermit<'_>> {
-        self.shares.spills.acquire().await.map_err(|_| Error::SlowDown)
+        let turn = async { self.shares.spills.acquire().await.map_err(|_| Error::SlowDown) };
+        self.within(self.in_progress_patience(), turn).await
     }
 
     /// Whether others wait to hold what has arrived.
@@ -196,10 +235,15 @@ impl MemoryBudget {
     /// Notes that `reclaimable` can be taken back.
     pub(crate) fn add_reclaimable(&self, reclaimable: Weak<dyn Reclaimable>) {
         let mut reclaimables = self.shares.reclaimables.lock();
+        let is_first = reclaimables.is_empty();
         if reclaimables.len() == reclaimables.capacity() {
             reclaimables.retain(|reclaimable| 0 < reclaimable.strong_count());
         }
         reclaimables.push(reclaimable);
+        drop(reclaimables);
+        if is_first {
+            self.shares.first_reclaimable.notify_waiters();
+        }
     }
 
     /// Takes back what is lent and not used. Often asked for, seldom done.
@@ -250,12 +294,18 @@ impl Drop for Wanting<'_> {
 
 #[cfg(test)]
 mod tests {
-    use env::RealClock;
+    use env::{ManualClock, RealClock, UnixMillis};
+    use futures_util::FutureExt;
 
     use super::*;
 
     fn budget(bytes: usize) -> MemoryBudget {
         MemoryBudget::new(bytes, 0, Duration::from_secs(60), Arc::new(RealClock::new()))
+    }
+
+    /// Returns a budget whose timers expire at once.
+    fn impatient_budget(bytes: usize) -> MemoryBudget {
+        MemoryBudget::new(bytes, 0, Duration::from_secs(60), Arc::new(ManualClock::new(UnixMillis(0))))
     }
 
     struct Idle(Mutex<Option<Reservation>>);
@@ -286,5 +336,26 @@ mod tests {
         budget.add_reclaimable(reclaimable);
         budget.reserve(4 << 20).await.unwrap();
         assert!(idle.0.lock().is_none());
+    }
+
+    #[tokio::test]
+    async fn a_waiter_reclaims_from_a_download_that_registers_later() {
+        let budget = impatient_budget(16 << 20);
+        let idle: Arc<dyn Reclaimable> = Arc::new(Idle(Mutex::new(budget.try_reserve(8 << 20))));
+        let mut waiter = std::pin::pin!(budget.reserve_without_timeout(4 << 20));
+        assert!(futures_util::poll!(&mut waiter).is_pending());
+        budget.add_reclaimable(Arc::downgrade(&idle));
+        assert!(matches!(waiter.now_or_never(), Some(Ok(_))));
+    }
+
+    #[tokio::test]
+    async fn every_wait_of_an_upload_ends_in_slow_down() {
+        let budget = impatient_budget(16 << 20);
+        let _memory = (budget.try_reserve(8 << 20).unwrap(), budget.try_hold(4 << 20).unwrap());
+        let _turns = futures_util::future::try_join_all((0..SPILLS_MAX).map(|_| budget.turn_to_spill())).await.unwrap();
+        assert!(matches!(budget.reserve(1 << 20).now_or_never(), Some(Err(Error::SlowDown))));
+        assert!(matches!(budget.reserve_more(1 << 20).now_or_never(), Some(Err(Error::SlowDown))));
+        assert!(matches!(budget.hold(1 << 20).now_or_never(), Some(Err(Error::SlowDown))));
+        assert!(matches!(budget.turn_to_spill().now_or_never(), Some(Err(Error::SlowDown))));
     }
 }

@@ -191,7 +191,7 @@ impl Reader {
             let reservation = match reserved {
                 Some(reservation) => reservation,
                 None if is_first => budget.reserve(needed).await?,
-                None => budget.reserve_more(needed).await?,
+                None => budget.reserve_without_timeout(needed).await?,
             };
             read(&store, portion, reservation).await
         })));

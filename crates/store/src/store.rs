@@ -43,7 +43,7 @@ pub struct StoreConfig {
     pub memory_size_max: usize,
     /// Memory for what clients read often, in bytes.
     pub cache_size_max: usize,
-    /// How long a request may wait for its share of that memory.
+    /// How long a new request may wait for its share of that memory. An upload in progress may wait twice as long.
     pub patience: Duration,
     /// How long a disk may take at least to write a shard before it counts as slow: before a write ends without the
     /// last shards that it does not need, and four times as long before other disks are asked for those that it needs.

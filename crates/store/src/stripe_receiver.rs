@@ -87,7 +87,7 @@ impl<'a> StripeReceiver<'a> {
         }
     }
 
-    /// The first stripe may be refused; a body that has begun is better slowed down.
+    /// Waits for the memory of a stripe. The first stripe of a body has the shorter timeout.
     async fn reserve(&mut self, footprint: usize) -> Result<Reservation> {
         let has_begun = std::mem::replace(&mut self.has_begun, true);
         let budget = &self.store.budget;

@@ -272,7 +272,7 @@ impl Repairer {
         if lost.is_empty() {
             return Ok(Repaired::Elsewhere);
         }
-        let _memory = self.budget.reserve_more(repair_size(segment, number, lost.len())).await?;
+        let _memory = self.budget.reserve_without_timeout(repair_size(segment, number, lost.len())).await?;
         self.stray_deletion.outlast().await;
         let stripe = Stripe::of(segment, number);
         let size = Layout::of(segment).shard_size(number);

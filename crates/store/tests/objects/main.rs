@@ -17,6 +17,7 @@ mod full;
 mod garbage;
 mod growth;
 mod members;
+mod memory;
 mod multipart;
 mod node;
 mod nodes;
