@@ -141,9 +141,12 @@ impl Body for TrackedBody {
 }
 
 /// How long the rest of a refused body is read before the connection is closed.
-const LINGER_TIME_MAX: Duration = Duration::from_secs(5);
+const LINGER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// How much of it.
+/// How long the client may send nothing during that time.
+const LINGER_IDLE_MAX: Duration = Duration::from_secs(5);
+
+/// Most bytes of a refused body that are read.
 const LINGER_SIZE_MAX: usize = 64 * 1024 * 1024;
 
 /// Ends a connection so that the peer gets the last answer: closing a socket with unread bytes would reset it and take
@@ -156,14 +159,69 @@ pub(crate) async fn linger(mut stream: impl AsyncRead + AsyncWrite + Unpin, cloc
         let mut buffer = vec![0; 8192];
         let mut size = 0;
         while size < LINGER_SIZE_MAX {
-            match stream.read(&mut buffer).await {
-                Ok(0) | Err(_) => break,
-                Ok(read) => size += read,
+            tokio::select! {
+                biased;
+                read = stream.read(&mut buffer) => match read {
+                    Ok(0) | Err(_) => break,
+                    Ok(read) => size += read,
+                },
+                () = async { clock.sleep(LINGER_IDLE_MAX).await } => break,
             }
         }
     };
     tokio::select! {
         () = read_rest => {}
         () = clock.sleep(LINGER_TIME_MAX) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use env::UnixMillis;
+    use futures_util::FutureExt;
+    use tokio::sync::watch;
+
+    use super::*;
+
+    /// A clock whose timers expire only when the test advances it.
+    #[derive(Default)]
+    struct SteppedClock(watch::Sender<Duration>);
+
+    impl Clock for SteppedClock {
+        fn now(&self) -> UnixMillis {
+            UnixMillis(0)
+        }
+
+        fn monotonic(&self) -> Duration {
+            *self.0.borrow()
+        }
+
+        fn sleep(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+            let (mut time, end) = (self.0.subscribe(), self.monotonic() + span);
+            Box::pin(async move { drop(time.wait_for(|now| end <= *now).await) })
+        }
+    }
+
+    /// Returns after how many seconds the connection closes. The client sends once a second for `sending_seconds`.
+    async fn seconds_until_closed(sending_seconds: u64) -> Option<u64> {
+        let (clock, (server, mut client)) = (SteppedClock::default(), tokio::io::duplex(1024));
+        let mut lingering = std::pin::pin!(tokio::task::unconstrained(linger(server, &clock)));
+        for second in 0..100 {
+            clock.0.send_replace(Duration::from_secs(second));
+            if second <= sending_seconds {
+                client.write_all(b"more").await.unwrap();
+            }
+            if lingering.as_mut().now_or_never().is_some() {
+                return Some(second);
+            }
+        }
+        None
+    }
+
+    #[tokio::test]
+    async fn a_refused_body_is_read_while_the_client_keeps_sending() {
+        assert_eq!(seconds_until_closed(0).await, Some(5));
+        assert_eq!(seconds_until_closed(20).await, Some(25));
+        assert_eq!(seconds_until_closed(100).await, Some(30));
     }
 }
