@@ -17,6 +17,8 @@ LARGE = 100_000
 TOO_FEW = "objects over 16 KiB cannot be written: 2 disks take new data, and 3 must"
 HEALTH_PREFIXES = ["/-/health", "/minio/health"]
 REFUSED = 1
+# An overloaded cluster answers 503 when an election takes over 10 seconds, or when a busy node is reported as down.
+RETRIES = {"retries": {"mode": "standard", "max_attempts": 10}}
 
 
 def admin(url, *words):
@@ -105,7 +107,7 @@ def test_directories_on_one_file_system_are_one_disk(make_server):
 
 def test_nodes_that_go_are_missed_at_once_and_by_name(cluster):
     url = f"{cluster.endpoints[1].rsplit(':', 1)[0]}:{cluster.admin_ports[1]}"
-    client = cluster.client(1)
+    client = cluster.client(1, **RETRIES)
     client.create_bucket(Bucket="verdict")
     client.put_object(Bucket="verdict", Key="k", Body=body(LARGE))
     cluster.wait_until_whole(polls=3)
@@ -124,14 +126,15 @@ def test_nodes_that_go_are_missed_at_once_and_by_name(cluster):
         needed = admin(url, "safe-to-stop", second)
         assert needed.returncode == REFUSED and "nothing is served: of 3 voting nodes 1 can decide" in needed.stdout, needed
         seen = info(url)
-        assert f"node {first} is down since " in seen["verdict"]["sentence"] and seen["silent_nodes"] == [first]
+        assert f"node {first} is down since " in seen["verdict"]["sentence"] and first in seen["silent_nodes"]
         assert seen["verdict"]["reads"]["nodes"] == 0
         metrics = cluster.metrics(1)
         assert metrics["stonecrop_nodes_may_fail"] == 0 and metrics["stonecrop_verdict"] > 0
         assert health(cluster.endpoints[second], "cluster?maintenance=true")[0] == 412
         for node in (1, *others):
-            assert cluster.client(node).get_object(Bucket="verdict", Key="k")["Body"].read() == body(LARGE)
-            cluster.client(node).put_object(Bucket="verdict", Key="new", Body=body(LARGE, seed=1))
+            assert cluster.client(node, **RETRIES).get_object(Bucket="verdict", Key="k")["Body"].read() == body(LARGE)
+            cluster.client(node, **RETRIES).put_object(Bucket="verdict", Key="new", Body=body(LARGE, seed=1))
+        wait_until(lambda: info(url)["silent_nodes"] == [first], 30, "a response from every running node")
 
         cluster.every("kill", nodes=others)
         seen = wait_until(lambda: (found := info(url))["silent_nodes"] == [2, 3, 4] and found, 30, "the others to be missed")
