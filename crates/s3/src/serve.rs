@@ -78,6 +78,10 @@ pub async fn serve(
             () = shutdown.cancelled() => break,
         };
         let (stream, remote) = tokio::select! {
+            biased;
+            // A connection that is accepted after the shutdown is closed without a response. It must stay in the queue
+            // for the server that takes over the socket.
+            () = shutdown.cancelled() => break,
             accepted = listener.accept() => match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
@@ -87,7 +91,6 @@ pub async fn serve(
                     continue;
                 }
             },
-            () = shutdown.cancelled() => break,
         };
         let server = server.clone();
         let connection = async move {

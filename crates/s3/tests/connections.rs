@@ -253,3 +253,18 @@ async fn shutting_down_waits_for_requests_and_not_for_idle_connections() {
     assert!(read_to_end(&mut busy).await.ends_with("done"));
     server.task.join().await.unwrap();
 }
+
+#[tokio::test]
+async fn a_server_that_shuts_down_leaves_queued_connections_to_its_successor() {
+    let (env, shutdown) = (Env::real(), CancellationToken::new());
+    shutdown.cancel();
+    // A server that chooses at random between the connection and the shutdown takes one connection in four.
+    for _ in 0..64 {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap().into_std().unwrap();
+        let first = TcpListener::from_std(listener.try_clone().unwrap()).unwrap();
+        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        tokio::task::yield_now().await;
+        serve(&env, first, None, counting(), Limits::default(), shutdown.clone()).await.unwrap();
+        listener.accept().unwrap();
+    }
+}
