@@ -8,7 +8,7 @@ import random
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import body, flip_extent_bytes, wait_until
+from stonecrop import PATIENCE, admin, body, flip_extent_bytes, wait_until
 
 SIZES = [0, 5000, 16_385, 100_000, 1_500_000, 6_000_000]
 HEALED_WHEN_ZERO = (
@@ -19,21 +19,33 @@ HEALED_WHEN_ZERO = (
 )
 # Other seeds, as "7 8 9", find what these do not.
 ROT_SEEDS = os.environ.get("STONECROP_TEST_SEEDS", "0 1 2").split()
-PAIRS = list(itertools.combinations(range(6), 2))
+# The default tier takes three pairs, which cover each disk once. The nightly tier takes all 15.
+PAIRS = [
+    pytest.param(pair, marks=() if pair in [(0, 1), (2, 5), (3, 4)] else pytest.mark.nightly)
+    for pair in itertools.combinations(range(6), 2)
+]
+# boto3 also applies `connect_timeout` to each write of a body.
+TIMEOUTS = {"connect_timeout": 60 * PATIENCE, "read_timeout": 60 * PATIENCE}
 
 
 def fill(server, count=12):
-    s3 = server.client()
+    s3 = server.client(**TIMEOUTS)
     s3.create_bucket(Bucket="kept")
     for number in range(count):
         s3.put_object(Bucket="kept", Key=f"key-{number}", Body=body(SIZES[number % len(SIZES)], number))
     # On a busy machine an object is acknowledged without its last shard, and survives one loss less until that is repaired.
-    wait_until(lambda: healed(server), what="all shards in their places")
+    # The gauges show the last pass of the repair, which may be older than these objects. The admin API reads the repair queue.
+    wait_until(lambda: repair_queue_is_empty(server) and healed(server), what="all shards in their places")
     return count
 
 
+def repair_queue_is_empty(server):
+    status = admin(server.admin_port, "heal", "status", "--json")
+    return status.returncode == 0 and json.loads(status.stdout)["queue"] == []
+
+
 def check(server, count):
-    s3 = server.client()
+    s3 = server.client(**TIMEOUTS)
     for number in range(count):
         got = s3.get_object(Bucket="kept", Key=f"key-{number}")["Body"].read()
         assert got == body(SIZES[number % len(SIZES)], number), f"key-{number}"
@@ -42,7 +54,10 @@ def check(server, count):
 
 def healed(server):
     """Whether the server says that all disks take part and no shard is missing or damaged."""
-    metrics = server.metrics()
+    try:
+        metrics = server.metrics()
+    except TimeoutError:
+        return False
     is_whole = all(metrics.get(name) == 0 for name in HEALED_WHEN_ZERO)
     return is_whole and metrics["stonecrop_disks_in_service"] == len(server.disks)
 
@@ -60,11 +75,12 @@ def test_any_two_of_six_disks_lost_while_running_and_while_stopped(make_server, 
     for index in pair:
         server.lose_disk(index)
     check(server, count)
+    s3 = server.client(**TIMEOUTS)
     with pytest.raises(ClientError) as refused:
-        server.client().put_object(Bucket="kept", Key="too few", Body=body(300_000))
+        s3.put_object(Bucket="kept", Key="too few", Body=body(300_000))
     assert refused.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503, "4 of 6 disks are below the write quorum of 5"
-    server.client().put_object(Bucket="kept", Key="small", Body=b"lives in the metadata")
-    server.client().delete_object(Bucket="kept", Key="small")
+    s3.put_object(Bucket="kept", Key="small", Body=b"lives in the metadata")
+    s3.delete_object(Bucket="kept", Key="small")
     server.stop()
     server.start()
     check(server, count)
@@ -108,7 +124,7 @@ def test_three_lost_disks_answer_503_for_what_they_held_and_never_wrong_bytes(ma
     server.kill()
 
 
-@pytest.mark.parametrize("seed", ROT_SEEDS)
+@pytest.mark.parametrize("seed", [ROT_SEEDS[0], *(pytest.param(seed, marks=pytest.mark.nightly) for seed in ROT_SEEDS[1:])])
 def test_bit_rot_in_two_disks_is_never_served_and_is_repaired(make_server, seed):
     server = make_server(disks=6, flags=["--scrub-days", "1"]).start()
     count = fill(server, 24)
