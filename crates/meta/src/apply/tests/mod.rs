@@ -3,6 +3,7 @@
 mod annotation;
 mod bucket;
 mod encryption;
+mod expiry;
 mod fixture;
 mod history;
 mod internal;

@@ -4,13 +4,14 @@ use env::UnixMillis;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
+use super::expiry::{expire_after, set_rules};
 use super::fixture::Fixture;
 use super::lifecycle::{index_faults, rules};
 use crate::command::*;
-use crate::lifecycle::{Expiration, Filter, LifecycleRule, LifecycleRules};
+use crate::lifecycle::{Expiration, Filter, LifecycleRule};
 use crate::outcome::{Outcome, Refusal};
 use crate::query::{self, ListVersions, VersionEntry};
-use crate::record::{Binding, Governance, Hlc, UnknownFields, VersionId, VersionName, Versioning};
+use crate::record::{Binding, Governance, Hlc, VersionId, VersionName, Versioning};
 
 const OWN_SITE: u16 = 2;
 const KEY: &str = "a";
@@ -94,36 +95,12 @@ fn names(fixture: &Fixture) -> Vec<VersionName> {
     query::list_versions(&fixture.view, fixture.bucket, &all).unwrap().entries.into_iter().filter_map(name).collect()
 }
 
-fn set_rules(fixture: &mut Fixture, rules: Vec<LifecycleRule>) {
-    let rules = LifecycleRules { day_millis: 20_000, rules, unknown: UnknownFields::default() };
-    let (bucket, lifecycle) = (fixture.bucket, Some(Lifecycle { document: b"document".to_vec(), rules }));
-    fixture.apply(Command::SetLifecycle(Box::new(SetLifecycle { bucket, lifecycle }))).unwrap();
-    for state in query::lifecycles(&fixture.view).unwrap() {
-        fixture
-            .apply(Command::StepLifecycle(StepLifecycle { bucket, generation: state.generation, limit: 100 }))
-            .unwrap();
-    }
-}
-
 fn expiring(expiration: Expiration) -> Fixture {
     let mut fixture = paired(PairVersioning::Enabled);
     let rule =
         LifecycleRule { filter: Filter::default(), expiration: Some(expiration), noncurrent: None, abort_days: None };
     set_rules(&mut fixture, vec![rule]);
     fixture
-}
-
-/// Lets `millis` pass, and expires what is due then.
-fn expire_after(fixture: &mut Fixture, millis: u64) {
-    fixture.time += millis;
-    let bucket = fixture.bucket;
-    for state in query::lifecycles(&fixture.view).unwrap() {
-        for entry in query::due(&fixture.view, bucket, state.generation, 1000).unwrap() {
-            let command =
-                Expire { bucket, generation: state.generation, due_millis: entry.due.0, subject: entry.subject };
-            assert!(matches!(fixture.apply(Command::Expire(command)), Ok(_) | Err(Refusal::NotDue)));
-        }
-    }
 }
 
 #[test]
