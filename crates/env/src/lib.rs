@@ -35,7 +35,12 @@ pub use task::{Pace, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker}
 pub use throttle::Throttle;
 pub use user_files::{FileKind, FileStat, UserFiles};
 
+use std::any::Any;
 use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+type Erased = Box<dyn Any + Send>;
 
 /// The outside world, as one value that `server` builds and every crate receives.
 #[derive(Clone)]
@@ -83,11 +88,18 @@ impl Env {
     ///
     /// Panics if `work` panicked, so that the panic surfaces at the caller.
     pub async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        let (sender, receiver) = tokio::sync::oneshot::channel();
+        let result = self.start_blocking(Box::new(move || Box::new(work()))).await.expect("blocking work panicked");
+        *result.downcast().expect("`work` returns a `T`")
+    }
+
+    /// Starts `work`. The result's type is erased, so that the channel is compiled once and not for each of the
+    /// several hundred callers of [`Env::blocking`].
+    fn start_blocking(&self, work: Box<dyn FnOnce() -> Erased + Send>) -> oneshot::Receiver<Erased> {
+        let (sender, receiver) = oneshot::channel();
         self.spawn.blocking(Box::new(move || {
             // A caller that went away needs no result.
             let _ = sender.send(work());
         }));
-        receiver.await.expect("blocking work panicked")
+        receiver
     }
 }

@@ -1,6 +1,7 @@
 //! [`Documents`]: the documents of all identities, read and changed in transactions, and what seals the secrets in
 //! them.
 
+use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,9 @@ use crate::known::Known;
 use crate::record::{SEAL, decode, encode};
 use crate::seal::{SealRecord, Seals};
 use crate::transaction::Transaction;
+
+/// A change whose result type is erased, so that the retry loop is compiled once and not for each change.
+type ErasedChange = Arc<dyn Fn(&mut Transaction<'_>) -> Result<Box<dyn Any + Send>> + Send + Sync>;
 
 /// How often the seal is looked for: there is one after the first attempt, whoever has set it.
 const SEAL_ATTEMPTS_MAX: usize = 16;
@@ -129,7 +133,11 @@ impl Documents {
         &self,
         change: impl Fn(&mut Transaction<'_>) -> Result<T> + Send + Sync + 'static,
     ) -> Result<T> {
-        let change = Arc::new(change);
+        let result = self.change_erased(Arc::new(move |transaction| Ok(Box::new(change(transaction)?)))).await?;
+        Ok(*result.downcast().expect("`change` returns a `T`"))
+    }
+
+    async fn change_erased(&self, change: ErasedChange) -> Result<Box<dyn Any + Send>> {
         let deadline = self.env.clock.monotonic() + CHANGE_PATIENCE;
         let _turn = tokio::select! {
             biased;
@@ -153,10 +161,7 @@ impl Documents {
     }
 
     /// Makes `change` if no identity is changed meanwhile; `None` if one was.
-    async fn try_change<T: Send + 'static>(
-        &self,
-        change: Arc<impl Fn(&mut Transaction<'_>) -> Result<T> + Send + Sync + 'static>,
-    ) -> Result<Option<T>> {
+    async fn try_change(&self, change: ErasedChange) -> Result<Option<Box<dyn Any + Send>>> {
         let reading = self.consensus.read().await?;
         let work = move || {
             let mut transaction = Transaction::new(reading.view.as_ref());
