@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use env::Env;
+use futures_util::future::BoxFuture;
 use http::{HeaderValue, Method};
 use md5::{Digest, Md5};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -97,7 +98,12 @@ pub struct Report {
 /// # Errors
 ///
 /// The first failure of any request ends the whole load.
-pub async fn run(env: &Env, endpoint: &Endpoint, load: &Load) -> Result<Report> {
+pub fn run<'a>(env: &'a Env, endpoint: &'a Endpoint, load: &'a Load) -> BoxFuture<'a, Result<Report>> {
+    // The box makes this crate compile the load, at its own optimisation level (decision 0034).
+    Box::pin(measure(env, endpoint, load))
+}
+
+async fn measure(env: &Env, endpoint: &Endpoint, load: &Load) -> Result<Report> {
     let body = pseudorandom(body_size(load));
     let content_md5 = HeaderValue::try_from(STANDARD.encode(Md5::digest(&body))).expect("base64 is ASCII");
     let next = Arc::new(AtomicU64::new(0));

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use env::Env;
+use futures_util::future::BoxFuture;
 use http::response::Parts;
 use http::{HeaderMap, Response, StatusCode};
 use http_body_util::BodyExt;
@@ -74,15 +75,18 @@ impl Pool {
     /// # Errors
     ///
     /// [`Error::Refused`] when the status is not a success; otherwise as the connection fails.
-    pub(crate) async fn ask(&self, call: &Call) -> Result<Response<Bytes>> {
-        let mut attempt = 1;
-        loop {
-            let answered = async { self.begin(call).await?.finish().await }.await;
-            match answered {
-                Err(error) if self.is_worth_another(&error, attempt) => attempt = self.pause(attempt).await,
-                answered => return answered,
+    pub(crate) fn ask<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Response<Bytes>>> {
+        // The box makes this crate compile the exchange, not each of its users (decision 0034).
+        Box::pin(async move {
+            let mut attempt = 1;
+            loop {
+                let answered = async { self.begin(call).await?.finish().await }.await;
+                match answered {
+                    Err(error) if self.is_worth_another(&error, attempt) => attempt = self.pause(attempt).await,
+                    answered => return answered,
+                }
             }
-        }
+        })
     }
 
     /// Sends `call` and returns once the body of the answer begins.
@@ -90,14 +94,16 @@ impl Pool {
     /// # Errors
     ///
     /// As [`Pool::ask`].
-    pub(crate) async fn download(&self, call: &Call) -> Result<Download> {
-        let mut attempt = 1;
-        loop {
-            match self.begin(call).await {
-                Err(error) if self.is_worth_another(&error, attempt) => attempt = self.pause(attempt).await,
-                begun => return begun,
+    pub(crate) fn download<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Download>> {
+        Box::pin(async move {
+            let mut attempt = 1;
+            loop {
+                match self.begin(call).await {
+                    Err(error) if self.is_worth_another(&error, attempt) => attempt = self.pause(attempt).await,
+                    begun => return begun,
+                }
             }
-        }
+        })
     }
 
     async fn begin(&self, call: &Call) -> Result<Download> {

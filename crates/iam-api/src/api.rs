@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use env::Env;
+use futures_util::future::BoxFuture;
 use http::HeaderMap;
 use https::ClientCertificate;
 use identity::{Directory, Known};
@@ -63,7 +64,12 @@ impl IamApi {
     /// # Errors
     ///
     /// What AWS answers for what is wrong with it.
-    pub async fn answer(&self, request: Request) -> Result<String> {
+    pub fn answer(&self, request: Request) -> BoxFuture<'_, Result<String>> {
+        // The box makes this crate compile all actions, not its caller (decision 0034).
+        Box::pin(self.run(request))
+    }
+
+    async fn run(&self, request: Request) -> Result<String> {
         let Request { parameters, signer, headers, address, is_secure, client_certificate, request_id } = request;
         let name = parameters.action()?.to_owned();
         if signer.is_none() && !UNSIGNED.contains(&name.as_str()) {

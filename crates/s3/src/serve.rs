@@ -13,6 +13,7 @@ use axum::body::Body;
 use axum::extract::State;
 use env::Env;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use http::header::{CONNECTION, EXPECT};
 use http::{HeaderValue, Request};
 use hyper::body::{Body as _, Incoming};
@@ -59,7 +60,19 @@ pub fn router(frontend: Arc<Frontend>) -> Router {
 /// # Errors
 ///
 /// Only when the listener itself fails for good.
-pub async fn serve(
+pub fn serve(
+    env: &Env,
+    listener: TcpListener,
+    acceptor: Option<TlsAcceptor>,
+    router: Router,
+    limits: Limits,
+    shutdown: CancellationToken,
+) -> BoxFuture<'_, io::Result<()>> {
+    // The box makes this crate compile the connections, at its own optimisation level (decision 0034).
+    Box::pin(accept(env, listener, acceptor, router, limits, shutdown))
+}
+
+async fn accept(
     env: &Env,
     listener: TcpListener,
     acceptor: Option<TlsAcceptor>,

@@ -176,7 +176,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
 
     let (shutdown, answered) = (CancellationToken::new(), CancellationToken::new());
     tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resources");
-    let replication = env.spawn.task("sites", Box::pin(frontend.sites.clone().run()));
+    let replication = env.spawn.task("sites", frontend.sites.clone().run());
     let uses = note_uses(&env, directory, &shutdown);
     let shadows = sweep_shadows(&env, stack.store.clone(), &shutdown);
     let logs = deliver_logs(&env, frontend, &shutdown, &answered);

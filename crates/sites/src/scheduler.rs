@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Task;
+use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
 
 use crate::error::Result;
@@ -53,7 +54,12 @@ impl Job {
 
 impl Sites {
     /// Replicates until it is dropped.
-    pub async fn run(self: Arc<Self>) {
+    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        // The box makes this crate compile the rounds, not each caller (decision 0034).
+        Box::pin(self.schedule())
+    }
+
+    async fn schedule(self: Arc<Self>) {
         let (mut running, mut turns) = (BTreeMap::<String, Running>::new(), BTreeMap::new());
         loop {
             self.env.clock.sleep(TICK).await;

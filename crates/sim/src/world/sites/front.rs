@@ -63,7 +63,7 @@ impl Front {
         let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, s3::Config::default()));
         *self.sites.lock() = Some(frontend.sites.clone());
         let listener = env.net.listen(format!("0.0.0.0:{PORT}")).await?;
-        drop(env.spawn.task("sites", Box::pin(frontend.sites.clone().run())));
+        drop(env.spawn.task("sites", frontend.sites.clone().run()));
         drop(env.spawn.task("rival", Box::pin(self.clone().compete(env.clone(), frontend.sites.clone()))));
         drop(env.spawn.task("s3", Box::pin(self.accept(env.clone(), listener, frontend))));
         Ok(())
