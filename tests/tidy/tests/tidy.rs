@@ -138,6 +138,17 @@ fn crates_use_those_that_the_architecture_names_and_only_what_stands_above_them(
 }
 
 #[test]
+fn a_crate_whose_unit_tests_are_not_built_has_none() {
+    for (name, text) in sources() {
+        let Some((folder, _)) = name.split_once("/src/") else { continue };
+        let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
+        let is_off = manifest.lines().any(|line| line == "test = false");
+        let has_tests = text.contains("#[test]") || text.contains("#[tokio::test");
+        assert!(!is_off || !has_tests, "{name} has tests: remove `test = false` from its Cargo.toml");
+    }
+}
+
+#[test]
 fn every_file_says_what_it_is() {
     for (name, text) in sources() {
         assert!(text.starts_with("//!"), "{name} does not start with `//!`");

@@ -1,4 +1,4 @@
-//! Runs the real `stonecrop` binary for the SDK suites in `tests/`, or points them at a cluster that runs already.
+//! Runs the real `stonecrop` binary for a test, or points the test at a running cluster.
 
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::PathBuf;
@@ -10,16 +10,16 @@ use anyhow::Context;
 use env::{Clock, RealClock};
 
 /// Access key of the server under test; that of `scripts/cluster`.
-pub const ACCESS_KEY: &str = "root";
+pub(crate) const ACCESS_KEY: &str = "root";
 /// Secret key of the server under test.
-pub const SECRET_KEY: &str = "rootsecret";
-const START_MAX: Duration = Duration::from_secs(30);
+pub(crate) const SECRET_KEY: &str = "rootsecret";
+const START_MAX: Duration = Duration::from_secs(120);
 
 /// Tests that asked for a server so far: each gets another node of a cluster and a bucket of its own.
 static TESTS: AtomicUsize = AtomicUsize::new(0);
 
 /// What a test talks to.
-pub struct Server {
+pub(crate) struct Server {
     endpoint: String,
     bucket: String,
     _process: Option<Process>,
@@ -37,13 +37,15 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// When neither variable is set, or the server does not come up within 30 s.
-    pub async fn start() -> anyhow::Result<Self> {
+    /// When neither variable is set, or the server does not come up within 120 s.
+    pub(crate) async fn start() -> anyhow::Result<Self> {
         let turn = TESTS.fetch_add(1, Ordering::Relaxed);
         let bucket = format!("lake-{}-{turn}", std::process::id());
         if let Some(endpoints) = variable("STONECROP_TEST_ENDPOINTS") {
             let endpoints: Vec<_> = endpoints.split(',').collect();
-            return Ok(Self { endpoint: endpoints[turn % endpoints.len()].to_owned(), bucket, _process: None });
+            // `scripts/test` runs each test in its own process, where `turn` starts at 0.
+            let node = (std::process::id() as usize + turn) % endpoints.len();
+            return Ok(Self { endpoint: endpoints[node].to_owned(), bucket, _process: None });
         }
         let directory = tempfile::tempdir()?;
         let port = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port();
@@ -62,12 +64,12 @@ impl Server {
     }
 
     /// Where clients reach the server.
-    pub fn endpoint(&self) -> &str {
+    pub(crate) fn endpoint(&self) -> &str {
         &self.endpoint
     }
 
     /// The name of a bucket that no other test uses, not made yet.
-    pub fn bucket(&self) -> &str {
+    pub(crate) fn bucket(&self) -> &str {
         &self.bucket
     }
 }

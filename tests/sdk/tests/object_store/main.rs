@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test's helpers fail as its tests do")]
 
+mod server;
+
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -16,7 +18,8 @@ use object_store::{
     Attribute, Attributes, Error, GetOptions, GetRange, MultipartUpload, ObjectStore, ObjectStoreExt, PutMode,
     PutOptions, UpdateVersion,
 };
-use sdk_tests::{ACCESS_KEY, SECRET_KEY, Server};
+
+use crate::server::{ACCESS_KEY, SECRET_KEY, Server};
 
 const PART_SIZE: usize = 5 * 1024 * 1024;
 
