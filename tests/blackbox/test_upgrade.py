@@ -54,12 +54,16 @@ class Older(Server):
         return [OLDER, *super().command()[1:]]
 
 
+@pytest.mark.nightly
+@pytest.mark.older_binary
 @pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
 def test_the_older_release_can_be_put_back_until_the_upgrade_is_finished(tmp_path):
     root = tmp_path / "node"
     older, newer = Older(root, disks=2), Server(root, disks=2)
     older.start()
     older.client().create_bucket(Bucket="kept")
+    # The first release has no `admin upgrade status`.
+    older_level = json.loads(upgrade(older, "status", "--json").stdout or '{"level": 1}')["level"]
     written = {}
     try:
         for turn, running in enumerate([older, newer, older, newer]):
@@ -73,17 +77,20 @@ def test_the_older_release_can_be_put_back_until_the_upgrade_is_finished(tmp_pat
             if turn < 3:
                 running.stop()
         before = status(newer)
-        assert before["level"] < before["highest"], "a start raises nothing"
+        assert before["level"] == older_level, "a start raises nothing"
         finished = upgrade(newer, "finish", "--json")
         assert finished.returncode == 0, finished.stderr
         assert json.loads(finished.stdout)["level"] == before["highest"]
         # Killed, the store has it in its log only; stopped, in its root record.
         for end in [newer.kill, newer.stop]:
             end()
-            with pytest.raises(RuntimeError, match="server ended with 1"):
-                older.start()
-            refused = subprocess.run([OLDER, "fsck", *map(str, newer.disks)], capture_output=True, text=True, timeout=60)
-            assert refused.returncode == 1 and refused.stderr, refused.stdout
+            if older_level == before["highest"]:
+                older.start().stop()
+            else:
+                with pytest.raises(RuntimeError, match="server ended with 1"):
+                    older.start()
+                refused = subprocess.run([OLDER, "fsck", *map(str, newer.disks)], capture_output=True, text=True, timeout=60)
+                assert refused.returncode == 1 and refused.stderr, refused.stdout
             newer.start()
             for key, body in written.items():
                 assert newer.client().get_object(Bucket="kept", Key=key)["Body"].read() == body

@@ -4,6 +4,7 @@ Expected of both: what `scenarios` expects of a rolling restart, that is no fail
 do; no node that finds another to differ; and the same hash of all effects on every node in the end.
 """
 
+import json
 import shutil
 import subprocess
 import time
@@ -94,7 +95,7 @@ class Upgrade(Chaos):
 
 
 def finished(upgrade):
-    """all nodes are upgraded, one of them twice, and the upgrade is finished: the older release is kept out from then on"""
+    """all nodes are upgraded, one of them twice, and the upgrade is finished: a release of a lower level is kept out from then on"""
     cluster, last = upgrade.cluster, upgrade.cluster.nodes[-1]
     upgrade.exchange_all(upgrade.newer)
     upgrade.exchange(last, upgrade.older)
@@ -104,10 +105,15 @@ def finished(upgrade):
     cluster.run("stop", last)
     copy_disks(cluster, last, "disk", "before")
     upgrade.start(last, upgrade.newer)
-    print(cluster.admin("upgrade", "status"), end="")
+    before = json.loads(cluster.admin("upgrade", "status", "--json"))
     print(cluster.admin("upgrade", "finish"), end="")
     upgrade.phase("finished")
-    keep_out(upgrade, last)
+    if before["level"] < before["highest"]:
+        keep_out(upgrade, last)
+    else:
+        # Both releases reach the same feature level, so the older one can still be put back.
+        upgrade.exchange(last, upgrade.older)
+        upgrade.exchange(last, upgrade.newer)
 
 
 def taken_back(upgrade):
