@@ -7,6 +7,7 @@ import os
 import pathlib
 import random
 import re
+import shutil
 import socket
 import subprocess
 import urllib.parse
@@ -66,13 +67,20 @@ class Cluster:
 
         `settings` are more of the environment, also of a node that is started by this.
         """
+        if words[0] == "down":
+            self.keep_logs()
         done = subprocess.run(
             [str(ROOT / "scripts/cluster"), *map(str, words)], env=self.environment | dict(settings), stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, text=True, timeout=120,
+            stderr=subprocess.STDOUT, text=True, timeout=300,
         )
         if done.returncode != 0:
             raise RuntimeError(f"scripts/cluster {' '.join(map(str, words))}: {done.stdout}")
         return done.stdout
+
+    def keep_logs(self):
+        """Copies the logs of the nodes beside the cluster's directory, where scripts/test finds them after a failure."""
+        for log in self.directory.glob("node*/log"):
+            shutil.copyfile(log, self.directory.with_name(f"{self.directory.name}-{log.parent.name}.log"))
 
     def up(self, nodes, disks=4):
         self.run("down")

@@ -47,6 +47,7 @@ def refused(call, **arguments):
     return status_of(error), code_of(error)
 
 
+@pytest.mark.on_cluster
 def test_a_policy_is_kept_letter_by_letter_and_acts_at_once(s3, nobody, bucket):
     s3.put_object(Bucket=bucket, Key="key", Body=b"content")
     assert refused(s3.get_bucket_policy, Bucket=bucket) == (404, "NoSuchBucketPolicy")
@@ -122,6 +123,7 @@ def test_the_policy_status_says_whether_the_public_may_come_in(s3, bucket):
     assert not public()
 
 
+@pytest.mark.on_cluster
 def test_the_public_access_block_is_stronger_than_lists_and_policies(s3, nobody, bucket):
     def block(**switches):
         every = dict.fromkeys(["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"], False)

@@ -3,7 +3,6 @@
 import datetime
 import json
 import re
-import time
 import urllib.parse
 import urllib.request
 
@@ -11,7 +10,7 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server
+from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, wait_until
 
 FIELDS = [
     "bucket_owner", "bucket", "time", "remote_ip", "requester", "request_id", "operation", "key", "request_uri", "status",
@@ -80,13 +79,8 @@ def delivered(s3, target, prefix=""):
 
 
 def wait_for(s3, target, condition, prefix=""):
-    deadline = time.monotonic() + WAIT_SECONDS_MAX
-    while time.monotonic() < deadline:
-        lines = delivered(s3, target, prefix)
-        if condition(lines):
-            return lines
-        time.sleep(0.2)
-    raise AssertionError(f"not delivered: {lines}")
+    wait_until(lambda: condition(delivered(s3, target, prefix)), WAIT_SECONDS_MAX, "the delivery")
+    return delivered(s3, target, prefix)
 
 
 def code(call, **arguments):
@@ -280,10 +274,7 @@ def test_what_the_target_refuses_later_is_dropped_and_counted(server, s3, source
         found = re.search(r'stonecrop_bucket_log_lines_total\{outcome="refused"\} (\d+)', metrics)
         return found and int(found[1])
 
-    deadline = time.monotonic() + WAIT_SECONDS_MAX
-    while not refused():
-        assert time.monotonic() < deadline
-        time.sleep(0.2)
+    wait_until(refused, WAIT_SECONDS_MAX, "the refusal")
     assert delivered(s3, target) == []
 
 

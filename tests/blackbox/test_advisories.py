@@ -21,13 +21,13 @@ import boto3
 import botocore.config
 import botocore.session
 import pytest
-import rsa
 import urllib3
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
 from forgery import HTTP, State, make_vault, request
 from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, flip_extent_bytes, free_port
+from support.keys import rsa_keys
 from test_identities import Identity, allow, code, deny, policy, trust
 from test_web_identity import Issuer, assume, encode, number
 
@@ -459,8 +459,8 @@ def test_federation(tmp_path):
         forged = {f"HS256 with {secret[:20]}": f"{confused}.{encode(hmac.digest(secret, confused.encode(), 'sha256'))}" for secret in secrets}
         forged |= {f"alg {name}": f"{encode({'alg': name, 'kid': 'first'})}.{claims}." for name in ("none", "None", "NONE", "")}
         forged |= {
-            "signed by itself": issuer.token(header={"alg": "RS256", "kid": "first", "jwk": issuer.key()}, private=rsa.newkeys(2048)[1]),
-            "a key from elsewhere": issuer.token(header={"alg": "RS256", "kid": "other", "jku": f"{issuer.url}/keys"}, private=rsa.newkeys(2048)[1]),
+            "signed by itself": issuer.token(header={"alg": "RS256", "kid": "first", "jwk": issuer.key()}, private=rsa_keys(2048)[1]),
+            "a key from elsewhere": issuer.token(header={"alg": "RS256", "kid": "other", "jku": f"{issuer.url}/keys"}, private=rsa_keys(2048)[1]),
             "no end": issuer.token(exp=None),
             "the end of a text": issuer.token(exp="tomorrow"),
             "for somebody else": issuer.token(aud="another"),

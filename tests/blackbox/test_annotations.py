@@ -16,7 +16,7 @@ from botocore.exceptions import ClientError
 from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
 from test_checksums import computed_by_client, every, value_of
 from test_faults import healed
-from test_lifecycle import DAY, configure, fast, fast_bucket, rule, s3_fast, until  # noqa: F401
+from test_lifecycle import DAY, configure, fast, fast_bucket, rule, s3_fast  # noqa: F401
 from test_objects import code_of, status_of
 
 MIB = 1024 * 1024
@@ -63,6 +63,7 @@ def key(s3, bucket):
     return "key"
 
 
+@pytest.mark.on_cluster
 @pytest.mark.parametrize("size", [1, 100, 20_000, MIB])
 def test_an_annotation_is_what_was_put(s3, bucket, key, size):
     payload = text(size)
@@ -288,10 +289,10 @@ def test_appending_keeps_them(s3, bucket, key):
 
 
 def test_a_rule_ends_them_with_their_object(s3_fast, fast_bucket):  # noqa: F811
-    configure(s3_fast, fast_bucket, rule(Expiration={"Days": 1}))
     s3_fast.put_object(Bucket=fast_bucket, Key="key", Body=b"content")
     put(s3_fast, fast_bucket, "key", "n", text(30_000))
-    until(lambda: "Contents" not in s3_fast.list_objects_v2(Bucket=fast_bucket), seconds=20 * DAY)
+    configure(s3_fast, fast_bucket, rule(Expiration={"Days": 1}))
+    wait_until(lambda: "Contents" not in s3_fast.list_objects_v2(Bucket=fast_bucket), seconds=20 * DAY)
     s3_fast.delete_bucket_lifecycle(Bucket=fast_bucket)
     s3_fast.put_object(Bucket=fast_bucket, Key="key", Body=b"content")
     assert names(s3_fast, fast_bucket, "key") == []

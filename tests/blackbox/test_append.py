@@ -29,6 +29,7 @@ def refused(call, *arguments, **options):
     return code_of(error), error.value.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
+@pytest.mark.on_cluster
 def test_an_object_grows_line_by_line(s3, bucket):
     whole = b""
     for line in (f"line {number}\n".encode() * (1 + number * 300) for number in range(12)):
@@ -73,6 +74,7 @@ def test_the_offset_must_be_the_size(s3, bucket):
     assert read(s3, bucket, "key") == b"bytes and more"
 
 
+@pytest.mark.on_cluster
 def test_of_writers_at_once_one_wins_each_time(server, s3, bucket):
     outcomes = []
 

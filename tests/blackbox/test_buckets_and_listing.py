@@ -66,6 +66,7 @@ def test_pages_cover_a_listing_exactly(server, listed, prefix, delimiter, page):
         assert sorted(found) == sorted(expected(prefix, delimiter)), f"version {version}"
 
 
+@pytest.mark.on_cluster
 def test_start_after_skips_and_fetch_owner_adds_the_owner(server, listed):
     s3 = server.client()
     answer = s3.list_objects_v2(Bucket=listed, StartAfter="b/1", FetchOwner=True)
@@ -79,6 +80,7 @@ def test_max_keys_zero_lists_nothing(server, listed):
     assert answer["KeyCount"] == 0 and not answer["IsTruncated"]
 
 
+@pytest.mark.on_cluster
 @pytest.mark.first_answer
 def test_bucket_life(s3):
     s3.create_bucket(Bucket="life-of-a-bucket")

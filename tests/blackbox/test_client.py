@@ -86,6 +86,7 @@ def keys(s3, bucket):
     return {entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])}
 
 
+@pytest.mark.on_cluster
 def test_one_object_from_its_bucket_to_its_end(run, s3, tmp_path):
     place = f"s3://life-{os.getpid()}"
     run("mb", place)

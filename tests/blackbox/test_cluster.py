@@ -126,6 +126,7 @@ def refusal(call):
     return refused.value.response["ResponseMetadata"], time.monotonic() - began
 
 
+@pytest.mark.exclusive
 def test_a_minority_refuses_writes_and_reads_and_says_when_to_ask_again(cluster, clients):
     clients[1].put_object(Bucket=BUCKET, Key="decided", Body=b"by all")
     last, *others = cluster.nodes

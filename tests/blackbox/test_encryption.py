@@ -122,6 +122,7 @@ def test_objects_come_back_whole_and_in_ranges(s3, bucket, method, size):
     assert s3.list_objects_v2(Bucket=bucket)["Contents"][0]["Size"] == size
 
 
+@pytest.mark.on_cluster
 @pytest.mark.parametrize("method", METHODS)
 def test_multipart_uploads(s3, bucket, method):
     created = s3.create_multipart_upload(Bucket=bucket, Key="key", **METHODS[method])
@@ -220,6 +221,7 @@ def test_the_encryption_context_is_told_to_the_writer(s3, bucket):
     assert s3.get_object(Bucket=bucket, Key="key")["Body"].read() == b"content"
 
 
+@pytest.mark.on_cluster
 def test_defaults_of_buckets(s3, bucket):
     assert refused(s3.get_bucket_encryption, Bucket=bucket) == (404, "ServerSideEncryptionConfigurationNotFoundError")
     s3.put_object(Bucket=bucket, Key="before", Body=b"x")

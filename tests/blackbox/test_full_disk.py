@@ -63,7 +63,7 @@ def small(tmp_path):
     server.kill()
 
 
-@pytest.mark.parametrize("size", [16_000, 3_000_000], ids=["small", "large"])
+@pytest.mark.parametrize("size", [pytest.param(16_000, marks=pytest.mark.nightly), 3_000_000], ids=["small", "large"])
 def test_a_disk_filled_with_objects_goes_on_with_all_but_new_ones(small, size):
     s3 = small.client()
     kept = fill(s3, size)

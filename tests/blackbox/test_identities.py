@@ -3,7 +3,6 @@
 import json
 import os
 import subprocess
-import time
 import urllib.request
 
 import boto3
@@ -15,7 +14,8 @@ import botocore.exceptions
 import botocore.httpsession
 import pytest
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, binary
+from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, binary, wait_until
+from support.deadlines import now
 
 CONFIG = botocore.config.Config(retries={"total_max_attempts": 1}, s3={"addressing_style": "path"})
 
@@ -145,6 +145,7 @@ def test_a_user_without_policies_can_do_nothing(root, name, bucket):
     assert user.sts.get_caller_identity()["Arn"].endswith(f":user/{name}")
 
 
+@pytest.mark.on_cluster
 def test_policies_allow_and_a_denial_wins(root, name, bucket):
     user = root.user(name, allow("s3:*", ["arn:aws:s3:::*"]))
     assert user.s3.get_object(Bucket=bucket, Key="key")["Body"].read() == b"content"
@@ -220,6 +221,7 @@ def test_boundaries_only_take_away(root, name, bucket):
     assert code(user.s3.put_object, Bucket=bucket, Key="new", Body=b"") is None
 
 
+@pytest.mark.on_cluster
 def test_keys_are_rotated_and_a_key_that_is_off_is_refused_at_once(root, name, bucket):
     first = root.user(name, allow("s3:*"))
     s3 = first.s3
@@ -378,6 +380,7 @@ def test_wrong_tokens_are_refused(root, name):
     assert code(Identity(root.server, ACCESS_KEY, SECRET_KEY, session.token).s3.list_buckets) == "InvalidToken"
 
 
+@pytest.mark.on_cluster
 def test_roles_are_taken_by_whom_they_trust(root, name, bucket):
     user, stranger = root.user(name), root.user(name + "-stranger", allow("s3:*"))
     own = user.sts.get_caller_identity()["Arn"]
@@ -484,14 +487,11 @@ def test_keys_that_end_on_their_own(root, name):
     root.iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=policy(allow("s3:*")))
     client = root.client("iam")
     client.meta.events.register("before-call.iam.CreateAccessKey", lambda params, **_: params["body"].update(DurationSeconds="2"))
+    created = now()
     key = client.create_access_key(UserName=name)["AccessKey"]
     short = Identity(root.server, key["AccessKeyId"], key["SecretAccessKey"])
-    assert code(short.s3.list_buckets) is None
-    deadline = time.monotonic() + 20
-    while code(short.s3.list_buckets) is None:
-        assert time.monotonic() < deadline
-        time.sleep(0.2)
-    assert code(short.s3.list_buckets) == "InvalidAccessKeyId"
+    assert wait_until(lambda: code(short.s3.list_buckets), what="the expiry of the key") == "InvalidAccessKeyId"
+    assert 1.9 < (now() - created).total_seconds()
 
 
 def test_everything_is_there_after_a_restart_and_a_change_of_the_root_secret(make_server, name):
@@ -558,6 +558,7 @@ def test_the_aws_cli_manages_users(root, name, tmp_path):
     assert name.replace("_", "-") in [bucket["Name"] for bucket in aws("s3api", "list-buckets")["Buckets"]]
 
 
+@pytest.mark.on_cluster
 def test_a_request_asks_the_cluster_once_how_far_it_is(identities, root, bucket):
     """For its sender, its bucket and the source of a copy together: what it reads is as new as when it came in."""
     user = root.user("reading", allow("s3:*")).s3

@@ -8,6 +8,8 @@ from chaos import busy_machine
 from cluster import Cluster
 from stonecrop import wait_until
 
+pytestmark = pytest.mark.exclusive
+
 # What docs/operations.md promises.
 REPLACED_SECONDS_MAX = 3
 

@@ -7,7 +7,8 @@ import time
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import body
+from stonecrop import body, wait_until
+from support.deadlines import now, with_near_date
 from test_objects import code_of, status_of
 
 # A "day" of the servers here, in seconds.
@@ -42,13 +43,6 @@ def versions(s3, bucket):
     page = s3.list_object_versions(Bucket=bucket)
     objects = [(entry["Key"], entry["VersionId"]) for entry in page.get("Versions", [])]
     return objects, [entry["Key"] for entry in page.get("DeleteMarkers", [])]
-
-
-def until(condition, seconds=30):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "it did not come to that"
-        time.sleep(0.1)
 
 
 @pytest.fixture(scope="module")
@@ -156,6 +150,8 @@ def test_what_will_end_is_announced(s3, bucket):
 def test_filters_choose_what_ends(s3_fast, fast_bucket):
     s3 = s3_fast
     put(s3, fast_bucket, "before/old")
+    put(s3, fast_bucket, "untagged", Tagging="end=yes")
+    s3.delete_object_tagging(Bucket=fast_bucket, Key="untagged")
     configure(
         s3, fast_bucket,
         rule("prefix", Filter={"Prefix": "before/"}, Expiration={"Days": 1}),
@@ -167,8 +163,6 @@ def test_filters_choose_what_ends(s3_fast, fast_bucket):
         rule("disabled", "Disabled", Filter={"Prefix": "kept/"}, Expiration={"Days": 1}),
     )
     put(s3, fast_bucket, "tagged", Tagging="end=yes")
-    put(s3, fast_bucket, "untagged", Tagging="end=yes")
-    s3.delete_object_tagging(Bucket=fast_bucket, Key="untagged")
     put(s3, fast_bucket, "tagged later")
     s3.put_object_tagging(Bucket=fast_bucket, Key="tagged later", Tagging={"TagSet": [{"Key": "end", "Value": "yes"}]})
     for size in (10, 11, 20_000, 30_000):
@@ -176,19 +170,19 @@ def test_filters_choose_what_ends(s3_fast, fast_bucket):
     for key in ("past/a", "future/a", "kept/a", "before/new"):
         put(s3, fast_bucket, key)
     kept = ["future/a", "kept/a", "sized/10", "sized/30000", "untagged"]
-    until(lambda: keys(s3, fast_bucket) == kept)
+    wait_until(lambda: keys(s3, fast_bucket) == kept)
     time.sleep(2 * DAY)
     assert keys(s3, fast_bucket) == kept
 
 
 def test_what_is_written_again_begins_anew(s3_fast, fast_bucket):
     configure(s3_fast, fast_bucket, rule(Expiration={"Days": 3}))
-    began = time.monotonic()
-    while time.monotonic() - began < 4 * DAY:
-        put(s3_fast, fast_bucket, "key")
-        time.sleep(0.5)
-        assert keys(s3_fast, fast_bucket) == ["key"]
-    until(lambda: keys(s3_fast, fast_bucket) == [])
+    put(s3_fast, fast_bucket, "key")
+    time.sleep(2 * DAY)
+    overwritten = now()
+    put(s3_fast, fast_bucket, "key")
+    wait_until(lambda: keys(s3_fast, fast_bucket) == [])
+    assert overwritten + datetime.timedelta(seconds=3 * DAY) <= now()
 
 
 def test_versions_end_below_a_marker_and_the_marker_after_them(s3_fast, fast_bucket):
@@ -196,14 +190,14 @@ def test_versions_end_below_a_marker_and_the_marker_after_them(s3_fast, fast_buc
     s3.put_bucket_versioning(Bucket=fast_bucket, VersioningConfiguration={"Status": "Enabled"})
     first = put(s3, fast_bucket, "key")
     configure(s3, fast_bucket, rule(Expiration={"Days": 1}))
-    until(lambda: versions(s3, fast_bucket) == ([("key", first)], ["key"]))
+    wait_until(lambda: versions(s3, fast_bucket) == ([("key", first)], ["key"]))
     assert refused(s3.get_object, Bucket=fast_bucket, Key="key") == (404, "NoSuchKey")
     configure(
         s3, fast_bucket,
         rule("old", NoncurrentVersionExpiration={"NoncurrentDays": 1}),
         rule("markers", Expiration={"ExpiredObjectDeleteMarker": True}),
     )
-    until(lambda: versions(s3, fast_bucket) == ([], []))
+    wait_until(lambda: versions(s3, fast_bucket) == ([], []))
     s3.delete_bucket(Bucket=fast_bucket)
 
 
@@ -214,10 +208,10 @@ def test_so_many_newer_versions_are_kept(s3_fast, fast_bucket):
         put(s3, fast_bucket, "key", b"%d" % number)
     keep = {"NoncurrentDays": 1, "NewerNoncurrentVersions": 2}
     configure(s3, fast_bucket, rule(NoncurrentVersionExpiration=keep))
-    until(lambda: len(versions(s3, fast_bucket)[0]) == 3)
+    wait_until(lambda: len(versions(s3, fast_bucket)[0]) == 3)
     time.sleep(2 * DAY)
     newest = [put(s3, fast_bucket, "key", b"new%d" % number) for number in range(2)]
-    until(lambda: len(versions(s3, fast_bucket)[0]) == 3)
+    wait_until(lambda: len(versions(s3, fast_bucket)[0]) == 3)
     assert [version for _, version in versions(s3, fast_bucket)[0]][:2] == newest[::-1]
     assert s3.get_object(Bucket=fast_bucket, Key="key")["Body"].read() == b"new1"
 
@@ -230,34 +224,33 @@ def test_uploads_are_dropped(s3_fast, fast_bucket):
     configure(s3, fast_bucket, rule(Prefix="drop/", AbortIncompleteMultipartUpload={"DaysAfterInitiation": 1}))
     s3.create_multipart_upload(Bucket=fast_bucket, Key="drop/later")
     s3.create_multipart_upload(Bucket=fast_bucket, Key="kept")
-    until(lambda: [entry["Key"] for entry in s3.list_multipart_uploads(Bucket=fast_bucket)["Uploads"]] == ["kept"])
+    wait_until(lambda: [entry["Key"] for entry in s3.list_multipart_uploads(Bucket=fast_bucket)["Uploads"]] == ["kept"])
     assert refused(s3.upload_part, **upload, PartNumber=2, Body=b"part") == (404, "NoSuchUpload")
 
 
 def test_a_lock_is_stronger_than_a_rule(s3_fast):
     s3, name = s3_fast, "lifecycle-locked"
     s3.create_bucket(Bucket=name, ObjectLockEnabledForBucket=True)
-    now = datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0)
-    until_date = now + datetime.timedelta(seconds=5 * DAY)
-    retained = put(s3, name, "retained", ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=until_date)
+    date, retained = with_near_date(lambda date: put(
+        s3, name, "retained", ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=date + datetime.timedelta(seconds=4 * DAY)
+    ))
     held = put(s3, name, "held", ObjectLockLegalHoldStatus="ON")
     put(s3, name, "free")
     configure(s3, name, rule(Expiration={"Days": 1}, NoncurrentVersionExpiration={"NoncurrentDays": 1}))
-    until(lambda: len(versions(s3, name)[0]) == 2)
-    assert datetime.datetime.now(datetime.timezone.utc) < until_date
-    until(lambda: versions(s3, name)[0] == [("held", held)])
-    assert until_date <= datetime.datetime.now(datetime.timezone.utc)
+    wait_until(lambda: versions(s3, name)[0] == [("held", held)])
+    assert date + datetime.timedelta(seconds=4 * DAY) <= now()
     s3.put_object_legal_hold(Bucket=name, Key="held", VersionId=held, LegalHold={"Status": "OFF"})
-    until(lambda: versions(s3, name) == ([], []))
+    wait_until(lambda: versions(s3, name) == ([], []))
     assert retained != held
 
 
 def test_removed_rules_end_nothing(s3_fast, fast_bucket):
+    configure(s3_fast, fast_bucket, rule(Expiration={"Days": 1}))
+    put(s3_fast, fast_bucket, "expired")
+    wait_until(lambda: keys(s3_fast, fast_bucket) == [])
+    s3_fast.delete_bucket_lifecycle(Bucket=fast_bucket)
     for number in range(20):
         put(s3_fast, fast_bucket, f"key{number}")
-    configure(s3_fast, fast_bucket, rule(Expiration={"Days": 2}))
-    time.sleep(DAY / 2)
-    s3_fast.delete_bucket_lifecycle(Bucket=fast_bucket)
     time.sleep(3 * DAY)
     assert len(keys(s3_fast, fast_bucket)) == 20
 
@@ -272,4 +265,4 @@ def test_rules_go_on_after_a_crash(make_server):
     server.kill()
     server.start()
     s3 = server.client()
-    until(lambda: keys(s3, "bucket") == [])
+    wait_until(lambda: keys(s3, "bucket") == [])

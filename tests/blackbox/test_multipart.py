@@ -26,6 +26,7 @@ def complete(s3, bucket, key, upload_id, parts):
     return s3.complete_multipart_upload(Bucket=bucket, Key=key, UploadId=upload_id, MultipartUpload={"Parts": parts})
 
 
+@pytest.mark.on_cluster
 def test_upload_reads_back_whole_by_range_and_by_part(s3, bucket):
     parts = {1: body(5 * MIB, 1), 2: body(6 * MIB + 13, 2), 7: body(100, 7)}
     upload_id, done = upload(s3, bucket, "key", parts, Metadata={"a": "b"}, ContentType="text/plain")
@@ -48,6 +49,7 @@ def test_upload_reads_back_whole_by_range_and_by_part(s3, bucket):
     assert complete(s3, bucket, "key", upload_id, done)["ETag"] == answer["ETag"], "a repeated Complete gives the same answer"
 
 
+@pytest.mark.on_cluster
 def test_reuploaded_part_replaces_the_first_and_unlisted_parts_are_left_out(s3, bucket):
     upload_id, _ = upload(s3, bucket, "key", {1: body(5 * MIB, 1), 2: b"old", 3: b"unlisted"})
     second = s3.upload_part(Bucket=bucket, Key="key", UploadId=upload_id, PartNumber=2, Body=b"new")["ETag"]
@@ -73,6 +75,7 @@ def test_bad_completions_are_refused_and_leave_the_upload(s3, bucket):
     assert s3.get_object(Bucket=bucket, Key="key")["Body"].read() == b"small"
 
 
+@pytest.mark.on_cluster
 @pytest.mark.first_answer
 def test_aborted_upload_is_gone(s3, bucket):
     upload_id, done = upload(s3, bucket, "key", {1: b"part"})
@@ -96,6 +99,7 @@ def test_part_number_out_of_range_is_refused(s3, bucket):
         assert code_of(error) == "InvalidArgument"
 
 
+@pytest.mark.on_cluster
 def test_parts_copied_from_an_object(s3, bucket):
     source = body(11 * MIB)
     s3.put_object(Bucket=bucket, Key="source", Body=source)

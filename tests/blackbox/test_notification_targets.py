@@ -12,8 +12,10 @@ from test_admin_api import ask
 from test_notifications import drain, new_bucket, rule, status
 from test_time_travel import write
 
+LARGE_BROKERS = [pytest.param(name, marks=pytest.mark.nightly) for name in ("Amqp", "Elasticsearch", "Kafka", "Postgresql")]
 
-@pytest.fixture(params=["Amqp", "Elasticsearch", "Kafka", "Mqtt", "Nats", "Postgresql", "Redis"])
+
+@pytest.fixture(params=["Mqtt", "Nats", "Redis", *LARGE_BROKERS])
 def broker(request):
     # Not below that of pytest, which other users cannot enter.
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:

@@ -3,11 +3,12 @@
 import datetime
 import itertools
 import os
-import time
 
 import pytest
 from botocore.exceptions import ClientError
 
+from stonecrop import wait_until
+from support.deadlines import now, with_near_date
 from test_access import nobody, policy  # noqa: F401
 from test_objects import code_of, status_of
 
@@ -150,6 +151,7 @@ def test_governance_yields_to_who_bypasses_it(s3, locked):
     assert refused(s3.head_object, **named)[0] == 404
 
 
+@pytest.mark.on_cluster
 def test_compliance_yields_to_nobody(s3, locked):
     until = later(days=9)
     version = put(s3, locked, ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=until)
@@ -165,24 +167,21 @@ def test_compliance_yields_to_nobody(s3, locked):
     assert refused(s3.delete_object, **named, BypassGovernanceRetention=True) == LOCKED
 
 
+@pytest.mark.on_cluster
 def test_a_retention_ends(s3, locked):
-    until = later(seconds=3)
-    version = put(s3, locked, ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=until)
-    named = {"Bucket": locked, "Key": "key", "VersionId": version}
-    assert refused(s3.delete_object, **named) == LOCKED
-    while datetime.datetime.now(datetime.timezone.utc) <= until:
-        time.sleep(0.2)
-    # What has certainly passed may be some milliseconds behind the clock.
-    for patience in range(20, -1, -1):
+    until, version = with_near_date(lambda date: put(s3, locked, ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=date))
+
+    def deleted():
         try:
-            s3.delete_object(**named)
-            return
-        except ClientError:
-            if not patience:
-                raise
-            time.sleep(0.1)
+            return s3.delete_object(Bucket=locked, Key="key", VersionId=version)
+        except ClientError as error:
+            assert error.response["Error"]["Code"] == "AccessDenied"
+
+    wait_until(deleted, what="the end of the retention")
+    assert until <= now()
 
 
+@pytest.mark.on_cluster
 def test_a_legal_hold_stands_beside_the_retention(s3, locked):
     version = put(s3, locked, ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=later(days=1))
     named = {"Bucket": locked, "Key": "key", "VersionId": version}

@@ -29,6 +29,7 @@ def status_of(error):
     return error.value.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
+@pytest.mark.on_cluster
 @pytest.mark.parametrize("size", SIZES)
 def test_object_of_any_size_reads_back(s3, bucket, size):
     content = body(size)
@@ -65,6 +66,7 @@ def test_delete_of_a_missing_key_succeeds(s3, bucket):
     assert s3.delete_object(Bucket=bucket, Key="missing")["ResponseMetadata"]["HTTPStatusCode"] == 204
 
 
+@pytest.mark.on_cluster
 def test_overwrite_is_seen_by_every_reader(s3, bucket):
     for number in range(20):
         content = body(number * 7000, seed=number)
@@ -97,6 +99,7 @@ def test_metadata_over_2_kib_is_refused(s3, bucket):
     assert code_of(error) == "MetadataTooLarge"
 
 
+@pytest.mark.on_cluster
 @pytest.mark.parametrize("size", [1000, 100_000, 5 * MIB + 17])
 def test_ranges(s3, bucket, size):
     content = body(size)
@@ -136,6 +139,7 @@ def test_conditional_reads(s3, bucket):
                 assert status_of(error) == status, condition
 
 
+@pytest.mark.on_cluster
 @pytest.mark.first_answer
 def test_conditional_writes(s3, bucket):
     etag = s3.put_object(Bucket=bucket, Key="key", Body=b"1", IfNoneMatch="*")["ETag"]
@@ -154,6 +158,7 @@ def test_conditional_writes(s3, bucket):
     assert s3.get_object(Bucket=bucket, Key="key")["Body"].read() == b"2"
 
 
+@pytest.mark.on_cluster
 @pytest.mark.first_answer
 def test_compare_and_swap_counter_counts_each_increment_once(server, bucket):
     import concurrent.futures
@@ -176,6 +181,7 @@ def test_compare_and_swap_counter_counts_each_increment_once(server, bucket):
     assert server.client().get_object(Bucket=bucket, Key="counter")["Body"].read() == b"100"
 
 
+@pytest.mark.on_cluster
 def test_copy_keeps_or_replaces_metadata(s3, bucket):
     content = body(300_000)
     s3.put_object(Bucket=bucket, Key="source ü", Body=content, Metadata={"a": "1"}, ContentType="text/plain")
@@ -236,6 +242,7 @@ def test_wrong_content_md5_stores_nothing(s3, bucket):
     assert status_of(error) == 404
 
 
+@pytest.mark.on_cluster
 def test_delete_objects_reports_each_key(s3, bucket):
     keys = [f"key-{number}" for number in range(1000)]
     for key in keys[:30]:

@@ -136,6 +136,7 @@ def test_restic_backs_up_restores_and_forgets(shell, bucket, tree, tmp_path):
     assert read(tmp_path / "last/tree") == read(tree)
 
 
+@pytest.mark.on_cluster
 def test_s5cmd_copies_many_files_and_removes_them(shell, bucket, tree, tmp_path):
     need(str(pathlib.Path(sys.executable).parent / "s5cmd"))
     write(tree / "many", {f"{number:03}": str(number).encode() for number in range(300)})

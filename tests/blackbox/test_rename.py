@@ -30,6 +30,7 @@ def refused(call, *arguments, **options):
     return code_of(error), error.value.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
+@pytest.mark.on_cluster
 @pytest.mark.parametrize("size", [0, 100, 6 * MIB])
 def test_the_object_is_what_it_was_under_another_name(s3, bucket, size):
     content = body(size, 1)
@@ -67,6 +68,7 @@ def test_what_is_there_is_replaced_unless_conditions_forbid_it(s3, bucket):
     assert keys(s3, bucket) == ["b"] and read(s3, bucket, "b") == b"a" * 20_000
 
 
+@pytest.mark.on_cluster
 def test_a_token_makes_it_happen_once(s3, bucket):
     s3.put_object(Bucket=bucket, Key="a", Body=b"first")
     rename(s3, bucket, "a", "b", ClientToken="token-1")

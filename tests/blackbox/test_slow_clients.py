@@ -12,6 +12,8 @@ import pytest
 
 from stonecrop import body, wait_until
 
+pytestmark = pytest.mark.exclusive
+
 MIB = 1024**2
 DELETE = b"<Delete><Object><Key>a</Key></Object></Delete>"
 

@@ -49,6 +49,7 @@ def refused(call, **arguments):
     return status_of(error), code_of(error)
 
 
+@pytest.mark.on_cluster
 def test_a_bucket_is_seen_as_it_was(client, bucket):
     small, large = b"small", body(9 * MIB, 1)
     client.put_object(Bucket=bucket, Key="a/small", Body=small, Metadata={"color": "red"})
@@ -88,6 +89,7 @@ def test_snapshots_are_listed_where_one_asks_for_them(client, bucket):
     assert listed(Prefix=f"{bucket}--at-") == sorted(names[1:])
 
 
+@pytest.mark.on_cluster
 def test_a_snapshot_never_changes(client, bucket):
     client.put_object(Bucket=bucket, Key="key", Body=b"body")
     past = f"{bucket}--at-x"

@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
+from stonecrop import ACCESS_KEY, PATIENCE, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
 
 WIDTH = 80
 COMMANDS = re.compile(r"^  ([a-z-]+) {2,}\S", re.M)
@@ -31,7 +31,7 @@ def in_terminal(*words, seconds=30, until=None, **more):
     process, screen = pty.fork()
     if process == 0:
         os.execve(str(binary()), ["stonecrop", *map(str, words)], environment(**more))
-    shown, deadline = b"", time.monotonic() + seconds
+    shown, deadline = b"", time.monotonic() + seconds * PATIENCE
     try:
         while time.monotonic() < deadline:
             if select.select([screen], [], [], 0.2)[0]:

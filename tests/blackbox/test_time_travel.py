@@ -66,6 +66,7 @@ def fork_by_tag(s3, source, fork):
     s3.create_bucket(Bucket=fork, CreateBucketConfiguration={"Tags": [{"Key": "stonecrop:fork-of", "Value": source}]})
 
 
+@pytest.mark.on_cluster
 def test_a_bucket_is_restored_and_that_is_undone(run, s3, bucket):
     spoiled = spoil(s3, bucket)
     assert "1 added, 2 replaced, 1 deleted" in run("restore", bucket, "--to", "good", "--dry-run")
@@ -287,6 +288,7 @@ def test_a_schedule_takes_and_deletes_snapshots_and_others_expire(run, s3, bucke
     assert "until it is deleted" in run("snapshot", "expire", bucket, name, "--never")
 
 
+@pytest.mark.on_cluster
 def test_a_fork_goes_its_own_way_and_outlives_its_source(server, run, s3, bucket):
     spoiled, old, new = spoil(s3, bucket), f"{bucket}-old", f"{bucket}-new"
     run("fork", bucket, old, "--at", "good")

@@ -76,6 +76,7 @@ def test_without_versioning_nothing_is_told_of_versions(s3, bucket):
     assert (status, code) == (404, "NoSuchKey") and "x-amz-delete-marker" not in headers
 
 
+@pytest.mark.on_cluster
 @pytest.mark.parametrize("size", [0, 100, 1_500_000])
 def test_every_version_is_read_by_its_id(s3, versioned, size):
     contents = [body(size) + bytes([number]) for number in range(4)]
@@ -95,6 +96,7 @@ def test_every_version_is_read_by_its_id(s3, versioned, size):
     assert listed(s3, versioned) == latest
 
 
+@pytest.mark.on_cluster
 def test_a_delete_marker_hides_the_key_and_is_deleted_by_its_id(s3, versioned):
     version = put(s3, versioned, b"1")
     deleted = s3.delete_object(Bucket=versioned, Key="key")
@@ -175,6 +177,7 @@ def test_deleting_many_versions_at_once(s3, versioned):
     assert listed(s3, versioned) == []
 
 
+@pytest.mark.on_cluster
 def test_versions_are_listed_in_pages_with_both_markers(s3, versioned):
     for key in ("a", "b/1", "b/2", "c"):
         for number in range(3):

@@ -16,7 +16,8 @@ import botocore.exceptions
 import pytest
 import rsa
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server
+from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, wait_until
+from support.keys import rsa_keys
 from test_identities import Identity, allow, code, policy
 
 
@@ -33,7 +34,7 @@ class Issuer:
     """Answers discovery and keys, and signs tokens."""
 
     def __init__(self, tls=None):
-        self.public, self.private = rsa.newkeys(2048)
+        self.public, self.private = rsa_keys(2048)
         self.key_id, self.asked, self.pretends = "first", 0, None
         issuer = self
 
@@ -159,7 +160,7 @@ def test_tokens_that_prove_nothing_are_refused(root, issuer, role):
         (f"{head}.{other_claims}.{signature}", "InvalidIdentityToken"),
         (f"{encode({'alg': 'none'})}.{claims}.", "InvalidIdentityToken"),
         (f"{encode({'alg': 'HS256', 'kid': 'first'})}.{claims}.{secret}", "InvalidIdentityToken"),
-        (issuer.token(private=rsa.newkeys(1024)[1]), "InvalidIdentityToken"),
+        (issuer.token(private=rsa_keys(1024)[1]), "InvalidIdentityToken"),
         (issuer.token(aud="somebody else"), "InvalidIdentityToken"),
         (issuer.token(aud=None), "InvalidIdentityToken"),
         (issuer.token(iss="http://127.0.0.1:1"), "InvalidIdentityToken"),
@@ -178,12 +179,9 @@ def test_tokens_that_prove_nothing_are_refused(root, issuer, role):
 
 def test_issuers_change_their_keys(root, issuer, role):
     assume(root, role, issuer.token())
-    issuer.public, issuer.private = rsa.newkeys(2048)
+    issuer.public, issuer.private = rsa_keys(2048)
     issuer.key_id = "second"
-    deadline = time.monotonic() + 30
-    while refusal(root, role, issuer.token()) is not None:
-        assert time.monotonic() < deadline
-        time.sleep(0.5)
+    wait_until(lambda: refusal(root, role, issuer.token()) is None, 30, "the new key")
     old = issuer.token(header={"alg": "RS256", "kid": "first"})
     assert refusal(root, role, old) == "InvalidIdentityToken"
 
