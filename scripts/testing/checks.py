@@ -1,0 +1,82 @@
+"""Static checks, and the installation of the tools that checks and tests need."""
+
+import hashlib
+import pathlib
+import shutil
+import sys
+
+from . import rust
+from .changes import Package
+from .run import ROOT, Run
+
+# Later compilers add lints that unchanged code may fail. Only this version turns warnings into errors.
+REFERENCE_COMPILER = "rustc 1.95."
+TIDY = Package("tidy", ROOT / "tests/tidy")
+# Scripts that predate the type check. Every other Python file in scripts/ is checked.
+UNTYPED = {
+    "bench", "bench-cluster", "bench-floor", "bench-lifecycle", "bench-listing", "bench-memory",
+    "chaos", "crash-loop", "power-cut", "sim-probes",
+}  # fmt: skip
+
+
+def is_reference_compiler(run: Run) -> bool:
+    return run.execute(["rustc", "--version"]).output.startswith(REFERENCE_COMPILER)
+
+
+def rust_format(run: Run) -> None:
+    run.stage("format", "cargo", "fmt", "--all", "--check")
+
+
+def tidy(run: Run) -> None:
+    suites = rust.build(run, "build of tidy", "--workspace", *TIDY.test_targets())
+    if suites:
+        rust.run_tests(run, "tidy", rust.list_tests(run, suites))
+
+
+def clippy(run: Run) -> None:
+    levels = ["-D", "warnings"] if is_reference_compiler(run) else ["--cap-lints", "warn"]
+    run.stage("clippy", "cargo", "clippy", "--workspace", "--all-targets", "--locked", "--quiet", "--", *levels)
+
+
+def documentation(run: Run) -> None:
+    flags = {"RUSTDOCFLAGS": "-D warnings"} if is_reference_compiler(run) else {}
+    run.stage("documentation", "cargo", "doc", "--workspace", "--no-deps", "--locked", "--quiet", **flags)
+
+
+def typed_scripts() -> list[pathlib.Path]:
+    is_python = lambda path: path.is_file() and b"python" in path.read_bytes().partition(b"\n")[0]
+    return sorted(path for path in (ROOT / "scripts").iterdir() if is_python(path) and path.name not in UNTYPED)
+
+
+def python_lints(run: Run) -> None:
+    run.stage("Python lints", ".venv/bin/ruff", "check")
+    # Every script is the module `__main__`, so each needs its own invocation. mypy reports only the files that it is given.
+    mypy = ".venv/bin/mypy --config-file tests/mypy.ini"
+    commands = f'{mypy} scripts/*/*.py && for script; do {mypy} "$script" || exit 1; done'
+    run.stage("Python types", "sh", "-c", commands, "sh", *typed_scripts())
+
+
+def install_python_tools(run: Run) -> bool:
+    """Installs the pinned clients and linters into .venv, unless they are there."""
+    wanted, installed = ROOT / "tests/blackbox/requirements.txt", ROOT / ".venv/requirements.txt"
+    if installed.exists() and installed.read_bytes() == wanted.read_bytes():
+        return True
+    shutil.rmtree(ROOT / ".venv", ignore_errors=True)
+    if not run.stage("Python environment", sys.executable, "-m", "venv", ".venv").succeeded:
+        return False
+    pip = [".venv/bin/pip", "install", "--quiet", "--disable-pip-version-check", "--require-hashes", "--requirement", str(wanted)]
+    if not run.stage("Python tools", *pip).succeeded:
+        return False
+    shutil.copy(wanted, installed)
+    return True
+
+
+def install_javascript_tools(run: Run) -> None:
+    """Installs the pinned packages if npm exists. Without them, the tests that need them are skipped."""
+    directory = ROOT / "tests/blackbox/javascript"
+    wanted = hashlib.sha256((directory / "package-lock.json").read_bytes()).hexdigest()
+    installed = directory / "node_modules/lock.sha256"
+    if not shutil.which("npm") or (installed.exists() and installed.read_text() == wanted):
+        return
+    if run.stage("JavaScript tools", "npm", "ci", "--no-audit", "--no-fund", "--prefix", directory).succeeded:
+        installed.write_text(wanted)

@@ -1,0 +1,74 @@
+"""The stages that only the nightly tier has."""
+
+import os
+import pathlib
+from collections.abc import Callable
+
+from . import checks, clients
+from .report import Outcome, Result
+from .run import Finished, Run
+
+# The first release, and the latest one.
+OLDER_RELEASES = {"0.1": "66881e6", "0.6": "1355549"}
+# The number of seeds, and the options of `sim`. The first seeds of each mode are also those of crates/sim/tests/world.rs.
+SWEEPS = [
+    (100, "--seed 1000 --seconds 4"),
+    (100, "--seed 1 --seconds 3 --past"),
+    (300, "--seed 1 --seconds 2 --past --nodes 1"),
+    (30, "--seed 1 --seconds 3 --shadow"),
+    (60, "--seed 1 --seconds 12 --sites"),
+    (10, "--seed 1 --seconds 40"),
+]
+# The exit code by which a script reports that it could not do its check.
+SKIPPED = 77
+
+
+def run_as_test(run: Run, name: str, *command: str | pathlib.Path, **environment: str) -> None:
+    """Reports a command as one test."""
+    finished = run.execute(command, environment)
+    outcome = outcome_of(finished)
+    detail = finished.output.strip().rpartition("\n")[2] if outcome == "skipped" else finished.output
+    run.report.add(Result(name, outcome, finished.seconds, finished.cpu_seconds, detail))
+    run.report.add_stage(name, outcome, finished.seconds, finished.cpu_seconds)
+
+
+def outcome_of(finished: Finished) -> Outcome:
+    return "passed" if finished.succeeded else "skipped" if finished.code == SKIPPED else "failed"
+
+
+def documentation(run: Run) -> None:
+    checks.documentation(run)
+    run_as_test(run, "documentation tests", "cargo", "test", "--workspace", "--doc", "--locked")
+
+
+def advisories(run: Run) -> None:
+    run_as_test(run, "advisories", "scripts/check-dependencies", "advisories")
+
+
+def sweeps(run: Run) -> None:
+    if run.stage("release build of sim", "cargo", "build", "--release", "--package=sim", "--locked", "--quiet").succeeded:
+        for count, options in SWEEPS:
+            run_as_test(run, f"sim --runs {count} {options}", run.target / "release/sim", f"--runs={count}", *options.split())
+
+
+def upgrade_from(run: Run, release: str, older: str) -> None:
+    """Upgrades one node and a cluster from an older release, and rolls the upgrade back."""
+    selection = ["tests/blackbox", "-m", "older_binary"]
+    clients.pytest(run, f"upgrade of one node from {release}", *selection, suffix=f" (from {release})", STONECROP_OLDER_BINARY=older)
+    for scenario in ("finished", "taken-back"):
+        command = ["scripts/upgrade", older, "--newer", run.environment["STONECROP_BINARY"], "--only", scenario, "--seconds", "5"]
+        directory = run.work / f"upgrade-{release}-{scenario}"
+        run_as_test(run, f"upgrade of a cluster from {release}: {scenario}", *command, STONECROP_CLUSTER_DIR=str(directory))
+
+
+def upgrade(run: Run) -> None:
+    if older := os.environ.get("STONECROP_OLDER_BINARY"):
+        upgrade_from(run, "$STONECROP_OLDER_BINARY", os.path.abspath(older))
+        return
+    for release, commit in OLDER_RELEASES.items():
+        built = run.stage(f"build of release {release}", "scripts/build-commit", commit)
+        if built.succeeded:
+            upgrade_from(run, release, built.output.splitlines()[-1])
+
+
+PARTS: dict[str, Callable[[Run], None]] = {"documentation": documentation, "advisories": advisories, "sweeps": sweeps, "upgrade": upgrade}

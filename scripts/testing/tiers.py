@@ -1,0 +1,94 @@
+"""The order of the stages in each tier. A failed check or build ends the run; a failed test does not."""
+
+import dataclasses
+from collections.abc import Callable, Collection
+
+from . import changes, checks, clients, nightly, rust
+from .run import ROOT, Run
+
+DEFAULT_PARTS = ("rust", "clients")
+NIGHTLY_PARTS = (*DEFAULT_PARTS, *nightly.PARTS)
+
+
+@dataclasses.dataclass(frozen=True)
+class Selection:
+    """The tests of a tier. The strings are marker expressions of pytest."""
+
+    rust: Callable[[rust.Test], bool]
+    one_node: str
+    cluster: str
+
+
+DEFAULT = Selection(lambda test: not test.is_nightly, "not nightly", "on_cluster and not nightly")
+NIGHTLY = Selection(lambda test: True, "not older_binary", "not older_binary")
+
+
+def step(run: Run, *lanes: Callable[[], object]) -> None:
+    """Runs the lanes concurrently, unless the run has already failed."""
+    if not run.report.has_failed:
+        run.concurrently(*lanes)
+
+
+def cheap_checks(run: Run) -> None:
+    def python() -> None:
+        if checks.install_python_tools(run):
+            checks.python_lints(run)
+            clients.pytest(run, "tests of scripts/test", "tests/runner")
+
+    def source() -> None:
+        checks.rust_format(run)
+        run.stage("licences", "scripts/check-dependencies")
+        checks.tidy(run)
+
+    step(run, python, source)
+
+
+def run_rust_tests(run: Run, suites: Collection[rust.Suite], selection: Selection) -> None:
+    # Tidy has already run as a check.
+    tests = rust.list_tests(run, [suite for suite in suites if suite.package_directory != checks.TIDY.directory])
+    rust.run_tests(run, "Rust tests", list(filter(selection.rust, tests)))
+
+
+def quick(run: Run, since: str | None) -> None:
+    """Runs the static checks, and the Rust tests of the packages that have changed."""
+    packages = [package for package in changes.packages_of(ROOT, changes.changed_files(ROOT, since)) if package.test_targets()]
+    run.report.print(f"Changed packages: {', '.join(package.name for package in packages) or 'none'}")
+
+    def test_packages() -> None:
+        suites = rust.build(run, "build", *changes.cargo_selection(ROOT, packages))
+        # Integration tests are selected by name, and two packages may use the same name.
+        directories = {package.directory for package in packages}
+        if suites:
+            run_rust_tests(run, [suite for suite in suites if suite.package_directory in directories], DEFAULT)
+
+    cheap_checks(run)
+    step(run, lambda: checks.clippy(run))
+    if packages:
+        step(run, test_packages)
+
+
+def full(run: Run, selection: Selection, parts: Collection[str]) -> None:
+    """Runs the default tier, or the nightly tier if `selection` and `parts` are those of the nightly tier."""
+    suites: list[rust.Suite] = []
+
+    def test_rust() -> None:
+        if "rust" in parts:
+            run_rust_tests(run, suites, selection)
+
+    def test_clients() -> None:
+        if "clients" in parts:
+            clients.on_one_node(run, selection.one_node)
+            clients.on_cluster(run, selection.cluster, suites)
+
+    cheap_checks(run)
+    if "rust" in parts:
+        step(run, lambda: checks.clippy(run))
+    step(run, lambda: suites.extend(rust.build(run, "build", "--workspace", "--tests")), lambda: checks.install_javascript_tools(run))
+    if run.report.has_failed:
+        return
+    run.concurrently(test_rust, test_clients)
+    if "clients" in parts:
+        run.concurrently(lambda: clients.exclusive(run, selection.one_node))
+    for name, part in nightly.PARTS.items():
+        if name in parts:
+            run.concurrently(lambda: part(run))
