@@ -161,6 +161,16 @@ impl MemoryBudget {
         }
     }
 
+    /// Runs consecutive waits of an upload under one timeout. `stalled` is the time for which the upload has already
+    /// waited since it last read from its client.
+    ///
+    /// # Errors
+    ///
+    /// `SlowDown` when the waits take too long together; otherwise the error of `waits`.
+    pub(crate) async fn limit_stall<T>(&self, stalled: Duration, waits: impl Future<Output = Result<T>>) -> Result<T> {
+        self.within(self.in_progress_patience().saturating_sub(stalled), waits).await
+    }
+
     /// Runs `wait`, and fails with `SlowDown` after `timeout`. The timer starts only if `wait` is not ready at once.
     async fn within<T>(&self, timeout: Duration, wait: impl Future<Output = Result<T>>) -> Result<T> {
         tokio::select! {
@@ -346,6 +356,15 @@ mod tests {
         assert!(futures_util::poll!(&mut waiter).is_pending());
         budget.add_reclaimable(Arc::downgrade(&idle));
         assert!(matches!(waiter.now_or_never(), Some(Ok(_))));
+    }
+
+    #[tokio::test]
+    async fn consecutive_waits_share_one_timeout() {
+        let budget = impatient_budget(16 << 20);
+        let started = budget.clock.monotonic();
+        let outcome = budget.limit_stall(Duration::from_secs(100), std::future::pending::<Result<()>>()).await;
+        assert!(matches!(outcome, Err(Error::SlowDown)));
+        assert_eq!(budget.clock.monotonic() - started, Duration::from_secs(20));
     }
 
     #[tokio::test]

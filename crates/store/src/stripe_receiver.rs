@@ -76,7 +76,8 @@ impl<'a> StripeReceiver<'a> {
             gathered.finish(reader, wanted).await?;
         }
         loop {
-            let reservation = self.reserve(wanted.footprint).await?;
+            let (budget, stalled) = (&self.store.budget, std::mem::take(&mut gathered.stalled));
+            let reservation = budget.limit_stall(stalled, self.reserve(wanted.footprint)).await?;
             let mut buffer = self.store.env().buffers.take(wanted.padded);
             let mut size = gathered.take(buffer.as_mut()).await?;
             if gathered.ended || self.fill(reader, wanted, buffer.as_mut(), &mut size).await? {
@@ -132,11 +133,13 @@ struct StripeBuffer<'a> {
     spill: Option<Spill<'a>>,
     size: usize,
     ended: bool,
+    /// How long it took to store the last chunk. The client's connection was not read during that time.
+    stalled: Duration,
 }
 
 impl<'a> StripeBuffer<'a> {
     fn new(store: &'a BodyStore) -> Self {
-        Self { store, bytes: Vec::new(), held: Vec::new(), spill: None, size: 0, ended: false }
+        Self { store, bytes: Vec::new(), held: Vec::new(), spill: None, size: 0, ended: false, stalled: Duration::ZERO }
     }
 
     /// Gathers what costs nothing; tells whether it came fast.
@@ -163,12 +166,15 @@ impl<'a> StripeBuffer<'a> {
 
     async fn receive(&mut self, reader: &mut BodyReader, size_max: usize) -> Result<()> {
         match reader.next(size_max - self.size).await? {
-            Some(chunk) => self.push(&chunk).await,
-            None => {
-                self.ended = true;
-                Ok(())
+            Some(chunk) => {
+                let store = self.store;
+                let started = store.env().clock.monotonic();
+                store.budget.limit_stall(Duration::ZERO, self.push(&chunk)).await?;
+                self.stalled = store.env().clock.monotonic().saturating_sub(started);
             }
+            None => self.ended = true,
         }
+        Ok(())
     }
 
     async fn push(&mut self, chunk: &[u8]) -> Result<()> {
