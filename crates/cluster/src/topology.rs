@@ -62,11 +62,11 @@ impl Topology {
     /// Returns a handle of `disk` whose calls bypass the circuit breaker of its node. The handle is the last resort of
     /// a request that would fail without the disk.
     ///
-    /// Returns `None` for a disk of this node, and for a disk whose node the failure detector reports as down.
+    /// Returns `None` for a disk of this node, and for a disk whose node is reported as down or has failed a call.
     pub fn last_resort(&self, disk: DiskId) -> Option<DiskHandle> {
         match self.members.get(&disk).filter(|member| member.answers())?.disk()? {
             DiskHandle::Local(_) => None,
-            DiskHandle::Remote(disk) => Some(DiskHandle::Remote(disk.without_breaker())),
+            DiskHandle::Remote(disk) => disk.without_breaker().map(DiskHandle::Remote),
         }
     }
 

@@ -80,7 +80,7 @@ pub(crate) enum ShardFault {
 pub(crate) enum Effort {
     /// Calls to the node fail at once, and the request uses other disks.
     Normal,
-    /// Calls are sent to the node, unless the failure detector reports it as down.
+    /// Calls are sent to the node, unless it is reported as down or a call has failed since its last response.
     LastResort,
 }
 

@@ -5,7 +5,7 @@
 //! succeeds.
 //!
 //! A node that is only slow opens the breaker too. A request that would fail without the node therefore bypasses the
-//! breaker ([`Breaker::force`]).
+//! breaker ([`Breaker::force`]), unless a call has failed since the node's last response.
 
 use std::time::Duration;
 
@@ -59,6 +59,11 @@ impl Breaker {
         }
         self.force(now);
         true
+    }
+
+    /// Returns whether a call has failed since the node's last response. A node that is only slow has failed none.
+    pub(crate) fn has_failure(&self) -> bool {
+        0 < self.failures
     }
 
     /// Counts a call that starts in any state of the breaker. The caller reports its end with [`Breaker::end`].
@@ -143,6 +148,18 @@ mod tests {
         breaker.force(at(1));
         breaker.end(at(2), Some(true));
         assert!(breaker.begin(at(3)));
+    }
+
+    #[test]
+    fn a_silent_node_has_a_failure_from_its_first_timeout_until_its_next_response() {
+        let mut breaker = Breaker::default();
+        assert!(breaker.begin(at(0)));
+        assert!(!breaker.begin(at(1000)) && !breaker.has_failure());
+        breaker.end(at(10_000), Some(false));
+        assert!(breaker.has_failure());
+        assert!(breaker.begin(at(10_001)));
+        breaker.end(at(10_002), Some(true));
+        assert!(!breaker.has_failure());
     }
 
     #[test]

@@ -73,8 +73,11 @@ struct Link {
 
 impl RemoteDisk {
     /// Returns a handle of the same disk whose calls bypass the node's circuit breaker.
-    pub(crate) fn without_breaker(&self) -> Self {
-        Self { admission: Admission::Always, ..self.clone() }
+    ///
+    /// Returns `None` after a call to the node has failed. Behind a broken link, every call would wait for its timeout.
+    pub(crate) fn without_breaker(&self) -> Option<Self> {
+        let has_failure = self.link.breaker.lock().has_failure();
+        (!has_failure).then(|| Self { admission: Admission::Always, ..self.clone() })
     }
 
     /// See [`DiskHandle::append`].
