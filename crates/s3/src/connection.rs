@@ -15,6 +15,7 @@ use hyper::body::Incoming;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
 
 /// A stream whose writes wait for a peer that takes nothing: a player, a job that works through what it has. So many
 /// may pause at once, for as long as they like; whoever would be one more is cut off after a while. A peer that has
@@ -143,7 +144,7 @@ impl Body for TrackedBody {
 /// How long the rest of a refused body is read before the connection is closed.
 const LINGER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// How long the client may send nothing during that time.
+/// How long the client may send nothing during that time, and how long the reading may delay a shutdown.
 const LINGER_IDLE_MAX: Duration = Duration::from_secs(5);
 
 /// Most bytes of a refused body that are read.
@@ -151,7 +152,11 @@ const LINGER_SIZE_MAX: usize = 64 * 1024 * 1024;
 
 /// Ends a connection so that the peer gets the last answer: closing a socket with unread bytes would reset it and take
 /// the answer away from a client that is still sending its body.
-pub(crate) async fn linger(mut stream: impl AsyncRead + AsyncWrite + Unpin, clock: &dyn Clock) {
+pub(crate) async fn linger(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    clock: &dyn Clock,
+    shutdown: &CancellationToken,
+) {
     if stream.shutdown().await.is_err() {
         return;
     }
@@ -172,6 +177,7 @@ pub(crate) async fn linger(mut stream: impl AsyncRead + AsyncWrite + Unpin, cloc
     tokio::select! {
         () = read_rest => {}
         () = clock.sleep(LINGER_TIME_MAX) => {}
+        () = async { shutdown.cancelled().await; clock.sleep(LINGER_IDLE_MAX).await } => {}
     }
 }
 
@@ -203,9 +209,9 @@ mod tests {
     }
 
     /// Returns after how many seconds the connection closes. The client sends once a second for `sending_seconds`.
-    async fn seconds_until_closed(sending_seconds: u64) -> Option<u64> {
+    async fn seconds_until_closed(sending_seconds: u64, shutdown: &CancellationToken) -> Option<u64> {
         let (clock, (server, mut client)) = (SteppedClock::default(), tokio::io::duplex(1024));
-        let mut lingering = std::pin::pin!(tokio::task::unconstrained(linger(server, &clock)));
+        let mut lingering = std::pin::pin!(tokio::task::unconstrained(linger(server, &clock, shutdown)));
         for second in 0..100 {
             clock.0.send_replace(Duration::from_secs(second));
             if second <= sending_seconds {
@@ -220,8 +226,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_refused_body_is_read_while_the_client_keeps_sending() {
-        assert_eq!(seconds_until_closed(0).await, Some(5));
-        assert_eq!(seconds_until_closed(20).await, Some(25));
-        assert_eq!(seconds_until_closed(100).await, Some(30));
+        let shutdown = CancellationToken::new();
+        assert_eq!(seconds_until_closed(0, &shutdown).await, Some(5));
+        assert_eq!(seconds_until_closed(20, &shutdown).await, Some(25));
+        assert_eq!(seconds_until_closed(100, &shutdown).await, Some(30));
+        shutdown.cancel();
+        assert_eq!(seconds_until_closed(100, &shutdown).await, Some(5));
     }
 }

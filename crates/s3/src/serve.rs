@@ -155,7 +155,7 @@ impl Server {
             |stream| StallGuard::new(stream, self.env.clock.clone(), self.limits.body_patience, self.pauses.clone());
         let Some(acceptor) = &self.acceptor else { return Ok(Either::Left(guard(stream))) };
         tokio::select! {
-            greeted = tls::greet(acceptor, stream, guard, &*self.env.clock) => greeted.map(Either::Right),
+            greeted = tls::greet(acceptor, stream, guard, &*self.env.clock, &self.shutdown) => greeted.map(Either::Right),
             () = self.env.clock.sleep(self.limits.header_patience) => Err(io::ErrorKind::TimedOut.into()),
         }
     }
@@ -214,7 +214,7 @@ impl Server {
             tracing::debug!(%error, %remote, "connection ended early");
         }
         match connection.into_parts().io.into_inner() {
-            io if unread.load(Ordering::Relaxed) => linger(io, &*self.env.clock).await,
+            io if unread.load(Ordering::Relaxed) => linger(io, &*self.env.clock, &self.shutdown).await,
             Either::Left(_) => {}
             // Without a word at its end the client may take what it got for cut short. It may be gone.
             Either::Right(mut stream) => drop(stream.shutdown().await),

@@ -9,6 +9,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
+use tokio_util::sync::CancellationToken;
 
 use crate::connection::{StallGuard, linger};
 
@@ -40,6 +41,7 @@ pub(crate) async fn greet(
     stream: TcpStream,
     guard: impl FnOnce(TcpStream) -> StallGuard,
     clock: &dyn Clock,
+    shutdown: &CancellationToken,
 ) -> io::Result<TlsStream<StallGuard>> {
     let mut first = [0];
     match (stream.peek(&mut first).await?, first) {
@@ -58,7 +60,7 @@ pub(crate) async fn greet(
             let head = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: application/xml";
             let answer = format!("{head}\r\nContent-Length: {}\r\n\r\n{HTTPS_ONLY}", HTTPS_ONLY.len());
             stream.write_all(answer.as_bytes()).await?;
-            linger(stream, clock).await;
+            linger(stream, clock, shutdown).await;
             Err(io::Error::new(io::ErrorKind::InvalidData, "the client speaks plain HTTP"))
         }
     }
