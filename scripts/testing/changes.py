@@ -58,4 +58,7 @@ def cargo_selection(root: pathlib.Path, packages: Sequence[Package]) -> list[str
     """
     selected = [package for package in workspace(root) if package in packages or not package.has_library]
     targets = dict.fromkeys(target for package in packages for target in package.test_targets())
+    if any(package.name == "sdk-tests" for package in packages):
+        # These tests run the server. Cargo builds a package's binary only for that package's own integration tests.
+        targets["--test=front_door"] = None
     return [*(f"--package={package.name}" for package in selected), *targets]

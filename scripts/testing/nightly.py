@@ -46,9 +46,9 @@ def advisories(run: Run) -> None:
 
 
 def sweeps(run: Run) -> None:
-    if run.stage("release build of sim", "cargo", "build", "--release", "--package=sim", "--locked", "--quiet").succeeded:
+    if run.stage("release build of sim", "cargo", "build", "--profile=sweep", "--package=sim", "--locked", "--quiet").succeeded:
         for count, options in SWEEPS:
-            run_as_test(run, f"sim --runs {count} {options}", run.target / "release/sim", f"--runs={count}", *options.split())
+            run_as_test(run, f"sim --runs {count} {options}", run.target / "sweep/sim", f"--runs={count}", *options.split())
 
 
 def upgrade_from(run: Run, release: str, older: str) -> None:
