@@ -35,3 +35,8 @@ def test_unknown_variables_cause_a_warning_and_stop_no_command(make_server, tmp_
     assert "photos" in run("admin", "bucket", "list")
     server.stop()
     run("fsck", *server.disks)
+
+
+def test_a_start_that_fails_for_a_misspelt_variable_names_it(tmp_path):
+    done = subprocess.run([binary(), "server"], env={"STONECROP_DISK": str(tmp_path)}, capture_output=True, text=True, timeout=240)
+    assert done.returncode == 2 and "STONECROP_DISK ignored: is STONECROP_DISKS meant?" in done.stderr

@@ -121,8 +121,10 @@ impl Config {
     /// Merges `arguments` over the configuration file they name and checks everything.
     pub(crate) fn load(arguments: &ServerArguments, files: &dyn Files) -> Result<Self, Error> {
         let unknown_variables = variables::check(environment().keys())?;
-        let (settings, minio) = Settings::load(arguments, files)?;
-        Ok(Self { minio, unknown_variables, ..settings.check(files)? })
+        let checked =
+            Settings::load(arguments, files).and_then(|(settings, minio)| Ok((settings.check(files)?, minio)));
+        let (config, minio) = checked.inspect_err(|_| unknown_variables.iter().for_each(UnknownVariable::print))?;
+        Ok(Self { minio, unknown_variables, ..config })
     }
 }
 

@@ -30,6 +30,14 @@ pub(crate) struct UnknownVariable {
     pub(crate) similar: Option<String>,
 }
 
+impl UnknownVariable {
+    /// Prints the warning when the start fails before logging has started. The variable may be the cause.
+    pub(super) fn print(&self) {
+        let advice = self.similar.as_ref().map(|similar| format!(": is {similar} meant?")).unwrap_or_default();
+        eprintln!("stonecrop: unknown variable {} ignored{advice}", self.name);
+    }
+}
+
 /// Returns the unknown variables among `names`.
 ///
 /// # Errors
@@ -73,7 +81,7 @@ fn is_sensitive(setting: &str) -> bool {
 fn is_near_miss(written: &str, setting: &str) -> bool {
     match written.strip_prefix(setting) {
         // Many secrets have a `_FILE` variant, so users expect `TLS_KEY_FILE` to exist, too.
-        Some("" | "_" | "_FILE") => true,
+        Some("" | "_" | "_FILE" | "_PATH") => true,
         // A script derives its own names by a number or a further word: `SECRET_KEY2`, `ACCESS_KEY_B`.
         Some(suffix) if suffix.starts_with(|first: char| first == '_' || first.is_ascii_digit()) => false,
         _ => {
@@ -122,6 +130,7 @@ mod tests {
             ("TLS_CRT", "TLS_CERT"),
             ("TLS_CERT_FILE", "TLS_CERT"),
             ("TLS_KEY_FILE", "TLS_KEY"),
+            ("TLS_KEY_PATH", "TLS_KEY"),
             ("CERT_DIR", "CERTS_DIR"),
         ] {
             let Err(Error::MisspeltVariable { similar, .. }) = check_one(written) else { panic!("{written} passes") };
