@@ -67,8 +67,10 @@ def test_advisories_that_cannot_be_checked_are_skipped_and_not_passed(tmp_path):
     command = [sys.executable, ROOT / "scripts/check-dependencies", "advisories"]
     assert "cargo-deny is not installed" in run(*command, code=SKIPPED, env={"PATH": str(tmp_path)})
     for name in ("cargo-deny", "git"):
-        program(tmp_path / name, "echo no network >&2; exit 1")
-    assert "could not be fetched: no network" in run(*command, code=SKIPPED, env={"PATH": str(tmp_path)})
+        program(tmp_path / name, "echo failed to fetch database >&2; exit 1")
+    assert "could not be fetched: failed to fetch" in run(*command, code=SKIPPED, env={"PATH": str(tmp_path)})
+    program(tmp_path / "cargo-deny", "echo unexpected keys >&2; exit 1")
+    assert "unexpected keys" in run(*command, code=1, env={"PATH": str(tmp_path)})
 
 
 def test_a_crate_without_a_licence_text_stops_packaging(tmp_path):
