@@ -1,8 +1,11 @@
 """Test results: each failure is printed when it happens, and a summary is printed at the end."""
 
+import contextlib
 import dataclasses
 import fnmatch
+import os
 import pathlib
+import sys
 import threading
 from typing import Literal
 
@@ -54,7 +57,13 @@ class Report:
 
     def print(self, text: str) -> None:
         with self.lock:
-            print(text, flush=True)
+            try:
+                print(text, flush=True)
+            except OSError:
+                # The reader has ended, as `tee` does on Ctrl-C. The rest of the report goes to standard error.
+                os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
+                with contextlib.suppress(OSError):
+                    print(text, flush=True)
 
     def add(self, result: Result) -> None:
         if result.outcome == "skipped" and self.allowed_skips and not self.allowed_skips.allows(result):

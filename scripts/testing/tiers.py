@@ -51,8 +51,11 @@ def run_rust_tests(run: Run, suites: Collection[rust.Suite], selection: Selectio
 
 def quick(run: Run, since: str | None) -> None:
     """Runs the static checks, and the Rust tests of the packages that have changed."""
-    packages = [package for package in changes.packages_of(ROOT, changes.changed_files(ROOT, since)) if package.test_targets()]
+    files = changes.changed_files(ROOT, since)
+    packages = [package for package in changes.packages_of(ROOT, files) if package.test_targets()]
     run.report.print(f"Changed packages: {', '.join(package.name for package in packages) or 'none'}")
+    if {"Cargo.toml", "Cargo.lock"} & set(files):
+        run.report.print("The workspace manifest or its lock file has changed, which can affect every crate. Run scripts/test too.")
 
     def test_packages() -> None:
         suites = rust.build(run, "build", *changes.cargo_selection(ROOT, packages))
@@ -83,7 +86,10 @@ def full(run: Run, selection: Selection, parts: Collection[str]) -> None:
     cheap_checks(run)
     if "rust" in parts:
         step(run, lambda: checks.clippy(run))
-    step(run, lambda: suites.extend(rust.build(run, "build", "--workspace", "--tests")), lambda: checks.install_javascript_tools(run))
+    if "clients" in parts:
+        step(run, lambda: checks.install_javascript_tools(run))
+    if {"rust", "clients", "upgrade"} & set(parts):
+        step(run, lambda: suites.extend(rust.build(run, "build", "--workspace", "--tests")))
     if run.report.has_failed:
         return
     run.concurrently(test_rust, test_clients)
