@@ -174,7 +174,7 @@ class Cluster:
 
     def metrics(self, node):
         host = self.endpoints[node].rsplit(":", 1)[0]
-        with urllib.request.urlopen(f"{host}:{self.admin_ports[node]}/metrics", timeout=5) as answer:
+        with urllib.request.urlopen(f"{host}:{self.admin_ports[node]}/metrics", timeout=5 * stonecrop.PATIENCE) as answer:
             return parse_metrics(answer.read().decode())
 
     def wanting(self):

@@ -174,7 +174,7 @@ class Server:
 
     def metrics(self):
         """The server's counters by name; those with labels are summed."""
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.admin_port}/metrics", timeout=5) as answer:
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.admin_port}/metrics", timeout=5 * PATIENCE) as answer:
             return parse_metrics(answer.read().decode())
 
     def client(self, **settings):
@@ -221,7 +221,8 @@ def s3_client(endpoint, access_key, secret_key, **settings):
     """A boto3 client that does not retry unless `settings` say so."""
     settings.setdefault("retries", {"total_max_attempts": 1})
     settings.setdefault("s3", {"addressing_style": "path"})
-    settings = {"connect_timeout": 5, "read_timeout": 60} | settings
+    # boto3 also applies `connect_timeout` to each write of a body.
+    settings = {"connect_timeout": 60, "read_timeout": 60} | settings
     return boto3.client(
         "s3",
         endpoint_url=endpoint,

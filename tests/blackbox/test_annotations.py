@@ -163,6 +163,7 @@ def test_listings_page_by_name(s3, bucket, key):
     assert refused(names, s3, bucket, key, ContinuationToken="!") == (400, "InvalidArgument")
 
 
+@pytest.mark.nightly
 def test_a_thousand_and_no_more_end_with_their_object(s3, server, bucket, key):
     clients = [server.client() for _ in range(8)]
     failed = []

@@ -89,6 +89,7 @@ def shell(request, server, tmp_path):
     return run
 
 
+@pytest.mark.nightly
 def test_make_copy_sync_list_remove_with_a_100_mb_file(shell, tmp_path):
     big = body(100_000_000)
     (tmp_path / "big.bin").write_bytes(big)

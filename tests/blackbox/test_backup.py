@@ -120,6 +120,7 @@ def test_every_point_of_any_history_is_restored_as_it_was(run, s3, bucket, seed)
     assert len(run.json("backup", "list", "vault")) <= 2
 
 
+@pytest.mark.nightly
 def test_many_pages_follow_scattered_changes_and_mass_deletions(run, new, s3, bucket):
     run("bench", "put", "--endpoint", new.endpoint, "--bucket", bucket, "--count", "1500", "--size", "10")
     keys, dice, whole = [version["Key"] for version in versions(s3, bucket)], random.Random(1), save(run, bucket)["added"]

@@ -197,6 +197,7 @@ def test_a_killed_upload_goes_on_where_it_was(run, s3, bucket, large):
     assert run("diff", "--checksum", ".", f"s3://{bucket}") == ""
 
 
+@pytest.mark.nightly
 def test_a_killed_download_goes_on_where_it_was(run, bucket, large, tmp_path):
     run("cp", "large", f"s3://{bucket}")
     target = tmp_path / "back"

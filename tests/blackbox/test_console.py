@@ -65,6 +65,7 @@ def test_from_nothing_to_a_dropped_file_by_what_the_start_prints(make_server, op
     assert (tmp_path / "out/it's here.txt").read_text() == "hello"
 
 
+@pytest.mark.nightly
 def test_folders_and_large_files_are_uploaded_and_replace_nothing_unasked(tab, s3, tmp_path):
     tab.press("New bucket")
     assert "not valid" in tab.attempt("Create", {"Bucket name": "No Good"})
@@ -133,6 +134,7 @@ def test_an_object_is_shown_shared_and_described(tab, s3, bucket):
     tab.audit("object-table")
 
 
+@pytest.mark.nightly
 def test_versions_are_undeleted_reverted_and_locked(tab, s3):
     tab.dialog("New bucket", "Create", {"Bucket name": "records", "Allow object lock": True})
     where = {"Bucket": "records", "Key": "notes/a.txt"}
@@ -165,6 +167,7 @@ def test_versions_are_undeleted_reverted_and_locked(tab, s3):
     assert read(s3, "records", "notes/a.txt") == b"second"
 
 
+@pytest.mark.nightly
 def test_the_settings_of_a_bucket(tab, s3, bucket, tmp_path):
     tab.go("settings", bucket=bucket)
     tab.submit("Save tags", {"Tag name": "team", "Tag value": "lab"})
@@ -193,6 +196,7 @@ def test_the_settings_of_a_bucket(tab, s3, bucket, tmp_path):
     tab.audit("buckets")
 
 
+@pytest.mark.nightly
 def test_the_rules_of_a_bucket(tab, s3, bucket):
     tab.go("document", bucket=bucket, setting="lifecycle")
     tab.submit("Add rule", {"Whose keys": "tmp/", "After days": "3"}, confirm=True)
@@ -234,6 +238,7 @@ def test_the_policy_editor_says_what_a_draft_allows_and_to_whom(tab, own, s3, bu
     assert "BucketOwnerEnforced" in str(s3.get_bucket_ownership_controls(Bucket=bucket))
 
 
+@pytest.mark.nightly
 def test_snapshots_are_browsed_compared_and_restored(tab, s3):
     s3.create_bucket(Bucket="invoices")
     for key in ["2025/a.pdf", "2026/b.pdf"]:
@@ -268,6 +273,7 @@ def test_snapshots_are_browsed_compared_and_restored(tab, s3):
     expect(tab.page.get_by_label("Rules")).to_have_value("daily:30")
 
 
+@pytest.mark.nightly
 def test_an_application_gets_a_key_for_one_bucket(tab, open_tab, own, s3, bucket, tmp_path):
     s3.create_bucket(Bucket="not-for-it")
     tab.follow("Make a key")
@@ -297,6 +303,7 @@ def test_an_application_gets_a_key_for_one_bucket(tab, open_tab, own, s3, bucket
     tab.submit("Delete user", confirm=True)
 
 
+@pytest.mark.nightly
 def test_users_groups_policies_and_keys(tab, own, bucket):
     iam = client(own, "iam")
     tab.go("policies")
