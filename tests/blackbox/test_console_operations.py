@@ -12,6 +12,7 @@ from stonecrop import admin, body
 from test_tls import SecureServer, issue
 
 
+@pytest.mark.nightly
 def test_a_disk_is_added_drained_replaced_and_removed(make_server, open_tab):
     server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
     s3 = server.client()
@@ -55,6 +56,7 @@ def test_a_disk_is_added_drained_replaced_and_removed(make_server, open_tab):
     assert all(s3.get_object(Bucket="kept", Key=str(number))["Body"].read() == body(200_000, number) for number in range(8))
 
 
+@pytest.mark.nightly
 def test_work_trace_and_accounts(make_server, open_tab):
     server = make_server(disks=2).start()
     tab = open_tab(server).log_in()

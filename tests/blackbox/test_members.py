@@ -155,6 +155,7 @@ def asked(service, verb):
 OLD_SPELLINGS = {"GetBucketLifecycle", "PutBucketLifecycle", "GetBucketNotification", "PutBucketNotification"}
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("service, asker", [("s3", lambda world: world), ("iam", Identities), ("sts", Sessions)])
 def test_what_is_honoured_makes_a_difference(world, service, asker):
     silent, usual, asker = [], {}, asker(world)

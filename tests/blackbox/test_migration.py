@@ -1,9 +1,12 @@
 """`scripts/migrate` in small."""
 
+import pytest
+
 import migration
 import old_store
 
 
+@pytest.mark.nightly
 def test_clients_notice_neither_an_import_nor_a_shadow(make_server, tmp_path):
     old = old_store.start(tmp_path / "old")
     try:
