@@ -191,6 +191,13 @@ class Cluster:
             found += [f"node {node}: {name} {values[name]:g}" for name in WANTING if values.get(name, 0) != 0]
         return found
 
+    def repair_queue_is_empty(self):
+        """A busy node acknowledges a write without its last shards. The gauges show that up to 10 seconds later."""
+        try:
+            return not json.loads(self.admin("heal", "status", "--json"))["queue"]
+        except RuntimeError:
+            return False
+
     def wait_until_whole(self, seconds=180, polls=20):
         """Waits until nothing has been wanting for `polls` looks, so that what is being noticed is noticed."""
         well = 0
@@ -198,12 +205,12 @@ class Cluster:
         def whole():
             nonlocal well
             well = 0 if self.wanting() else well + 1
-            return well == polls
+            return polls <= well and self.repair_queue_is_empty()
 
         try:
             wait_until(whole, seconds, "a whole cluster")
         except AssertionError:
-            raise AssertionError(f"not whole after {seconds} s: {'; '.join(self.wanting())}") from None
+            raise AssertionError(f"not whole after {seconds} s: {'; '.join(self.wanting()) or 'stripes wait for repair'}") from None
 
 
 class AllNodes:

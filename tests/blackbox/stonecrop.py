@@ -2,6 +2,7 @@
 
 import functools
 import itertools
+import json
 import os
 import pathlib
 import random
@@ -176,6 +177,11 @@ class Server:
         """The server's counters by name; those with labels are summed."""
         with urllib.request.urlopen(f"http://127.0.0.1:{self.admin_port}/metrics", timeout=5 * PATIENCE) as answer:
             return parse_metrics(answer.read().decode())
+
+    def repair_queue_is_empty(self):
+        """A busy server acknowledges a write without its last shard. The gauges show that up to 10 seconds later."""
+        status = admin(self.admin_port, "heal", "status", "--json")
+        return status.returncode == 0 and json.loads(status.stdout)["queue"] == []
 
     def client(self, **settings):
         """A boto3 client that does not retry, so that each test sees the server's first answer."""

@@ -425,6 +425,7 @@ def test_they_survive_a_kill_and_lost_disks_and_leave_nothing(make_server):
     server.kill()
     server.start()
     check()
+    wait_until(server.repair_queue_is_empty, what="all shards")
     for index in (1, 4):
         server.lose_disk(index)
     check()

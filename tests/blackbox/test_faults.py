@@ -8,7 +8,7 @@ import random
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import PATIENCE, admin, body, flip_extent_bytes, wait_until
+from stonecrop import PATIENCE, body, flip_extent_bytes, wait_until
 
 SIZES = [0, 5000, 16_385, 100_000, 1_500_000, 6_000_000]
 HEALED_WHEN_ZERO = (
@@ -35,13 +35,8 @@ def fill(server, count=12):
         s3.put_object(Bucket="kept", Key=f"key-{number}", Body=body(SIZES[number % len(SIZES)], number))
     # On a busy machine an object is acknowledged without its last shard, and survives one loss less until that is repaired.
     # The gauges show the last pass of the repair, which may be older than these objects. The admin API reads the repair queue.
-    wait_until(lambda: repair_queue_is_empty(server) and healed(server), what="all shards in their places")
+    wait_until(lambda: server.repair_queue_is_empty() and healed(server), what="all shards in their places")
     return count
-
-
-def repair_queue_is_empty(server):
-    status = admin(server.admin_port, "heal", "status", "--json")
-    return status.returncode == 0 and json.loads(status.stdout)["queue"] == []
 
 
 def check(server, count):

@@ -116,7 +116,7 @@ def recover(tool, bucket, connect):
             except (ClientError, subprocess.CalledProcessError, urllib.error.HTTPError, obstore.exceptions.BaseError):
                 return False
 
-        wait_until(attempt, what=f"the effect of a step with {arguments}")
+        wait_until(attempt, what=f"the effect of {step.__name__}")
 
     def snapshots():
         return [found["Name"] for found in s3.list_buckets(Prefix=f"{bucket}--at-")["Buckets"]]
@@ -141,6 +141,7 @@ def test_on_one_node(tool, s3, bucket):
     recover(tool, bucket, lambda: s3)
 
 
+@pytest.mark.parametrize("tool", [Rclone, *(pytest.param(it, marks=pytest.mark.nightly) for it in (Boto, Aws, ObjectStore))], indirect=True)
 def test_on_four_nodes_whose_leaders_are_killed(tool, cluster):
     bucket, killed = f"recovered-by-{tool.__name__.lower()}", []
     cluster.wait_until_whole(polls=2)
@@ -151,7 +152,7 @@ def test_on_four_nodes_whose_leaders_are_killed(tool, cluster):
     def kill_leader():
         if killed:
             cluster.every("restart", nodes=[killed.pop()])
-            cluster.wait_until_whole(polls=2)
+        cluster.wait_until_whole(polls=2)
         killed.append(cluster.leader())
         cluster.every("kill", nodes=killed)
         return cluster.client(next(node for node in cluster.nodes if node not in killed))
