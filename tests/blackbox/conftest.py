@@ -67,7 +67,8 @@ def _another_node(request):
         request.getfixturevalue("server").turn()
 
 
-@pytest.fixture(scope="session")
+# An idle cluster of the debug build takes a fifth of a core, so it does not outlive the module that needs it.
+@pytest.fixture(scope="module")
 def shared_cluster(tmp_path_factory):
     """Four nodes of four disks on loopback, for the tests of what is between nodes. A day of lifecycles lasts two seconds."""
     shared = Cluster(tmp_path_factory.mktemp("cluster") / "nodes", loopback=True, settings={"STONECROP_LIFECYCLE_DAY": "2"})
