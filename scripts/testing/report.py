@@ -11,6 +11,7 @@ from typing import Literal
 
 Outcome = Literal["passed", "failed", "skipped"]
 SLOWEST_COUNT = 20
+LINE_LENGTH_MAX = 2000
 
 
 @dataclasses.dataclass(frozen=True)
@@ -72,7 +73,9 @@ class Report:
         with self.lock:
             self.results.append(result)
             if result.outcome == "failed":
-                self.print(f"\nFAILED {result.name}\n{result.detail.rstrip()}\n")
+                # An assertion may quote a whole object body.
+                lines = (line if len(line) <= LINE_LENGTH_MAX else f"{line[:LINE_LENGTH_MAX]}..." for line in result.detail.splitlines())
+                self.print("\n".join(["", f"FAILED {result.name}", *lines, ""]))
 
     def add_stage(self, name: str, outcome: Outcome, seconds: float, cpu_seconds: float) -> None:
         with self.lock:
