@@ -180,6 +180,7 @@ def large(tmp_path):
     return path
 
 
+@pytest.mark.nightly
 def test_a_killed_upload_goes_on_where_it_was(run, s3, bucket, large):
     process = run.start("cp", "large", f"s3://{bucket}")
 

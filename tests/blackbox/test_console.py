@@ -94,6 +94,7 @@ def test_folders_and_large_files_are_uploaded_and_replace_nothing_unasked(tab, s
     assert keys(s3, "photos") == ["2026/", "2026/alps.svg"]
 
 
+@pytest.mark.nightly
 def test_every_key_is_on_exactly_one_page(tab, s3, bucket):
     names = sorted([f"a{number:03}/" for number in range(105)] + [f"b{number:02}" + "é" * 500 for number in range(20)])
     for name in names:

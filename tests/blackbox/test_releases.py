@@ -21,6 +21,8 @@ from test_identities import Identity, allow, code, policy
 
 SITE_ARCHIVES = sorted(RELEASES.glob(f"*/{ARCHIVE_NAME}.tar.xz"))
 ARCHIVES = sorted(set(RELEASES.glob("*/*.tar.xz")) - set(SITE_ARCHIVES))
+# The default tier opens one archive of each release and of each shape. The nightly tier opens all.
+DEFAULT_ARCHIVES = [RELEASES / f"{name}.tar.xz" for name in ("0.1/three", "level-4/six-killed", "level-5/one-killed")]
 
 
 def test_releases_are_kept():
@@ -29,7 +31,11 @@ def test_releases_are_kept():
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("archive", ARCHIVES, ids=lambda archive: f"{archive.parent.name}-{archive.name.split('.')[0]}")
+@pytest.mark.parametrize(
+    "archive",
+    [pytest.param(archive, marks=() if archive in DEFAULT_ARCHIVES else pytest.mark.nightly) for archive in ARCHIVES],
+    ids=lambda archive: f"{archive.parent.name}-{archive.name.split('.')[0]}",
+)
 def test_a_store_of_an_earlier_release_opens_whole(archive, tmp_path):
     name = archive.name.split(".")[0]
     shape = name.removesuffix("-killed")

@@ -16,6 +16,8 @@ from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, free_port
 from test_identities import Identity
 
 WEBSITES = "web.localhost"
+# The default tier takes each version of the signature once, and both places. The nightly tier takes all combinations.
+LOCATIONS = [pytest.param(name, marks=() if name in ("header", "v2 query", "v4a query") else pytest.mark.nightly) for name in SIGNERS]
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +92,7 @@ class Matrix:
         self.cells += 1
 
 
-@pytest.mark.parametrize("location", SIGNERS)
+@pytest.mark.parametrize("location", LOCATIONS)
 def test_signature_skipped_or_partial(target, vault, watch, location):
     """MinIO CVE-2025-31489, CVE-2026-40344, CVE-2026-41145, CVE-2021-21390, CVE-2020-11012: a second way to read bodies, or to
     sign, that forgot the verifier."""
@@ -104,7 +106,7 @@ def test_signature_skipped_or_partial(target, vault, watch, location):
     assert matrix.cells == sum(len(modes_of(body)) for _, _, body in s3_endpoints(bucket, upload)) > 50
 
 
-@pytest.mark.parametrize("location", SIGNERS)
+@pytest.mark.parametrize("location", LOCATIONS)
 def test_signature_skipped_or_partial_by_identities(target, watch, location):
     """MinIO CVE-2020-11012: the calls of IAM and STS, where a signature of version 2 counts for nothing at all."""
     matrix = Matrix(watch)
@@ -121,7 +123,7 @@ def test_signature_skipped_or_partial_by_identities(target, watch, location):
     assert not matrix.holes, matrix.holes
 
 
-@pytest.mark.parametrize("location", SIGNERS)
+@pytest.mark.parametrize("location", LOCATIONS)
 def test_signature_skipped_or_partial_by_administration(target, watch, location):
     """MinIO CVE-2020-11012, RustFS GHSA-566f: administration by whoever knows the name of a key."""
     matrix = Matrix(watch)
@@ -144,7 +146,7 @@ def test_signature_skipped_or_partial_by_administration(target, watch, location)
         assert HTTP.request("POST", url.replace(path, other), headers=headers).status == 403, path
 
 
-@pytest.mark.parametrize("location", SIGNERS)
+@pytest.mark.parametrize("location", LOCATIONS)
 def test_signature_skipped_or_partial_by_websites(target, vault, watch, location):
     """A website shows what everybody may read, however the request is signed, and changes nothing."""
     matrix = Matrix(watch)

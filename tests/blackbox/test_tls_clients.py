@@ -58,6 +58,7 @@ def shell(tmp_path):
     server.stop()
 
 
+@pytest.mark.nightly
 def test_no_client_loses_a_request_while_certificates_are_replaced(shell):
     server, pairs, run = shell
     programs = [program for program in CLIENTS if shutil.which(program)]

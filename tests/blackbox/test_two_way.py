@@ -118,6 +118,7 @@ def test_both_sides_end_the_same_after_random_changes_cuts_and_kills(here, there
         assert observe(here.s3, bucket) == observe(there.s3, bucket)
 
 
+@pytest.mark.nightly
 def test_more_than_a_page_goes_each_way_and_then_only_what_changes(here, there, link):
     bucket = there.bucket(name=here.bucket())
     for side, prefix in [(here, "b"), (there, "a"), (there, "c")]:

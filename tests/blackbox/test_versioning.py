@@ -246,6 +246,7 @@ def test_conditions_are_about_the_current_version(s3, versioned):
 
 
 # A write that is sent again makes a version more.
+@pytest.mark.nightly
 @pytest.mark.first_answer
 def test_a_thousand_versions_of_a_key(s3, versioned):
     versions = [put(s3, versioned, str(number).encode()) for number in range(1001)]

@@ -291,7 +291,7 @@ async fn many_small_annotations_are_copied_with_little_in_the_command() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn annotations_are_encrypted_as_their_objects_and_never_lie_plain() {
+async fn nightly_annotations_are_encrypted_as_their_objects_and_never_lie_plain() {
     let node = encrypted::start().await;
     let [s3, kms, dual, customer] = encrypted::protections();
     let bucket = node.bucket().await;

@@ -73,7 +73,7 @@ fn cost(before: &Inventory, after: &Inventory, appended: u64) -> Cost {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_disk_more_moves_its_share_and_a_disk_less_is_made_up_for() {
+async fn nightly_a_disk_more_moves_its_share_and_a_disk_less_is_made_up_for() {
     // Small stripes, so that chance spreads them evenly over the groups.
     let store = StoreConfig { shard_unit: 4 << 10, inline_size_max: 1 << 10, ..Node::config() };
     let mut world = World::start(Settings::new("8+4", store), 4, 4).await;
@@ -124,7 +124,7 @@ async fn a_disk_more_moves_its_share_and_a_disk_less_is_made_up_for() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn groups_split_when_a_cluster_grows_and_every_object_stays() {
+async fn nightly_groups_split_when_a_cluster_grows_and_every_object_stays() {
     let store = StoreConfig { shard_unit: 16 << 10, inline_size_max: 1 << 10, ..Node::config() };
     let mut world = World::start(Settings::new("2+2", store), 1, 4).await;
     let groups = |world: &World| world.members[0].cluster.topology().table().groups().len();

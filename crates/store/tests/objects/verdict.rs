@@ -32,7 +32,7 @@ async fn filled() -> World {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_verdict_says_what_then_happens_to_reads_and_writes() {
+async fn nightly_a_verdict_says_what_then_happens_to_reads_and_writes() {
     for losses in LOSSES {
         let world = filled().await;
         for count in 1..=losses.len() {
