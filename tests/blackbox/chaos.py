@@ -98,8 +98,9 @@ def play(name, scenario, chaos, examine=lambda _: [], repeats=False):
     whole_seconds = time.monotonic() - healed
     keys, unread = load.read_everything()
     violations += unread + history.check(list(load.operations)) + forbidden(name, under_load, bool(retries))
-    violations += noticed(None if repeats else chaos.unnoticed, under_load) + examine(cluster)
+    # `examine` may stop the nodes.
     elections = cluster.office()[0] - first_term
+    violations += noticed(None if repeats else chaos.unnoticed, under_load) + examine(cluster)
     if elections and name in KEEP_LEADER:
         violations.append(f"{elections} elections without a cause")
     summary = describe(name, under_load, keys, whole_seconds, elections, violations)
