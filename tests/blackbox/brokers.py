@@ -216,6 +216,8 @@ class Elasticsearch(Broker):
         self.url, self.plain_url = f"{server}/log?format=access", f"{server}/objects"
         self.run("cp", "-r", home, "home")
         self.options["env"] |= {"ES_JAVA_OPTS": "-Xms512m -Xmx512m -XX:TieredStopAtLevel=1", "ES_TMPDIR": str(self.folder)}
+        # The distribution for integration tests has no JDK of its own.
+        self.options["env"].setdefault("ES_JAVA_HOME", os.path.dirname(os.path.dirname(os.path.realpath(program("java")))))
         settings = [f"http.port={self.port}", f"transport.port={self.tls_port}", "network.host=127.0.0.1", "discovery.type=single-node"]
         settings += ["cluster.routing.allocation.disk.threshold_enabled=false"]
         settings += ["xpack.security.enabled=false"] if os.path.exists(f"{home}/modules/x-pack-security") else []
