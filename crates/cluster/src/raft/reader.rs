@@ -114,10 +114,10 @@ impl Reader {
         }
         let asked = self.raft.with_raft_state(|state| {
             let voters = state.membership_state.effective().membership().get_joint_config().clone();
-            (state.server_state == ServerState::Leader).then_some((state.committed, voters))
+            // The vote belongs to the same state. A later one may be that of a candidate, or of another leader.
+            (state.server_state == ServerState::Leader).then_some((*state.vote_ref(), state.committed, voters))
         });
-        let (committed, voters) = asked.await.ok()??;
-        let vote = self.raft.metrics().borrow().vote;
+        let (vote, committed, voters) = asked.await.ok()??;
         // Until it has decided an entry of its own term, a leader does not know what was decided before: all that it
         // has, to be safe.
         let knows = committed.is_some_and(|id| id.leader_id.term == vote.leader_id().term);
