@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use env::SimFiles;
+use futures_util::FutureExt;
 use meta::command::{DocumentState, SetDocument};
 use meta::query;
-use meta_engine::MetaConfig;
+use meta_engine::{MetaConfig, MetaLog};
 use openraft::raft::AppendEntriesRequest;
-use openraft::{Membership, StoredMembership};
+use openraft::{Membership, StoredMembership, Vote};
 
 use super::*;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
@@ -70,6 +71,7 @@ const SECOND: NodeId = NodeId(2);
 
 struct Node {
     consensus: Arc<RaftConsensus>,
+    log: Arc<MetaLog>,
     listening: Listening,
 }
 
@@ -78,9 +80,10 @@ impl Node {
         let env = Env { files: Arc::new(files), ..door.env.clone() };
         let config = MetaConfig { lineage_id: Some(CLUSTER), ..MetaConfig::default() };
         let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
+        let log = opened.log.clone();
         let consensus = RaftConsensus::start(&env, opened, node, peers, Duration::from_millis(400)).await.unwrap();
         consensus.serve(&listening.server);
-        Self { consensus, listening }
+        Self { consensus, log, listening }
     }
 
     async fn set(&self, expected: u64, value: u8) {
@@ -159,6 +162,57 @@ async fn a_leader_that_starts_again_in_its_term_does_not_answer_what_was_before(
         }
     };
     assert_eq!(late, [2]);
+    for node in [leader, follower] {
+        node.kill().await;
+    }
+}
+
+/// Records the votes with which the other node claims to lead.
+struct Claims {
+    consensus: ConsensusHandler,
+    votes: Arc<Mutex<Vec<Vote<u64>>>>,
+}
+
+impl Handler for Claims {
+    fn handle(&self, from: NodeId, call: Call) -> HandlerFuture<'_> {
+        self.votes.lock().push(call.parse::<AppendEntriesRequest<Types>>().unwrap().vote);
+        self.consensus.handle(from, call)
+    }
+}
+
+#[tokio::test]
+async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_successor() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    let votes = Arc::new(Mutex::new(Vec::new()));
+    let claims = Claims { consensus: follower.consensus.handler(), votes: votes.clone() };
+    follower.listening.server.answer(&[Method::RaftAppend], Arc::new(claims));
+    let RaftConsensus { raft, peers, heartbeats, env, deadline, .. } = leader.consensus.as_ref();
+    let reader = Reader {
+        raft: raft.clone(),
+        log: leader.log.clone(),
+        node: FIRST,
+        peers: peers.clone(),
+        leaders: LeaderWatch::new(raft.metrics(), env.clock.clone()),
+        heartbeats: heartbeats.clone(),
+        inherited: None,
+        deadline: *deadline,
+    };
+    let ((reads, queue), (sender, read)) = (mpsc::channel(1), oneshot::channel());
+    reads.try_send(sender).unwrap();
+    drop(reads);
+    // The round asks for the Raft state, and is not polled again until this node follows another.
+    let mut round = Box::pin(reader.run(queue));
+    assert!(round.as_mut().now_or_never().is_none());
+    let vote = Vote::new_committed(raft.metrics().borrow().current_term + 1, SECOND.0);
+    let heartbeat = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+    raft.append_entries(heartbeat).await.unwrap();
+    raft.metrics().wait_for(|metrics| vote <= metrics.vote).await.unwrap();
+    round.await;
+
+    let read = read.await;
+    let foreign = votes.lock().iter().copied().find(|vote| vote.leader_id.node_id != FIRST.0 || !vote.is_committed());
+    assert_eq!(foreign, None, "{read:?}");
     for node in [leader, follower] {
         node.kill().await;
     }
