@@ -226,10 +226,13 @@ def test_a_node_of_five_leaves_for_good_and_too_many_may_not(cluster, operator):
     assert error.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503, "no member answers it any more"
     with pytest.raises(RuntimeError, match="node 5 was removed from the cluster: empty its directories and join anew"):
         cluster.run("restart", 5)
+    # With the moves paused, node 4 cannot leave before the removal is cancelled.
+    operator.order("rebalance", "pause")
     operator.order("node", "remove", 4)
     for node in (1, 3):
         refused = operator.run("node", "remove", node)
         assert refused.returncode == REFUSED and "add disks first" in refused.stderr, refused
     operator.order("node", "undrain", 4)
-    wait_until(lambda: all(node["state"] == "up" for node in operator.ask("info")["nodes"]) and operator.is_settled(), 40, "node 4 to stay")
+    operator.order("rebalance", "resume")
+    wait_until(lambda: [node["state"] for node in operator.ask("info")["nodes"]] == ["up"] * 4 and operator.is_settled(), 40, "node 4 to stay")
     assert unread(cluster.client(4)) == []

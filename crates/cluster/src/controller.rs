@@ -268,17 +268,79 @@ impl Controller {
             if membership.membership().get_node(&id).is_some() {
                 self.consensus.remove_learner(NodeId(id)).await?;
             }
-            tracing::info!(node = id, "a node has left");
             self.needed_at.remove(&NodeId(id));
+            // `fleet` is as old as this round, so the removal may have been cancelled. The next round then adds the
+            // learner again.
             let consensus: Arc<dyn Consensus> = self.consensus.clone();
-            documents::change(&consensus, NODES, |nodes: &mut Nodes| {
-                if nodes.members.remove(&id).is_some() {
-                    nodes.removed.push(id);
-                }
-                Ok(())
-            })
-            .await?;
+            if documents::change(&consensus, NODES, |nodes: &mut Nodes| Ok(nodes.remove_if_leaving(NodeId(id)))).await?
+            {
+                tracing::info!(node = id, "a node has left");
+            }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::{Path, PathBuf};
+
+    use env::SimFiles;
+
+    use super::*;
+    use crate::nodes::NodeRecord;
+    use crate::{Cluster, ClusterConfig};
+
+    /// The controller of a single node whose own background tasks have stopped.
+    async fn controller() -> Controller {
+        let files = SimFiles::new(1);
+        files.mount(Path::new("/disk"));
+        let env = Env { files: Arc::new(files), ..Env::real() };
+        let config = ClusterConfig { extent_size_max: 1 << 20, ..ClusterConfig::new(vec![PathBuf::from("/disk")]) };
+        let cluster = Cluster::open(&env, config).await.unwrap();
+        cluster.stopping.send_replace(true);
+        let tasks = std::mem::take(&mut *cluster.tasks.lock());
+        for task in tasks {
+            task.join().await.unwrap();
+        }
+        Controller {
+            env,
+            consensus: cluster.consensus.clone(),
+            tables: cluster.tables.clone(),
+            absence_max: Duration::MAX,
+            period: Duration::MAX,
+            down: watch::channel(BTreeSet::new()).1,
+            silent_disks: BTreeMap::new(),
+            silent_nodes: BTreeMap::new(),
+            needed_at: BTreeMap::new(),
+        }
+    }
+
+    async fn fleet(controller: &Controller) -> Fleet {
+        Fleet::read(controller.consensus.read().await.unwrap().view.as_ref()).unwrap()
+    }
+
+    async fn set_second_node(controller: &Controller, leaving: bool) {
+        let consensus: Arc<dyn Consensus> = controller.consensus.clone();
+        let record = NodeRecord { address: String::new(), rack: String::new(), public_key: None, leaving };
+        documents::change(&consensus, NODES, |nodes: &mut Nodes| Ok(nodes.members.insert(2, record.clone())))
+            .await
+            .unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_node_stays_if_its_removal_is_cancelled_during_the_round() {
+        let mut controller = controller().await;
+        set_second_node(&controller, true).await;
+        let at_start_of_round = fleet(&controller).await;
+
+        set_second_node(&controller, false).await;
+        controller.dismiss(&at_start_of_round, &BTreeSet::new()).await.unwrap();
+        assert!(fleet(&controller).await.nodes.members.contains_key(&2));
+
+        set_second_node(&controller, true).await;
+        controller.dismiss(&at_start_of_round, &BTreeSet::new()).await.unwrap();
+        let nodes = fleet(&controller).await.nodes;
+        assert_eq!((nodes.ids().collect::<Vec<_>>(), nodes.removed), (vec![NodeId(1)], vec![2]));
     }
 }

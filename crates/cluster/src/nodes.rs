@@ -77,6 +77,16 @@ impl Nodes {
         if leaves { disk.after(DiskCommand::Drain) } else { disk }
     }
 
+    /// Removes `node` if it is still marked as leaving. Returns whether it was removed.
+    pub(crate) fn remove_if_leaving(&mut self, node: NodeId) -> bool {
+        let leaves = self.get(node).is_some_and(|node| node.leaving);
+        if leaves {
+            self.members.remove(&node.0);
+            self.removed.push(node.0);
+        }
+        leaves
+    }
+
     /// A number that no node ever had.
     pub(crate) fn next_id(&self) -> NodeId {
         let used = self.members.keys().chain(&self.removed).max().copied().unwrap_or(0);

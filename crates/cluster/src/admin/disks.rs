@@ -82,10 +82,7 @@ impl Cluster {
 
     /// Refuses to remove a disk that something still depends on.
     async fn refuse_removal(&self, fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
-        let slots = self.tables.slots_of(&BTreeSet::from([disk])).await?;
-        if 0 < slots {
-            return Err(Error::DiskInUse { disk, slots });
-        }
+        self.refuse_slots(disk).await?;
         refuse_last(fleet, node, disk)?;
         if self.topology().disk(disk).is_none() {
             // What lies on a disk that does not answer is lost, and is rebuilt from the other shards.
@@ -93,7 +90,16 @@ impl Cluster {
         }
         let view = self.consensus.read().await?.view;
         let shards = self.env.blocking(move || substitutes_on(view.as_ref(), &BTreeSet::from([disk]))).await?;
-        if 0 < shards { Err(Error::SubstitutesLeft { disk, shards }) } else { Ok(()) }
+        if 0 < shards {
+            return Err(Error::SubstitutesLeft { disk, shards });
+        }
+        // The scan of all manifests can take minutes. An `undrain` in that time gives the disk slots again.
+        self.refuse_slots(disk).await
+    }
+
+    async fn refuse_slots(&self, disk: DiskId) -> Result<()> {
+        let slots = self.tables.slots_of(&BTreeSet::from([disk])).await?;
+        if 0 < slots { Err(Error::DiskInUse { disk, slots }) } else { Ok(()) }
     }
 }
 

@@ -65,9 +65,8 @@ impl Cluster {
     async fn set_leaving(&self, node: u64, leaving: bool) -> Result<()> {
         let consensus: Arc<dyn Consensus> = self.consensus.clone();
         documents::change(&consensus, NODES, |nodes: &mut Nodes| {
-            if let Some(record) = nodes.members.get_mut(&node) {
-                record.leaving = leaving;
-            }
+            // The controller may have completed the removal since the caller's check.
+            nodes.members.get_mut(&node).ok_or(Error::NoSuchNode { node })?.leaving = leaving;
             Ok(())
         })
         .await

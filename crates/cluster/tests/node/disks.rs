@@ -71,7 +71,7 @@ async fn full_disks_take_no_new_stripes_until_space_returns() {
 }
 
 /// All slots that wait for a census.
-fn in_flight(topology: &Topology) -> Vec<SlotSeen> {
+pub(crate) fn in_flight(topology: &Topology) -> Vec<SlotSeen> {
     let rows = topology.table().groups();
     let slots = rows.flat_map(|(group, row)| {
         let slots = row.slots.iter().zip(0u8..);

@@ -6,6 +6,7 @@ mod consensus;
 mod disks;
 mod levels;
 mod machines;
+mod removal;
 mod start;
 mod time;
 mod world;

@@ -1,0 +1,62 @@
+//! The removal of a disk, interleaved with other commands.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use cluster::{Cluster, DiskCommand, Error, Topology};
+use env::{Env, RealSpawn, Spawn, Task, Work, Worker};
+use placement::Slot;
+use tokio::sync::mpsc;
+
+use crate::disks::in_flight;
+use crate::world::{World, config, disk_at, slots};
+
+type Job = Box<dyn FnOnce() + Send>;
+
+tokio::task_local! {
+    static DEFERRED: mpsc::UnboundedSender<Job>;
+}
+
+/// Sends the blocking work of a future in the scope of [`DEFERRED`] to the test, which runs it later.
+struct Deferring;
+
+impl Spawn for Deferring {
+    fn task(&self, name: &'static str, future: Pin<Box<dyn Future<Output = ()> + Send>>) -> Task {
+        RealSpawn.task(name, future)
+    }
+
+    fn worker(&self, name: String, work: Work) -> Worker {
+        RealSpawn.worker(name, work)
+    }
+
+    fn blocking(&self, work: Job) {
+        match DEFERRED.try_with(Clone::clone) {
+            Ok(deferred) => deferred.send(work).unwrap(),
+            Err(_) => RealSpawn.blocking(work),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
+    let world = World::new(51);
+    let node = Cluster::open(&Env { spawn: Arc::new(Deferring), ..world.env() }, config(7)).await.unwrap();
+    let disk = disk_at(&node.topology(), 7);
+    let name = disk.to_string();
+    let held = |topology: &Topology| slots(topology, |slot| slot.read_sources().any(|holder| holder == disk));
+    node.command_disk(&name, DiskCommand::Drain).await.unwrap();
+    world.wait_for(&node, |topology| 0 < slots(topology, |slot| matches!(slot, Slot::Moving { .. }))).await;
+    node.settle(&in_flight(&node.topology())).await.unwrap();
+    assert_eq!(held(&node.topology()), 0);
+
+    let (sender, mut deferred) = mpsc::unbounded_channel();
+    let removal = DEFERRED.scope(sender, node.command_disk(&name, DiskCommand::Remove));
+    let (removed, ()) = tokio::join!(removal, async {
+        let scan_of_manifests = deferred.recv().await.unwrap();
+        node.command_disk(&name, DiskCommand::Undrain).await.unwrap();
+        world.wait_for(&node, |topology| 0 < held(topology)).await;
+        scan_of_manifests();
+    });
+    assert!(matches!(removed, Err(Error::DiskInUse { .. })), "{removed:?}");
+    node.close().await.unwrap();
+}
