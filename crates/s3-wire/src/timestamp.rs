@@ -72,7 +72,7 @@ pub fn iso_8601(moment: UnixMillis) -> String {
             number /= 10;
         }
     }
-    String::from_utf8_lossy(&text).into_owned()
+    str::from_utf8(&text).expect("digits and separators are ASCII").to_owned()
 }
 
 /// Writes `moment` for an XML body of a service that knows no parts of seconds.

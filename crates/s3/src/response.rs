@@ -1,5 +1,7 @@
 //! Responses, and the errors among them.
 
+use std::fmt::Write;
+
 use axum::body::Body;
 use http::header::{CONTENT_TYPE, ETAG, LAST_MODIFIED};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
@@ -22,6 +24,9 @@ pub(crate) const DELETE_MARKER: HeaderName = HeaderName::from_static("x-amz-dele
 
 /// The version that a copy has read.
 const COPY_SOURCE_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-copy-source-version-id");
+
+/// The length of the longest computed entity tag: 32 digits, `-10000` and two quotes.
+const QUOTED_ETAG_BYTES: usize = 40;
 
 /// The size of the object that a request has written, for the logs of buckets: an extension of the response.
 #[derive(Clone, Copy, Debug)]
@@ -67,7 +72,10 @@ pub(crate) fn set_etag(headers: &mut HeaderMap, etag: &Etag) {
 
 /// An entity tag as headers and XML bodies write it.
 pub(crate) fn quoted(etag: &Etag) -> String {
-    format!("\"{etag}\"")
+    // `format!` would grow the string three times for each entry of a listing.
+    let mut text = String::with_capacity(QUOTED_ETAG_BYTES);
+    write!(text, "\"{etag}\"").expect("writing to a string cannot fail");
+    text
 }
 
 /// The number of parts of a multipart object, which its entity tag tells.

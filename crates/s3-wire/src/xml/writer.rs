@@ -99,7 +99,7 @@ impl Writer {
     /// references too, and `encoding-type=url` is the way for clients whose parsers refuse them.
     fn escaped(&mut self, text: &str) {
         let mut rest = text;
-        while let Some(at) = rest.find(is_special) {
+        while let Some(at) = rest.bytes().position(|byte| MAY_BEGIN_SPECIAL[usize::from(byte)]) {
             let (plain, special) = rest.split_at(at);
             self.text.push_str(plain);
             let mut characters = special.chars();
@@ -108,6 +108,7 @@ impl Writer {
                 Some('>') => self.text.push_str("&gt;"),
                 Some('&') => self.text.push_str("&amp;"),
                 Some('"') => self.text.push_str("&quot;"),
+                Some(other) if is_writable(other) => self.text.push(other),
                 Some(control) => self.raw(format_args!("&#x{:x};", u32::from(control))),
                 None => {}
             }
@@ -117,13 +118,18 @@ impl Writer {
     }
 }
 
-/// Whether XML gives the character a meaning, or has no way to write it.
-fn is_special(character: char) -> bool {
-    match character {
-        '<' | '>' | '&' | '"' => true,
-        _ => !is_writable(character),
+/// The first UTF-8 bytes of markup and of the characters that XML cannot hold. A listing scans thousands of strings,
+/// and a table lookup is faster than decoding each character.
+const MAY_BEGIN_SPECIAL: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = 0;
+    while byte < table.len() {
+        // `"`, `&`, `<`, `>`, the control characters, and the first byte of U+FFFE and U+FFFF.
+        table[byte] = matches!(byte, 0x22 | 0x26 | 0x3c | 0x3e | 0..0x20 | 0x7f | 0xef);
+        byte += 1;
     }
-}
+    table
+};
 
 /// Whether XML 1.0 can hold the character as it is, apart from markup.
 pub fn is_writable(character: char) -> bool {
@@ -152,6 +158,16 @@ mod tests {
              xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Name>bucket</Name><Contents><Key>a&lt;b&gt;&amp;\
              &quot;c&quot;&#x1;&#xd;'</Key><Size>5</Size></Contents></ListBucketResult>"
         );
+    }
+
+    #[test]
+    fn exactly_markup_and_unwritable_characters_are_escaped() {
+        for character in '\0'..='\u{10100}' {
+            let mut writer = Writer { text: String::new(), open: Vec::new() };
+            writer.escaped(character.encode_utf8(&mut [0; 4]));
+            let is_plain = is_writable(character) && !"<>&\"".contains(character);
+            assert_eq!(writer.finish().chars().eq([character]), is_plain, "{character:?}");
+        }
     }
 
     proptest! {
