@@ -259,6 +259,9 @@ class AllNodes:
     def health(self, kind):
         return stonecrop.health(self.endpoint, kind)
 
+    def metrics(self):
+        return self.cluster.metrics(self.node)
+
     def pids(self):
         return list(self.cluster.refresh().values())
 

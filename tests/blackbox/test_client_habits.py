@@ -46,15 +46,21 @@ def test_a_copy_is_finished_though_its_client_has_gone(server, s3, bucket):
     s3.put_object(Bucket=bucket, Key="source", Body=content, ServerSideEncryption="AES256")
     upload = s3.create_multipart_upload(Bucket=bucket, Key="parts")["UploadId"]
     source = {"x-amz-copy-source": f"/{bucket}/source"}
-    for path in (f"/{bucket}/copy", f"/{bucket}/parts?partNumber=1&uploadId={upload}"):
+
+    def abandon(path, is_done):
         headers = signed(server, "PUT", path, headers=source) | {"Content-Length": "0"}
         head = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
         with socket.create_connection(server.address) as connection:
             connection.sendall(f"PUT {path} HTTP/1.1\r\n{head}\r\n".encode())
+            wait_until(lambda: server.metrics().get("stonecrop_s3_requests_in_progress") or is_done(), what="the start of the copy")
+            # The request counts as in progress before it is authorised.
             time.sleep(0.5)
-    wait_until(lambda: code(s3.head_object, Bucket=bucket, Key="copy") is None, what="the copy")
+        wait_until(is_done, what="the end of the copy")
+
+    abandon(f"/{bucket}/copy", lambda: code(s3.head_object, Bucket=bucket, Key="copy") is None)
     assert s3.get_object(Bucket=bucket, Key="copy")["Body"].read() == content
-    wait_until(lambda: s3.list_parts(Bucket=bucket, Key="parts", UploadId=upload).get("Parts"), what="the part")
+    parts = lambda: s3.list_parts(Bucket=bucket, Key="parts", UploadId=upload).get("Parts")
+    abandon(f"/{bucket}/parts?partNumber=1&uploadId={upload}", parts)
 
 
 def link(server, path, **parameters):

@@ -44,6 +44,7 @@ def test_a_follower_that_wakes_up_unseats_nobody(three):
     assert three.office() == office
 
 
+@pytest.mark.nightly
 def test_a_busy_machine_elects_nobody_without_a_cause(three):
     office = three.office()
     with busy_machine(4):

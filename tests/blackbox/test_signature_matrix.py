@@ -116,10 +116,9 @@ def test_signature_skipped_or_partial_by_identities(target, watch, location):
         body = f"Action={action}&Version={'2010-05-08' if service == 'iam' else '2011-06-15'}&{more}".encode()
         for mode in PAYLOADS:
             asked = forgeries(target, "POST", "/", body, mode, location, service=service)
-            for what, forged in asked.items():
-                # No call is sent in chunks, signed or not.
-                malformed = location.startswith("v2") or "chunks" in mode
-                matrix.check((service, action, mode), {what: ("POST", *forged)}, (400, 403) if malformed else (403,))
+            # No call is sent in chunks, signed or not.
+            allowed = (400, 403) if location.startswith("v2") or "chunks" in mode else (403,)
+            matrix.check((service, action, mode), {what: ("POST", *forged) for what, forged in asked.items()}, allowed)
     assert not matrix.holes, matrix.holes
 
 

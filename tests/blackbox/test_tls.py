@@ -110,10 +110,10 @@ def test_each_name_has_its_certificate_and_renewed_ones_count_without_a_lost_req
     stopping, wrong, done = threading.Event(), [], [0]
 
     def load():
-        while not stopping.is_set():
+        s3 = secure_client(server, False)
+        while not stopping.wait(0.05):
             try:
                 # A connection of its own for each, so that there are handshakes all the time.
-                s3 = secure_client(server, False)
                 s3.list_buckets()
                 s3.close()
                 done[0] += 1

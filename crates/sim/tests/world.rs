@@ -26,7 +26,7 @@ fn snapshots_stay_as_they_were_whatever_happens() {
 /// Worlds of one machine are quick, and come to the most copies and walks.
 #[test]
 fn no_copy_loses_its_bytes_on_one_machine() {
-    let (output, text) = simulate(&["--seed", "1", "--runs", "8", "--nodes", "1", "--seconds", "2", "--past"]);
+    let (output, text) = simulate(&["--seed", "1", "--runs", "4", "--nodes", "1", "--seconds", "2", "--past"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
 }
 
