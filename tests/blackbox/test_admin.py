@@ -59,6 +59,10 @@ def cluster(tmp_path_factory):
         client.create_bucket(Bucket=BUCKET)
         for key, content in OBJECTS.items():
             client.put_object(Bucket=BUCKET, Key=key, Body=content)
+        # `safe-to-stop` fails while voters are being added, slots are being filled or stripes wait for repair.
+        operator = Operator(shared)
+        wait_until(lambda: shared.repair_queue_is_empty() and operator.is_settled(), 40, "all shards in their places")
+        wait_until(lambda: operator.run("safe-to-stop", 2).returncode == 0, 40, "a node to be dispensable")
         yield shared
     finally:
         shared.run("down")
@@ -172,8 +176,14 @@ def test_moves_pause_through_a_restart_and_go_on(cluster, operator):
     operator.order("rebalance", "resume")
     for disk in (1, 2):
         operator.wait_for_state(cluster.directory / f"node4/disk{disk}", "empty")
-    done = operator.ask("rebalance", "status")
-    assert not done["paused"] and done["moves"]["left"] == {"shards": 0, "bytes": 0}
+
+    # Each node reports by its own copy of the placement table, which may lag.
+    def finished():
+        status = operator.ask("rebalance", "status")
+        return status["moves"]["left"] == {"shards": 0, "bytes": 0} and status
+
+    done = wait_until(finished, 30, "no moves left on any node")
+    assert not done["paused"]
     assert sum(node["report"]["moves"]["done"]["shards"] for node in done["nodes"]) > 0
     operator.order("node", "undrain", 4)
     wait_until(lambda: operator.disk_at(cluster.directory / "node4/disk1")["slots"] > 50 and operator.is_settled(), 40, "node 4's share")
@@ -182,6 +192,8 @@ def test_moves_pause_through_a_restart_and_go_on(cluster, operator):
 def test_repair_stops_and_goes_on(cluster, operator):
     operator.order("heal", "stop")
     cluster.run("wipe-disk", 3, 1)
+    # The repair queue also counts as work that is left, and may have entries before the slots are reassigned.
+    wait_until(lambda: operator.ask("heal", "status")["slots_rebuilding"] > 50, 30, "the slots of the emptied disk")
     wait_until(lambda: (operator.ask("info")["heal"]["left"] or {}).get("shards", 0) > 0, 30, "what the emptied disk lacks")
     stopped = operator.ask("heal", "status")
     assert stopped["stopped"] and not stopped["whole"] and stopped["slots_rebuilding"] > 50
@@ -198,7 +210,7 @@ def test_all_nodes_scrub_when_told_to(operator):
 
     def complete():
         disks = operator.ask("scrub", "status")["disks"]
-        return disks and all(disk["under_way"] is None and disk["last"][1]["bytes"] > 0 for disk in disks)
+        return disks and all(disk["under_way"] is None and disk["last"] and disk["last"][1]["bytes"] > 0 for disk in disks)
 
     wait_until(complete, 30, "a pass over all disks")
     assert all(disk["last"][1]["findings"] == 0 for disk in operator.ask("scrub", "status")["disks"])
@@ -207,9 +219,10 @@ def test_all_nodes_scrub_when_told_to(operator):
 def test_a_node_may_stop_only_while_the_others_suffice(cluster, operator):
     wait_until(lambda: operator.run("safe-to-stop", 4).returncode == 0, 20, "a node to be dispensable")
     cluster.run("kill", 5)
-    wait_until(lambda: operator.run("safe-to-stop", 4).returncode == 1, 30, "the death to be noticed")
-    assert "node 5 is down since" in operator.order("info")
-    assert "some objects cannot be read" in operator.run("safe-to-stop", 4).stdout
+    # If node 5 was the leader, `safe-to-stop` also fails during the election, for another reason.
+    wait_until(lambda: "node 5 is down since" in operator.run("info").stdout, 30, "the death to be noticed")
+    wait_until(lambda: "some objects cannot be read" in operator.run("safe-to-stop", 4).stdout, 30, "the reason against a stop")
+    assert operator.run("safe-to-stop", 4).returncode == 1
     silent = operator.ask("heal", "status")
     assert not silent["whole"] and [node["node"] for node in silent["nodes"] if node["report"] is None] == [5]
     assert operator.run("disk", "offline", operator.disk_at(cluster.directory / "node4/disk1")["id"]).returncode == REFUSED

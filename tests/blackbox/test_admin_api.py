@@ -6,7 +6,7 @@ import os
 import pytest
 
 from forgery import HTTP, SIGNERS, request
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin
+from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, wait_until
 
 QUESTIONS = {
     "cluster": "info", "table": "table", "upgrade": "upgrade", "heal": "heal", "rebalance": "rebalance", "scrub": "scrub",
@@ -86,10 +86,15 @@ def test_answers_have_the_members_that_the_document_says(own):
 
 
 def test_routes_of_release_0_1_answer_the_same(own):
-    for path, old in QUESTIONS.items():
-        answers = [ask(own, "GET", route) for route in (f"/admin/v2/{path}", f"/admin/v1/{old}")]
+    def ask_both(path, old):
+        """Both responses, or False if the state changed meanwhile, as it does during the first census and scrub."""
+        answers = [ask(own, "GET", route) for route in (f"/admin/v2/{path}", f"/admin/v1/{old}", f"/admin/v2/{path}")]
         # Others write to the file system meanwhile.
         [answer.pop("capacity", None) for _, answer in answers]
+        return answers[0] == answers[2] and answers[:2]
+
+    for path, old in QUESTIONS.items():
+        answers = wait_until(lambda path=path, old=old: ask_both(path, old), what=f"a steady state of {path}")
         assert answers[0] == answers[1] and answers[0][0] == 200, path
     directory = os.fsencode(own.root / "by-path").hex()
     status, added = ask(own, "POST", f"/admin/v1/node/1/add-disk/{directory}")

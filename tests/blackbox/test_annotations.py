@@ -15,7 +15,7 @@ from botocore.exceptions import ClientError
 
 from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
 from test_checksums import computed_by_client, every, value_of
-from test_faults import healed
+from test_faults import replaced
 from test_lifecycle import DAY, configure, fast, fast_bucket, rule, s3_fast  # noqa: F401
 from test_objects import code_of, status_of
 
@@ -431,7 +431,7 @@ def test_they_survive_a_kill_and_lost_disks_and_leave_nothing(make_server):
     check()
     for index in (1, 4):
         server.blank_disk(index)
-    wait_until(lambda: healed(server) and all((server.disks[index] / "extents").exists() for index in (1, 4)), what="repair")
+    wait_until(lambda: replaced(server, (1, 4)), what="repair")
     check()
     server.stop()
     report = json.loads(server.fsck("--json").stdout)

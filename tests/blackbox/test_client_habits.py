@@ -47,13 +47,18 @@ def test_a_copy_is_finished_though_its_client_has_gone(server, s3, bucket):
     upload = s3.create_multipart_upload(Bucket=bucket, Key="parts")["UploadId"]
     source = {"x-amz-copy-source": f"/{bucket}/source"}
 
+    def is_copying():
+        # A request counts as in progress before it is authorised. It uses body memory only afterwards.
+        metrics = server.metrics()
+        return metrics.get("stonecrop_s3_requests_in_progress") and metrics.get("stonecrop_body_memory_used_bytes")
+
     def abandon(path, is_done):
         headers = signed(server, "PUT", path, headers=source) | {"Content-Length": "0"}
         head = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
         with socket.create_connection(server.address) as connection:
             connection.sendall(f"PUT {path} HTTP/1.1\r\n{head}\r\n".encode())
-            wait_until(lambda: server.metrics().get("stonecrop_s3_requests_in_progress") or is_done(), what="the start of the copy")
-            # The request counts as in progress before it is authorised.
+            wait_until(lambda: is_copying() or is_done(), what="the start of the copy")
+            # The gauges may still count the previous request.
             time.sleep(0.5)
         wait_until(is_done, what="the end of the copy")
 

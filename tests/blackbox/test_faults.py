@@ -8,7 +8,7 @@ import random
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import PATIENCE, body, flip_extent_bytes, wait_until
+from stonecrop import PATIENCE, admin, body, flip_extent_bytes, wait_until
 
 SIZES = [0, 5000, 16_385, 100_000, 1_500_000, 6_000_000]
 HEALED_WHEN_ZERO = (
@@ -57,6 +57,16 @@ def healed(server):
     return is_whole and metrics["stonecrop_disks_in_service"] == len(server.disks)
 
 
+def replaced(server, indices):
+    """Whether the empty directories with these indices have become disks and have all their shards."""
+    if not all((server.disks[index] / "extents").exists() for index in indices):
+        return False
+    # A new disk is in service before it is assigned slots. Until then the gauges show no missing shard.
+    info = admin(server.admin_port, "info", "--json")
+    disks = json.loads(info.stdout)["disks"] if info.returncode == 0 else []
+    return sum(disk["state"] == "in" and disk["slots"] > 0 for disk in disks) == len(server.disks) and healed(server)
+
+
 def whole(server):
     report = server.fsck("--json")
     result = json.loads(report.stdout)
@@ -97,7 +107,7 @@ def test_directories_that_return_empty_while_running_are_repaired(make_server):
     check(server, count)
     for index in (1, 4):
         server.blank_disk(index)
-    wait_until(lambda: healed(server) and all((server.disks[index] / "extents").exists() for index in (1, 4)), what="repair")
+    wait_until(lambda: replaced(server, (1, 4)), what="repair")
     check(server, count)
     server.stop()
     whole(server)

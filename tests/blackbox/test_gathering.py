@@ -24,12 +24,16 @@ def machines(tmp_path):
         server.kill()
 
 
-def nodes(server):
-    """The nodes of the server's cluster by address."""
+def members(server):
+    """The nodes of the server's cluster, as `admin info` lists them."""
     command = [binary(), "admin", "--endpoint", f"http://127.0.0.1:{server.admin_port}", "info", "--json"]
     environment = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
-    told = json.loads(subprocess.run(command, env=environment, capture_output=True, check=True).stdout)
-    return {node["address"]: node["id"] for node in told["nodes"]}
+    return json.loads(subprocess.run(command, env=environment, capture_output=True, check=True).stdout)["nodes"]
+
+
+def nodes(server):
+    """The nodes of the server's cluster by address."""
+    return {node["address"]: node["id"] for node in members(server)}
 
 
 def exchange(servers):
@@ -58,6 +62,8 @@ def test_nobody_begins_alone_and_a_wiped_first_machine_joins(machines):
     exchange(machines)
     before = nodes(second)
     assert len(before) == 3
+    # Until the others are promoted, only the first node votes, and the cluster does not survive its loss.
+    wait_until(lambda: all(node["votes"] for node in members(second)), 60, "three voters")
 
     # The same command once more makes members of nobody twice.
     third.restart()

@@ -2,6 +2,7 @@
 
 import json
 import os
+import statistics
 import subprocess
 import urllib.request
 
@@ -567,12 +568,12 @@ def test_a_request_asks_the_cluster_once_how_far_it_is(identities, root, bucket)
         "PutObject": lambda: user.put_object(Bucket=bucket, Key="other", Body=b"content"),
         "CopyObject": lambda: user.copy_object(Bucket=bucket, Key="copy", CopySource={"Bucket": bucket, "Key": "key"}),
     }
-    requests = 50
-    readings = {}
+    readings = {operation: [] for operation in calls}
+    total = identities.metrics()["stonecrop_metadata_reads_total"]
     for operation, call in calls.items():
-        before = identities.metrics()["stonecrop_metadata_reads_total"]
-        for _ in range(requests):
+        for _ in range(15):
             call()
-        readings[operation] = (identities.metrics()["stonecrop_metadata_reads_total"] - before) / requests
-    # What the server does on its own now and then reads too.
-    assert all(1 <= each < 1.5 for each in readings.values()), readings
+            before, total = total, identities.metrics()["stonecrop_metadata_reads_total"]
+            readings[operation].append(total - before)
+    # Background work adds about two reads per second, so a mean would depend on the speed of the requests.
+    assert all(statistics.mode(each) == min(each) == 1 for each in readings.values()), readings
