@@ -43,6 +43,7 @@ def test_two_of_three_voters_are_lost_for_good(cluster):
     s3.create_bucket(Bucket=BUCKET)
     for number in range(12):
         s3.put_object(Bucket=BUCKET, Key=f"key-{number}", Body=body(SIZES[number % len(SIZES)], number))
+    cluster.wait_until_whole(polls=2)
     wait_until(lambda: sum(node["votes"] for node in cluster.overview()["nodes"]) == 3, what="three voters")
     voters = [node["id"] for node in cluster.overview()["nodes"] if node["votes"]]
     lost = [node for node in voters if node != 1][:2]

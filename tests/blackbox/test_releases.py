@@ -30,7 +30,6 @@ def test_releases_are_kept():
     assert {archive.parent.name for archive in SITE_ARCHIVES} >= {"0.6"}
 
 
-@pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "archive",
     [pytest.param(archive, marks=() if archive in DEFAULT_ARCHIVES else pytest.mark.nightly) for archive in ARCHIVES],
@@ -54,6 +53,7 @@ def test_a_store_of_an_earlier_release_opens_whole(archive, tmp_path):
                 check_last(node, manifest)
             wait_until(lambda: nothing_ends(store.nodes[0], manifest), 60, "the end of what lifecycle rules end")
             written = write(store.nodes[0], manifest)
+            wait_until(store.nodes[0].repair_queue_is_empty, what="all shards")
             store.stop()
             store.start()
             for node in store.nodes:

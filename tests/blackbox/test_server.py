@@ -32,6 +32,7 @@ def test_any_number_of_disks_works(make_server, disks):
     content = body(3_000_000)
     s3.put_object(Bucket="any", Key="k", Body=content)
     assert s3.get_object(Bucket="any", Key="k")["Body"].read() == content
+    wait_until(server.repair_queue_is_empty, what="all shards")
     server.stop()
     report = server.fsck("--json")
     assert report.returncode == 0, report.stderr

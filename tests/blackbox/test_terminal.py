@@ -154,8 +154,17 @@ def test_orders_are_waited_for(make_server):
         client.put_object(Bucket="kept", Key=str(number), Body=body(200_000, seed=number))
     disks = lambda: {disk["path"]: disk for disk in json.loads(admin(server.admin_port, "info", "--json").stdout)["disks"]}
     first = disks()[str(server.disks[0])]["id"]
-    done = admin(server.admin_port, "disk", "drain", first, "--wait")
-    assert done.returncode == 0 and b"left" in done.stderr, done
+    # A drain that completes before the first poll prints no progress. The pause prevents that.
+    admin(server.admin_port, "rebalance", "pause").check_returncode()
+    keys = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "STONECROP_ADMIN_URL": url(server)}
+    command = [binary(), "admin", "disk", "drain", first, "--wait"]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, env=environment(**keys), text=True) as drain:
+        try:
+            assert "left" in drain.stderr.readline()
+            admin(server.admin_port, "rebalance", "resume").check_returncode()
+            assert drain.wait(60 * PATIENCE) == 0, drain.stderr.read()
+        finally:
+            drain.kill()
     assert disks()[str(server.disks[0])]["state"] == "empty"
     assert admin(server.admin_port, "disk", "undrain", first, "--wait").returncode == 0
     assert disks()[str(server.disks[0])]["slots"] > 0
@@ -225,6 +234,7 @@ def test_a_check_names_the_disks_that_it_was_not_given(make_server, tmp_path):
     client.create_bucket(Bucket="kept")
     for number in range(5):
         client.put_object(Bucket="kept", Key=str(number), Body=body(100_000, seed=number))
+    wait_until(server.repair_queue_is_empty, what="all shards")
     server.stop()
     away = tmp_path / "away"
     away.mkdir()

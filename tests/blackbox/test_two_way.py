@@ -1,6 +1,7 @@
 """Two servers that both take writes to a bucket: typed as commands, and looked at through boto3 on both sides."""
 
 import datetime
+import itertools
 import json
 import random
 
@@ -43,8 +44,9 @@ def test_all_that_a_version_has_travels_both_ways_and_no_body_comes_back(here, t
     ours = here.bucket({"own": body(3 * MIB)}, is_versioned=True)
     default = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
     here.s3.put_bucket_encryption(Bucket=ours, ServerSideEncryptionConfiguration={"Rules": [default]})
-    pair(here, ours, "--to", "theirs")
-    assert f"{ours} <-> tokyo/theirs: the same, proven" in here.run("replicate", "status", ours)
+    here.run("replicate", ours, "tokyo", "--two-way", "--to", "theirs")
+    # Each status request adds to the count of the link. The command polls less often than `Side.wait`.
+    assert f"{ours} <-> tokyo/theirs: the same, proven" in here.run("replicate", "status", ours, "--wait", "3m")
     assert "by another site" in there.run("replicate", "status", "theirs", code=1)
     assert digest(here.run, ours) == digest(there.run, "theirs") == here.status(ours)["last"]["digest"]
     assert link.count < here.status(ours)["last"]["bytes"] + MIB
@@ -108,7 +110,8 @@ def test_without_versions_the_newer_write_stays_and_the_other_is_listed_and_kept
 @pytest.mark.parametrize("seed", SEEDS)
 def test_both_sides_end_the_same_after_random_changes_cuts_and_kills(here, there, link, seed):
     dice, buckets = random.Random(seed), [pair(here, here.bucket(is_versioned=True)), pair(here, here.bucket(), ANY_WINS)]
-    histories = [RandomChanges(side.s3, bucket, f"{seed}/{bucket}/{name}") for bucket in buckets for name, side in enumerate([here, there])]
+    # The seeds omit the bucket names, which depend on the tests that this worker ran before.
+    histories = [RandomChanges(side.s3, bucket, f"{seed}/{number}") for number, (bucket, side) in enumerate(itertools.product(buckets, [here, there]))]
     for _ in range(3):
         for history in histories * dice.randint(3, 8):
             history.step()
