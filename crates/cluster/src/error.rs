@@ -208,6 +208,12 @@ pub enum Error {
         /// Slots that name it.
         slots: usize,
     },
+    /// Check the state of the disk, and repeat the command if it still applies.
+    #[error("another command changed the state of disk {disk} during the checks: see `admin info`, and try again")]
+    DiskChanged {
+        /// The disk.
+        disk: placement::DiskId,
+    },
     /// Wait.
     #[error("{shards} shards still lie on disk {disk} in place of others: they are being moved, try again in a minute")]
     SubstitutesLeft {

@@ -50,7 +50,8 @@ impl Cluster {
     /// # Errors
     ///
     /// [`Error::NoSuchDisk`]; [`Error::TooFewLeft`], [`Error::NoRoom`], [`Error::Shortfall`], [`Error::DiskInUse`],
-    /// [`Error::SubstitutesLeft`], [`Error::LastDisk`] for what would lose data; [`Error::Meta`].
+    /// [`Error::SubstitutesLeft`], [`Error::LastDisk`] for what would lose data; [`Error::DiskChanged`];
+    /// [`Error::Meta`].
     pub async fn command_disk(&self, disk: &str, command: DiskCommand) -> Result<String> {
         let view = self.consensus.read().await?.view;
         let fleet = Fleet::read(view.as_ref())?;
@@ -69,11 +70,12 @@ impl Cluster {
             DiskCommand::Remove => self.refuse_removal(&fleet, node, id).await?,
             DiskCommand::Undrain | DiskCommand::Online => {}
         }
+        let checked = fleet.rosters[&node].disks[&id].state.desired();
         let consensus: Arc<dyn Consensus> = self.consensus.clone();
         documents::change(&consensus, &roster_name(node), |roster: &mut Roster| {
-            if let Some(entry) = roster.disks.get_mut(&id) {
-                command.change(entry);
-            }
+            // The second state is this command's own result: a proposal that was taken for lost may have succeeded.
+            let is_as_checked = |entry: &&mut Entry| [checked, checked.after(command)].contains(&entry.state.desired());
+            command.change(roster.disks.get_mut(&id).filter(is_as_checked).ok_or(Error::DiskChanged { disk: id })?);
             Ok(())
         })
         .await?;
@@ -93,7 +95,7 @@ impl Cluster {
         if 0 < shards {
             return Err(Error::SubstitutesLeft { disk, shards });
         }
-        // The scan of all manifests can take minutes. An `undrain` in that time gives the disk slots again.
+        // The scan of all manifests can take minutes. A node whose removal is cancelled meanwhile gets slots again.
         self.refuse_slots(disk).await
     }
 

@@ -61,7 +61,8 @@ impl Breaker {
         true
     }
 
-    /// Returns whether a call has failed since the node's last response. A node that is only slow has failed none.
+    /// Returns whether a call has failed since the node's last response. A slow response is no failure; a connection
+    /// that times out is one.
     pub(crate) fn has_failure(&self) -> bool {
         0 < self.failures
     }

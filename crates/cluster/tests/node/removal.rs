@@ -54,9 +54,10 @@ async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
     let (removed, ()) = tokio::join!(removal, async {
         let scan_of_manifests = deferred.recv().await.unwrap();
         node.command_disk(&name, DiskCommand::Undrain).await.unwrap();
-        world.wait_for(&node, |topology| 0 < held(topology)).await;
         scan_of_manifests();
     });
-    assert!(matches!(removed, Err(Error::DiskInUse { .. })), "{removed:?}");
+    // The controller may or may not have given the disk slots again.
+    assert!(matches!(removed, Err(Error::DiskChanged { .. } | Error::DiskInUse { .. })), "{removed:?}");
+    world.wait_for(&node, |topology| 0 < held(topology)).await;
     node.close().await.unwrap();
 }
