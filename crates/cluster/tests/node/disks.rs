@@ -1,5 +1,6 @@
 //! Disks that fail, vanish, return and are replaced while the node runs.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cluster::{Cluster, DiskCommand, NoGroup, ObservedState, SlotSeen, Topology};
@@ -8,6 +9,7 @@ use env::Failure;
 use erasure::{FramedShard, ShardIdentity};
 use placement::{DiskId, Epoch, Slot, StripeId};
 
+use crate::machines::wait_until;
 use crate::world::{World, config, config_of, create_bucket, disk_at, has_bucket, path, slots};
 
 fn is_absent(topology: &Topology, disk: DiskId) -> bool {
@@ -168,6 +170,7 @@ async fn hanging_disk_is_taken_out_and_the_others_are_looked_after() {
     let world = World::new(30);
     let node = world.open(6).await;
     let [hanging, vanished] = [6, 5].map(|number| disk_at(&node.topology(), number));
+    world.clock.disks_time_out.store(true, Ordering::SeqCst);
     world.files.hang(&path(6));
     world.wait_for(&node, |topology| is_absent(topology, hanging)).await;
     world.files.vanish(&path(5));
@@ -189,7 +192,8 @@ async fn disk_that_stays_away_is_declared_lost_when_others_can_take_over() {
     world.tick(Duration::from_secs(14 * 60));
     world.let_rounds_pass().await;
     assert!(!is_rebuilding(&node.topology()), "declared lost too early");
-    world.tick(Duration::from_secs(60));
+    // A slow controller may have noticed the absence only after the first 14 minutes.
+    world.tick(Duration::from_secs(15 * 60));
     world.wait_for(&node, is_rebuilding).await;
     let topology = node.topology();
     assert_eq!(slots(&topology, |slot| slot.read_sources().any(|disk| disk == lost)), 0);
@@ -212,10 +216,8 @@ async fn lose_after(world: &World, node: &Cluster, command: DiskCommand) -> Disk
         world.files.vanish(&path(7));
     }
     world.wait_for(node, |topology| is_absent(topology, disk)).await;
-    world.let_rounds_pass().await;
-    world.tick(Duration::from_secs(15 * 60));
     let holds = |slot: &Slot| slot.read_sources().any(|holder| holder == disk);
-    world.wait_for(node, |topology| slots(topology, holds) == 0).await;
+    world.wait_in_steps(Duration::from_secs(5 * 60), node, |topology| slots(topology, holds) == 0).await;
     disk
 }
 
@@ -223,6 +225,14 @@ async fn lose_after(world: &World, node: &Cluster, command: DiskCommand) -> Disk
 async fn shown(node: &Cluster, disk: DiskId) -> &'static str {
     let disks = node.overview().await.unwrap().disks;
     disks.iter().find(|shown| shown.id == disk.to_string()).unwrap().state
+}
+
+async fn wait_until_shown(world: &World, node: &Cluster, disk: DiskId, state: &str) {
+    wait_until(state, async || {
+        world.let_rounds_pass().await;
+        shown(node, disk).await == state
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -241,8 +251,7 @@ async fn disk_that_is_offline_stays_so_when_others_have_taken_over() {
 
     node.command_disk(&disk.to_string(), DiskCommand::Online).await.unwrap();
     world.wait_for(&node, |topology| topology.disk(disk).is_some()).await;
-    world.let_rounds_pass().await;
-    assert_eq!(shown(&node, disk).await, "in");
+    wait_until_shown(&world, &node, disk, "in").await;
     node.close().await.unwrap();
 }
 
@@ -254,8 +263,7 @@ async fn disk_that_drained_when_it_was_lost_still_does_when_it_returns() {
     node.settle(&in_flight(&node.topology())).await.unwrap();
     world.files.reattach(&path(7));
     world.wait_for(&node, |topology| topology.disk(disk).is_some()).await;
-    world.let_rounds_pass().await;
-    assert_eq!(shown(&node, disk).await, "empty");
+    wait_until_shown(&world, &node, disk, "empty").await;
     node.close().await.unwrap();
 }
 

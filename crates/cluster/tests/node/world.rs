@@ -4,7 +4,7 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Topology};
@@ -20,9 +20,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 const PROBE: Duration = Duration::from_secs(2);
 
-/// How long the node waits for the answer of a disk, and how long that is here: a disk that works answers much sooner.
+/// How long the node waits for the answer of a disk. Here that time passes only while the test lets a disk hang.
 const ANSWER: Duration = Duration::from_secs(30);
-const ANSWER_HERE: Duration = Duration::from_secs(1);
+const ANSWER_HERE: Duration = Duration::from_secs(2);
 
 /// Pauses from here on end when the test says that a season has passed.
 const SEASON: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -32,6 +32,7 @@ pub(crate) struct TickingClock {
     millis: AtomicU64,
     ticks: Arc<Semaphore>,
     seasons: Arc<Semaphore>,
+    pub(crate) disks_time_out: AtomicBool,
 }
 
 impl Clock for TickingClock {
@@ -45,13 +46,16 @@ impl Clock for TickingClock {
 
     fn sleep(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
         let (ticks, seasons) = (self.ticks.clone(), self.seasons.clone());
+        let disks_time_out = self.disks_time_out.load(Ordering::SeqCst);
         Box::pin(async move {
             match span {
                 span if SEASON <= span => {
                     seasons.acquire_owned().await.expect("the semaphore is never closed").forget()
                 }
                 PROBE => ticks.acquire_owned().await.expect("the semaphore is never closed").forget(),
-                ANSWER => assert!(tokio::time::timeout(ANSWER_HERE, std::future::pending::<()>()).await.is_err()),
+                ANSWER if disks_time_out => {
+                    assert!(tokio::time::timeout(ANSWER_HERE, std::future::pending::<()>()).await.is_err())
+                }
                 // A deadline that never passes.
                 _ => std::future::pending().await,
             }
@@ -72,7 +76,12 @@ impl World {
         files.create_directories(Path::new("/srv")).expect("the file system is empty");
         files.sync_directory(Path::new("/")).expect("nothing fails yet");
         let semaphore = || Arc::new(Semaphore::new(0));
-        let clock = TickingClock { millis: AtomicU64::new(0), ticks: semaphore(), seasons: semaphore() };
+        let clock = TickingClock {
+            millis: AtomicU64::new(0),
+            ticks: semaphore(),
+            seasons: semaphore(),
+            disks_time_out: AtomicBool::new(false),
+        };
         let clock = Arc::new(clock);
         Self { files, clock, seed }
     }
@@ -121,9 +130,14 @@ impl World {
 
     /// Ticks until the topology is as wished.
     pub(crate) async fn wait_for(&self, cluster: &Cluster, wish: impl Fn(&Topology) -> bool) {
+        self.wait_in_steps(PROBE, cluster, wish).await;
+    }
+
+    /// As [`World::wait_for`], with `step` between the ticks.
+    pub(crate) async fn wait_in_steps(&self, step: Duration, cluster: &Cluster, wish: impl Fn(&Topology) -> bool) {
         let mut topologies = cluster.subscribe();
         for _ in 0..100 {
-            self.tick(PROBE);
+            self.tick(step);
             let found = topologies.wait_for(|topology| wish(topology));
             if tokio::time::timeout(Duration::from_millis(300), found).await.is_ok() {
                 return;

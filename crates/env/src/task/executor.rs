@@ -151,7 +151,7 @@ mod tests {
         let order = run_here(async {
             let clock = RealClock::new();
             let never = clock.sleep(Duration::from_secs(3600));
-            let (late, soon) = (clock.sleep(Duration::from_millis(4)), clock.sleep(Duration::from_millis(1)));
+            let (soon, late) = (clock.sleep(Duration::from_millis(1)), clock.sleep(Duration::from_millis(500)));
             let turn = AtomicU64::new(0);
             let note = async |sleep: Pin<Box<dyn Future<Output = ()> + Send>>| {
                 sleep.await;

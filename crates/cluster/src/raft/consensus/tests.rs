@@ -89,7 +89,10 @@ impl Node {
     async fn set(&self, expected: u64, value: u8) {
         let expected = if expected == 0 { DocumentState::Absent } else { DocumentState::Version(expected) };
         let set = SetDocument { name: "document".to_owned(), expected, value: Some(vec![value]) };
-        self.consensus.propose(Command::SetDocument(set)).await.unwrap().unwrap();
+        // The deadline is short. A repeated proposal finds the version that its first attempt has set.
+        let _patience = self.consensus.be_patient();
+        let outcome = self.consensus.propose(Command::SetDocument(set)).await.unwrap();
+        assert!(matches!(outcome, Ok(_) | Err(meta::Refusal::VersionChanged { .. })), "{outcome:?}");
     }
 
     async fn get(&self) -> meta::Result<Vec<u8>> {
@@ -270,8 +273,8 @@ async fn a_start_waits_for_a_majority_that_is_lost_meanwhile() {
     });
     // Set by the first proposal, which was taken for lost, or by a later one.
     assert!(matches!(outcome, Ok(Ok(_) | Err(meta::Refusal::VersionChanged { .. }))), "{outcome:?}");
-    drop(patience);
     assert_eq!(leader.get().await.unwrap(), [2]);
+    drop(patience);
     for node in [leader, follower] {
         node.kill().await;
     }
