@@ -53,15 +53,19 @@ def sweeps(run: Run) -> None:
 
 def upgrade_from(run: Run, release: str, older: str) -> None:
     """Upgrades one node and a cluster from an older release, and rolls the upgrade back."""
-    selection = ["tests/blackbox", "-m", "older_binary"]
-    clients.pytest(run, f"upgrade of one node from {release}", *selection, suffix=f" (from {release})", STONECROP_OLDER_BINARY=older)
+    newer = str(run.target / "release/stonecrop")
+    selection, binaries = ["tests/blackbox", "-m", "older_binary"], {"STONECROP_BINARY": newer, "STONECROP_OLDER_BINARY": older}
+    clients.pytest(run, f"upgrade of one node from {release}", *selection, suffix=f" (from {release})", **binaries)
     for scenario in ("finished", "taken-back"):
-        command = ["scripts/upgrade", older, "--newer", run.environment["STONECROP_BINARY"], "--only", scenario, "--seconds", "5"]
+        command = ["scripts/upgrade", older, "--newer", newer, "--only", scenario, "--seconds", "5"]
         directory = run.work / f"upgrade-{release}-{scenario}"
         run_as_test(run, f"upgrade of a cluster from {release}: {scenario}", *command, STONECROP_CLUSTER_DIR=str(directory))
 
 
 def upgrade(run: Run) -> None:
+    # A deposed leader of 0.6 can send an uncommitted vote, which trips a debug assertion of openraft in a test build.
+    if not run.stage("release build", "cargo", "build", "--release", "--locked", "--quiet").succeeded:
+        return
     if older := os.environ.get("STONECROP_OLDER_BINARY"):
         upgrade_from(run, "$STONECROP_OLDER_BINARY", os.path.abspath(older))
         return

@@ -88,7 +88,7 @@ def full(run: Run, selection: Selection, parts: Collection[str]) -> None:
         step(run, lambda: checks.clippy(run))
     if "clients" in parts:
         step(run, lambda: checks.install_javascript_tools(run))
-    if {"rust", "clients", "upgrade"} & set(parts):
+    if {"rust", "clients"} & set(parts):
         step(run, lambda: suites.extend(rust.build(run, "build", "--workspace", "--tests")))
     if run.report.has_failed:
         return
