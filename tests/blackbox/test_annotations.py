@@ -444,6 +444,7 @@ def test_they_survive_a_kill_and_lost_disks_and_leave_nothing(make_server):
     assert (report["annotations"], report["segments"]) == (0, 0), report
 
 
+@pytest.mark.nightly
 def test_the_aws_cli_knows_them(server, bucket, key, tmp_path):
     environment = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
     environment |= {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "AWS_DEFAULT_REGION": REGION, "AWS_ENDPOINT_URL": server.endpoint}

@@ -385,6 +385,7 @@ def test_hostile_names_stay_text(tab, own, s3, bucket, tmp_path):
     tab.check_hostile()
 
 
+@pytest.mark.nightly
 def test_the_longest_names_leave_pages_small(tab, s3, bucket):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     folder = '"/' * 500

@@ -414,6 +414,7 @@ def test_settings_that_cannot_work_end_the_start(make_server, tmp_path):
     assert 'the key \\"short\\" is not 32 bytes' in server.log() or 'the key "short" is not 32 bytes' in server.log()
 
 
+@pytest.mark.nightly
 def test_the_aws_cli(keyed, s3, bucket, tmp_path):
     content = body(9 * 1024 * 1024)
     (tmp_path / "file").write_bytes(content)

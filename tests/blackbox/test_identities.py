@@ -531,6 +531,7 @@ def test_everything_is_there_after_a_restart_and_a_change_of_the_root_secret(mak
     server.stop()
 
 
+@pytest.mark.nightly
 def test_the_aws_cli_manages_users(root, name, tmp_path):
     environment = {
         **os.environ,

@@ -16,8 +16,9 @@ from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, free_port
 from test_identities import Identity
 
 WEBSITES = "web.localhost"
-# The default tier takes each version of the signature once, and both places. The nightly tier takes all combinations.
+# The default tier takes each version of the signature once for S3, and the usual one elsewhere. The nightly tier takes all combinations.
 LOCATIONS = [pytest.param(name, marks=() if name in ("header", "v2 query", "v4a query") else pytest.mark.nightly) for name in SIGNERS]
+OTHER_LOCATIONS = [pytest.param(name, marks=() if name == "header" else pytest.mark.nightly) for name in SIGNERS]
 
 
 @pytest.fixture(scope="module")
@@ -106,7 +107,7 @@ def test_signature_skipped_or_partial(target, vault, watch, location):
     assert matrix.cells == sum(len(modes_of(body)) for _, _, body in s3_endpoints(bucket, upload)) > 50
 
 
-@pytest.mark.parametrize("location", LOCATIONS)
+@pytest.mark.parametrize("location", OTHER_LOCATIONS)
 def test_signature_skipped_or_partial_by_identities(target, watch, location):
     """MinIO CVE-2020-11012: the calls of IAM and STS, where a signature of version 2 counts for nothing at all."""
     matrix = Matrix(watch)
@@ -122,7 +123,7 @@ def test_signature_skipped_or_partial_by_identities(target, watch, location):
     assert not matrix.holes, matrix.holes
 
 
-@pytest.mark.parametrize("location", LOCATIONS)
+@pytest.mark.parametrize("location", OTHER_LOCATIONS)
 def test_signature_skipped_or_partial_by_administration(target, watch, location):
     """MinIO CVE-2020-11012, RustFS GHSA-566f: administration by whoever knows the name of a key."""
     matrix = Matrix(watch)
@@ -145,7 +146,7 @@ def test_signature_skipped_or_partial_by_administration(target, watch, location)
         assert HTTP.request("POST", url.replace(path, other), headers=headers).status == 403, path
 
 
-@pytest.mark.parametrize("location", LOCATIONS)
+@pytest.mark.parametrize("location", OTHER_LOCATIONS)
 def test_signature_skipped_or_partial_by_websites(target, vault, watch, location):
     """A website shows what everybody may read, however the request is signed, and changes nothing."""
     matrix = Matrix(watch)

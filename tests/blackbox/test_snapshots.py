@@ -165,6 +165,7 @@ def test_who_may_write_cannot_delete_the_past(own, client, bucket):
     keeper.delete_bucket(Bucket=past)
 
 
+@pytest.mark.nightly
 def test_the_aws_cli_takes_looks_copies_and_deletes(own, client, bucket, tmp_path):
     environment = os.environ | {
         "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "AWS_DEFAULT_REGION": REGION,

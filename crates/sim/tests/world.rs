@@ -39,12 +39,12 @@ fn check_same_trace(seed: &str, nodes: &str) {
 
 #[test]
 fn a_seed_gives_the_same_trace_in_two_processes() {
-    check_same_trace("1", "1");
     check_same_trace("2", "3");
 }
 
 #[test]
-fn nightly_a_seed_gives_the_same_trace_with_four_nodes() {
+fn nightly_a_seed_gives_the_same_trace_with_one_node_and_with_four() {
+    check_same_trace("1", "1");
     check_same_trace("3", "4");
 }
 

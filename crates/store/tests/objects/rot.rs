@@ -179,7 +179,7 @@ fn first_case() -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rot_anywhere_on_two_disks_is_repaired_completely() {
+async fn nightly_rot_anywhere_on_two_disks_is_repaired_completely() {
     for seed in first_case()..first_case() + case_count() {
         let dice = Dice(SeededEntropy::new(seed));
         let mut node = Node::start(6, "4+2").await;

@@ -87,7 +87,7 @@ async fn one_node_may_go_and_says_so_and_the_next_one_is_needed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_rack_may_go_and_no_node_after_it() {
+async fn nightly_one_rack_may_go_and_no_node_after_it() {
     let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("4+2", Node::config()) };
     let settings = Settings { nodes_per_rack: Some(2), ..settings };
     let mut world = World::start(settings, 6, 2).await;
