@@ -14,7 +14,7 @@ use crate::world::{World, config, disk_at, slots};
 type Job = Box<dyn FnOnce() + Send>;
 
 tokio::task_local! {
-    static DEFERRED: mpsc::UnboundedSender<Job>;
+    static DEFERRED: mpsc::Sender<Job>;
 }
 
 /// Sends the blocking work of a future in the scope of [`DEFERRED`] to the test, which runs it later.
@@ -31,7 +31,7 @@ impl Spawn for Deferring {
 
     fn blocking(&self, work: Job) {
         match DEFERRED.try_with(Clone::clone) {
-            Ok(deferred) => deferred.send(work).unwrap(),
+            Ok(deferred) => deferred.try_send(work).unwrap(),
             Err(_) => RealSpawn.blocking(work),
         }
     }
@@ -49,7 +49,7 @@ async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
     node.settle(&in_flight(&node.topology())).await.unwrap();
     assert_eq!(held(&node.topology()), 0);
 
-    let (sender, mut deferred) = mpsc::unbounded_channel();
+    let (sender, mut deferred) = mpsc::channel(1);
     let removal = DEFERRED.scope(sender, node.command_disk(&name, DiskCommand::Remove));
     let (removed, ()) = tokio::join!(removal, async {
         let scan_of_manifests = deferred.recv().await.unwrap();
