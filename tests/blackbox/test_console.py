@@ -220,6 +220,7 @@ def test_the_rules_of_a_bucket(tab, s3, bucket):
     pytest.raises(ClientError, s3.head_bucket, Bucket=bucket)
 
 
+@pytest.mark.nightly
 def test_the_policy_editor_says_what_a_draft_allows_and_to_whom(tab, own, s3, bucket):
     s3.put_object(Bucket=bucket, Key="key", Body=b"open")
     tab.go("access", bucket=bucket)

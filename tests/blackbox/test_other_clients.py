@@ -74,6 +74,7 @@ def need(program, version=""):
         pytest.skip(f"{program} is {told.strip()}, not {version}" if path else f"{program} is not installed")
 
 
+@pytest.mark.nightly
 def test_aws_cli_2_syncs_folders_and_makes_links(shell, bucket, tree, tmp_path):
     # Version 1 comes first in the path. Debian's version 2 does not know AWS_ENDPOINT_URL yet.
     need("/usr/bin/aws", r"aws-cli/2\.")

@@ -95,6 +95,7 @@ def test_a_claim_names_the_policies(with_provider, open_tab):
     eve.audit("login-oidc")
 
 
+@pytest.mark.nightly
 def test_a_token_counts_only_unchanged_and_for_its_client(with_provider, open_tab):
     server, tab, verifier = with_provider, open_tab(with_provider), "v" * 43
     asked = {"client_id": "public", "redirect_uri": server.callback}

@@ -36,7 +36,7 @@ async fn assert_all_readable(node: &Node, objects: &[(String, Vec<u8>)], what: &
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_pair_of_disks_may_be_lost_and_is_rebuilt() {
+async fn nightly_every_pair_of_disks_may_be_lost_and_is_rebuilt() {
     for first in 0..6 {
         for second in first + 1..6 {
             let pair = [first, second];
