@@ -25,7 +25,7 @@ pub(crate) const DELETE_MARKER: HeaderName = HeaderName::from_static("x-amz-dele
 /// The version that a copy has read.
 const COPY_SOURCE_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-copy-source-version-id");
 
-/// The length of the longest computed entity tag: 32 digits, `-10000` and two quotes.
+/// A quoted multipart ETag has at most 40 bytes: 32 digits, `-10000` and two quotes.
 const QUOTED_ETAG_BYTES: usize = 40;
 
 /// The size of the object that a request has written, for the logs of buckets: an extension of the response.
