@@ -230,6 +230,7 @@ def test_a_node_may_stop_only_while_the_others_suffice(cluster, operator):
     wait_until(lambda: operator.run("safe-to-stop", 4).returncode == 0, 30, "the node that is back")
 
 
+@pytest.mark.nightly
 def test_a_node_of_five_leaves_for_good_and_too_many_may_not(cluster, operator):
     operator.order("node", "remove", 5)
     wait_until(lambda: len(operator.ask("info")["nodes"]) == 4, 60, "the node's leave")

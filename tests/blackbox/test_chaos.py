@@ -11,7 +11,7 @@ from scenarios import NEED_NAMESPACES
 pytestmark = pytest.mark.exclusive
 
 PHASE_SECONDS = 2
-CHOSEN = ["kill-leader", "power-off", *(pytest.param(name, marks=pytest.mark.nightly) for name in ("wipe-disk", "isolate-leader"))]
+CHOSEN = ["kill-leader", *(pytest.param(name, marks=pytest.mark.nightly) for name in ("power-off", "wipe-disk", "isolate-leader"))]
 
 
 @pytest.mark.timeout(600)

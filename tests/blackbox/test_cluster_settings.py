@@ -127,6 +127,7 @@ def test_a_lock_holds_on_every_node(cluster):
         assert client.get_object(**one)["Body"].read() == b"kept"
 
 
+@pytest.mark.nightly
 def test_rules_go_on_when_the_leader_dies(cluster, bucket):
     s3 = cluster.client(1)
     rule = {"ID": "short", "Status": "Enabled", "Filter": {"Prefix": "short/"}, "Expiration": {"Days": 2}}

@@ -111,6 +111,7 @@ def cluster(tmp_path):
         own.run("down")
 
 
+@pytest.mark.nightly
 def test_the_first_screen_follows_a_cluster_down_to_a_lost_majority(cluster, open_tab):
     tab = open_tab(url=f"http://127.0.0.1:{cluster.admin_ports[1]}").log_in()
     expect(tab.page.locator(".disks a.good")).to_have_count(16)

@@ -79,6 +79,7 @@ def test_nobody_begins_alone_and_a_wiped_first_machine_joins(machines):
     assert after[own] not in before.values()
 
 
+@pytest.mark.nightly
 def test_a_machine_with_another_secret_is_no_company(machines):
     first, second, _ = machines
     for server in (first, second):

@@ -33,6 +33,7 @@ def test_a_dead_leader_is_replaced_within_the_time_that_is_promised(three):
     assert time.monotonic() - killed < REPLACED_SECONDS_MAX
 
 
+@pytest.mark.nightly
 def test_a_follower_that_wakes_up_unseats_nobody(three):
     office = three.office()
     follower = next(node for node in three.nodes if node != office[1])

@@ -61,6 +61,7 @@ def test_all_nodes_move_at_once_and_know_the_address_of_one(nodes):
     serve(running)
 
 
+@pytest.mark.nightly
 def test_a_node_moves_while_the_others_run_and_is_told_nothing(nodes):
     running, run, old = nodes
     for number in (3, 1):

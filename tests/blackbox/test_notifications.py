@@ -257,6 +257,7 @@ def write_until(stop, clients, writer):
             acknowledged.add(put["ETag"].strip('"'))
 
 
+@pytest.mark.nightly
 def test_no_event_is_missing_whatever_is_killed(tmp_path):
     """scripts/chaos-sites does the like for an hour."""
     port, journal, stop = free_port(), tmp_path / "journal", threading.Event()

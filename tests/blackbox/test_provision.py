@@ -243,6 +243,7 @@ def test_a_crash_in_the_middle_is_gone_on_with(make_server, tmp_path):
         server.stop()
 
 
+@pytest.mark.nightly
 def test_nodes_with_the_same_plan_start_together(make_server, tmp_path):
     plan, addresses = write(tmp_path / "plan.yaml", YAML), [f"127.0.0.1:{free_port()}" for _ in range(3)]
     first = make_server(flags=["--node-address", addresses[0], "--init"]).start()

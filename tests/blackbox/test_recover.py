@@ -88,6 +88,7 @@ def all_is_read(cluster, nodes):
     )
 
 
+@pytest.mark.nightly
 def test_a_node_whose_metadata_is_damaged_in_every_copy_takes_it_from_another(tmp_path):
     cluster = Cluster(tmp_path / "nodes", loopback=True)
     try:

@@ -96,7 +96,7 @@ class Rclone(Program):
     WORDS = {"take": "mkdir", "list": "ls", "restore": "sync --checksum", "delete": "rmdir"}
 
 
-@pytest.fixture(params=[Boto, Aws, Rclone, ObjectStore])
+@pytest.fixture(params=[Boto, pytest.param(Aws, marks=pytest.mark.nightly), Rclone, ObjectStore])
 def tool(request):
     if request.param is Rclone:
         need("rclone")
@@ -141,7 +141,7 @@ def test_on_one_node(tool, s3, bucket):
     recover(tool, bucket, lambda: s3)
 
 
-@pytest.mark.parametrize("tool", [Rclone, *(pytest.param(it, marks=pytest.mark.nightly) for it in (Boto, Aws, ObjectStore))], indirect=True)
+@pytest.mark.nightly
 def test_on_four_nodes_whose_leaders_are_killed(tool, cluster):
     bucket, killed = f"recovered-by-{tool.__name__.lower()}", []
     cluster.wait_until_whole(polls=2)

@@ -74,6 +74,7 @@ def test_uploads_that_stop_half_way_leave_the_memory_to_others_and_end_whole(slo
         assert s3.get_object(Bucket="slow", Key=f"slow-{number}")["Body"].read() == content
 
 
+@pytest.mark.nightly
 def test_paused_downloads_go_on_byte_by_byte_where_they_stopped(slow_server):
     s3 = slow_server.client()
     contents = {"plain": body(24 * MIB + 5, 1), "sealed": body(24 * MIB + 5, 2)}
@@ -95,6 +96,7 @@ def test_paused_downloads_go_on_byte_by_byte_where_they_stopped(slow_server):
         download.close()
 
 
+@pytest.mark.nightly
 def test_forms_and_documents_of_slow_clients_hold_up_no_others(slow_server):
     s3 = slow_server.client()
     digest = base64.b64encode(hashlib.md5(DELETE).digest()).decode()

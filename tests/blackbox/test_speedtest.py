@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from stonecrop import admin, free_port, wait_until
 
 
@@ -20,6 +22,7 @@ def test_the_load_rises_and_nothing_stays(make_server):
     assert admin(own.admin_port, "speedtest", "--size=0").returncode == 2
 
 
+@pytest.mark.nightly
 def test_disks_and_links_of_all_nodes_are_measured(make_server):
     addresses = [f"127.0.0.1:{free_port()}" for _ in range(2)]
     flags = ["--join", ",".join(addresses), "--cluster-secret", "a secret of two machines"]
