@@ -253,3 +253,11 @@ def test_delete_objects_reports_each_key(s3, bucket):
     with pytest.raises(ClientError) as error:
         s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": str(number)} for number in range(1001)]})
     assert code_of(error) == "MalformedXML"
+
+
+def test_a_file_name_in_utf_8_is_stored_with_the_object(s3, bucket):
+    disposition = 'attachment; filename="Müller 简历.pdf"'
+    s3.put_object(Bucket=bucket, Key="put", ContentDisposition=disposition)
+    s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/put", MetadataDirective="REPLACE", ContentDisposition=disposition)
+    for key in ("put", "copy"):
+        assert s3.head_object(Bucket=bucket, Key=key)["ContentDisposition"].encode("latin-1").decode() == disposition

@@ -73,19 +73,17 @@ fn parameters(query: &Query) -> Result<[&str; 6]> {
     Ok(values.map(Option::unwrap_or_default))
 }
 
-/// A time that no link may have is refused as an expired link is, which the conformance suite wants; AWS words it the
-/// same but answers 400.
+/// Amazon S3 answers 400 to a validity outside the range. The public s3-tests expect 403.
 fn parse_expires(text: &str) -> Result<Duration> {
     let seconds: i64 = text.parse().map_err(|_| refuse("X-Amz-Expires should be a number"))?;
-    let refuse = |message: &'static str| Err(Error::with_message(ErrorCode::AccessDenied, message));
     if seconds < 0 {
-        return refuse("X-Amz-Expires must be non-negative");
+        return Err(refuse("X-Amz-Expires must be non-negative"));
     }
     if EXPIRES_MAX_SECONDS < seconds {
-        return refuse(
+        return Err(refuse(
             "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than \
              604800 seconds",
-        );
+        ));
     }
     Ok(Duration::from_secs(seconds.unsigned_abs()))
 }

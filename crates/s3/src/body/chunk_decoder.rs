@@ -33,6 +33,8 @@ pub(crate) struct ChunkDecoder {
     /// The unfinished line.
     line: Vec<u8>,
     trailers: Trailers,
+    /// Bytes of line ends that may still follow the complete body.
+    spare_size: u8,
 }
 
 enum State {
@@ -44,6 +46,8 @@ enum State {
     DataEnd { signed: Option<SignedChunk> },
     /// In the lines behind the last chunk.
     Trailers,
+    /// Behind an empty line that precedes the signature of the trailers, as minio-go sends it.
+    TrailerSignature,
     /// Behind everything.
     Complete,
 }
@@ -64,6 +68,7 @@ impl ChunkDecoder {
             remaining_size: decoded_size,
             line: Vec::new(),
             trailers: Vec::new(),
+            spare_size: 2,
         }
     }
 
@@ -101,10 +106,15 @@ impl ChunkDecoder {
                     self.check_chunk(signed)?;
                     self.state = State::Header;
                 }
-                State::Trailers => {
+                State::Trailers | State::TrailerSignature => {
                     if let Some(line) = self.take_line(input)? {
                         self.read_trailer(&line)?;
                     }
+                }
+                // minio-go ends unsigned trailers with two empty lines.
+                State::Complete if self.trailers_allowed && self.spare_size > 0 && b"\r\n".contains(&input[0]) => {
+                    self.spare_size -= 1;
+                    input.advance(1);
                 }
                 State::Complete => return Err(BodyError::Malformed("bytes follow the last chunk")),
             }
@@ -114,6 +124,9 @@ impl ChunkDecoder {
 
     /// Checks that the body was complete, and returns its trailers without their signature.
     pub(crate) fn finish(&mut self) -> Result<Trailers, BodyError> {
+        if matches!(self.state, State::TrailerSignature) {
+            return Err(BodyError::ChunkSignature);
+        }
         let complete = matches!(self.state, State::Complete) && self.remaining_size == 0;
         if complete { Ok(std::mem::take(&mut self.trailers)) } else { Err(BodyError::Incomplete) }
     }
@@ -131,7 +144,9 @@ impl ChunkDecoder {
             return Ok(None);
         }
         let mut line = std::mem::take(&mut self.line);
-        if line.pop_if(|last| *last == b'\r').is_none() && !matches!(self.state, State::Trailers) {
+        if line.pop_if(|last| *last == b'\r').is_none()
+            && !matches!(self.state, State::Trailers | State::TrailerSignature)
+        {
             return Err(BodyError::Malformed("a line between chunks does not end in CR LF"));
         }
         String::from_utf8(line).map(Some).map_err(|_| BodyError::Malformed("a line between chunks is not text"))
@@ -167,6 +182,12 @@ impl ChunkDecoder {
 
     fn read_trailer(&mut self, line: &str) -> Result<(), BodyError> {
         if line.is_empty() {
+            let is_signed = self.trailers.iter().any(|(name, _)| name == TRAILER_SIGNATURE);
+            let needs_signature = self.signer.is_some() && self.trailers_allowed && !is_signed;
+            if needs_signature && matches!(self.state, State::Trailers) {
+                self.state = State::TrailerSignature;
+                return Ok(());
+            }
             self.check_trailers()?;
             self.state = State::Complete;
             return Ok(());
@@ -180,6 +201,7 @@ impl ChunkDecoder {
         }
         let trim = |text: &str| text.trim_matches([' ', '\t']).to_owned();
         self.trailers.push((trim(name).to_ascii_lowercase(), trim(value)));
+        self.state = State::Trailers;
         Ok(())
     }
 
@@ -230,6 +252,15 @@ mod tests {
             assert_eq!(decoded, b"hello world");
             assert_eq!(trailers, [("x-amz-checksum-crc32".to_owned(), "DUoRhQ==".to_owned())]);
         }
+    }
+
+    #[test]
+    fn unsigned_trailers_may_end_as_minio_go_ends_them() {
+        let encoded = b"5\r\nhello\r\n0\r\nx-amz-checksum-crc32:NhCmhg==\n\r\n\r\n";
+        for piece in 1..encoded.len() {
+            assert_eq!(decode(unsigned(5), encoded, piece).unwrap().1.len(), 1);
+        }
+        assert!(decode(unsigned(5), &[encoded.as_slice(), b"\r\n"].concat(), 3).is_err());
     }
 
     #[test]

@@ -151,12 +151,16 @@ fn reference(mode: Mode, size: u64, wire: &[u8]) -> Option<(Vec<u8>, Trailers)> 
         }
         rest = rest.strip_prefix(b"\r\n")?;
     }
-    let mut trailers = Trailers::new();
+    let (mut trailers, mut was_empty) = (Trailers::new(), false);
     loop {
         let (line, after) = split(rest, b"\n")?;
         let line = Some(line).filter(|line| line.len() <= LINE_MAX)?;
         rest = after;
-        match line.strip_suffix(b"\r").unwrap_or(line) {
+        let line = line.strip_suffix(b"\r").unwrap_or(line);
+        let is_repeated = std::mem::replace(&mut was_empty, line.is_empty());
+        let is_signed = trailers.iter().any(|(name, _)| name == "x-amz-trailer-signature");
+        match line {
+            b"" if mode == Mode::SignedTrailer && !is_signed && !is_repeated => {}
             b"" => break,
             _ if mode == Mode::Signed || trailers.len() == 8 => return None,
             line => trailers.push(trailer(line)?),
@@ -167,5 +171,6 @@ fn reference(mode: Mode, size: u64, wire: &[u8]) -> Option<(Vec<u8>, Trailers)> 
         let (_, claimed) = trailers.remove(at);
         Some(()).filter(|()| claimed.eq_ignore_ascii_case(&trailer_signature(&previous, &trailers)))?;
     }
-    (rest.is_empty() && content.len() as u64 == size).then_some((content, trailers))
+    let is_spare = mode != Mode::Signed && rest.len() <= 2 && rest.iter().all(|byte| b"\r\n".contains(byte));
+    ((rest.is_empty() || is_spare) && content.len() as u64 == size).then_some((content, trailers))
 }

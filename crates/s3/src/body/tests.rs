@@ -360,5 +360,9 @@ mod documented {
         let (content, trailer) = receive_documented(&head, wire(signatures, trailers)).unwrap();
         assert_eq!(content.len(), 66560);
         assert_eq!(trailer.unwrap().algorithm(), ChecksumAlgorithm::Crc32c);
+        let of_minio_go = trailers.replace("==\n", "==\n\r\n");
+        assert!(receive_documented(&head, wire(signatures, &of_minio_go)).unwrap().1.is_some());
+        assert!(receive_documented(&head, wire(signatures, &of_minio_go.replace("sOO8", "sOO9"))).is_err());
+        assert!(receive_documented(&head, wire(signatures, "x-amz-checksum-crc32c:sOO8/Q==\n")).is_err());
     }
 }

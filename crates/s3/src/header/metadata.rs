@@ -6,7 +6,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use store::Object;
 
 use crate::error::{Error, ErrorCode, Result};
-use crate::header::single;
+use crate::header::{single, single_utf8};
 
 /// Starts the name of every header with user metadata.
 const USER_PREFIX: &str = "x-amz-meta-";
@@ -50,12 +50,12 @@ const STORAGE_CLASSES: [&str; 6] =
 ///
 /// # Errors
 ///
-/// `InvalidArgument` when one is repeated or not ASCII.
+/// `InvalidArgument` when one is repeated or not UTF-8.
 pub(crate) fn standard(headers: &HeaderMap) -> Result<BTreeMap<String, String>> {
     let mut kept = BTreeMap::new();
     redirect_location(headers)?;
     for name in STANDARD {
-        let Some(value) = single(headers, name)? else { continue };
+        let Some(value) = single_utf8(headers, name)? else { continue };
         let value = if name == "content-encoding" { without_aws_chunked(value) } else { value.to_owned() };
         if !value.is_empty() {
             kept.insert(name.to_owned(), value);
@@ -71,7 +71,7 @@ pub(crate) fn standard(headers: &HeaderMap) -> Result<BTreeMap<String, String>> 
 ///
 /// `InvalidRedirectLocation` for what is neither an address nor a path.
 pub(crate) fn redirect_location(headers: &HeaderMap) -> Result<Option<String>> {
-    let Some(value) = single(headers, REDIRECT_LOCATION)? else { return Ok(None) };
+    let Some(value) = single_utf8(headers, REDIRECT_LOCATION)? else { return Ok(None) };
     let is_address = ["http://", "https://", "/"].iter().any(|start| value.starts_with(start));
     if is_address && value.len() <= REDIRECT_LOCATION_SIZE_MAX {
         Ok(Some(value.to_owned()))

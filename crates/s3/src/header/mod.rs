@@ -10,7 +10,7 @@ pub(crate) mod range;
 pub(crate) mod refusal;
 pub(crate) mod tagging;
 
-use http::HeaderMap;
+use http::{HeaderMap, HeaderValue};
 
 use crate::error::{Error, Result};
 
@@ -20,11 +20,25 @@ use crate::error::{Error, Result};
 ///
 /// `InvalidArgument` when it is repeated or holds characters beyond ASCII.
 pub(crate) fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>> {
+    let refused = |_| Error::invalid_argument("A header is not visible ASCII", name, "");
+    only(headers, name)?.map(|value| value.to_str().map(str::trim).map_err(refused)).transpose()
+}
+
+/// As [`single`], for a header that is stored with an object. Applications put file names into those.
+///
+/// # Errors
+///
+/// `InvalidArgument` when it is repeated or not UTF-8.
+pub(crate) fn single_utf8<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>> {
+    let refused = |_| Error::invalid_argument("A header is not UTF-8", name, "");
+    only(headers, name)?.map(|value| str::from_utf8(value.as_bytes().trim_ascii()).map_err(refused)).transpose()
+}
+
+fn only<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a HeaderValue>> {
     let mut values = headers.get_all(name).iter();
     let Some(value) = values.next() else { return Ok(None) };
     if values.next().is_some() {
         return Err(Error::invalid_argument("A header that may occur once is repeated", name, ""));
     }
-    let value = value.to_str().map_err(|_| Error::invalid_argument("A header is not visible ASCII", name, ""))?;
-    Ok(Some(value.trim()))
+    Ok(Some(value))
 }
