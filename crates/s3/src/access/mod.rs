@@ -8,20 +8,18 @@
 mod acceleration;
 mod added_actions;
 mod condition_context;
+mod object_facts;
 mod operator;
 mod relative;
 mod shadow;
 mod snapshot;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bucket_config::Payer;
 use http::HeaderMap;
-use iam::acl::Acl;
-use iam::condition::ConditionKey;
-use iam::{AccessRequest, Action, Allowed, Decision, Resource, ResourcePolicies, evaluate};
-use store::bucket::{Bucket, Hlc};
+use iam::{AccessRequest, Action, Allowed, Decision, Denied, Resource, ResourcePolicies, evaluate};
+use store::bucket::Bucket;
 use store::copy::CopySource;
 use store::get_part::{PartSource, UploadStatus};
 use store::{Object, VersionName};
@@ -35,6 +33,7 @@ use crate::settings::Settings;
 use added_actions::{creation_actions, more_actions};
 use condition_context::ConditionContext;
 pub(crate) use condition_context::header_of;
+use object_facts::ObjectFacts;
 
 /// The bucket that a request is about, as it was when the request came in.
 #[derive(Clone)]
@@ -67,13 +66,6 @@ enum GrantedBy {
     /// An ACL, and nothing else would have.
     AclAlone,
     Other,
-}
-
-/// What decides about an object besides its bucket.
-struct ObjectFacts {
-    /// Its ACL, unless it is the bucket's owner's alone.
-    acl: Option<Acl>,
-    tags: BTreeMap<String, String>,
 }
 
 /// What a request is about, as far as it is there and matters.
@@ -178,6 +170,9 @@ impl Frontend {
         }
         if request.found().snapshot_of.is_some() {
             snapshot::check_unchanged(action)?;
+            if request.target.key().is_some() {
+                self.check_may_see_past(request, request.access())?;
+            }
         }
         Ok(Authorization { may_list, charged })
     }
@@ -220,7 +215,7 @@ impl Frontend {
         let in_progress = source.as_ref().is_some_and(|source| source.status == UploadStatus::InProgress);
         let facts = |PartSource { acl, tags, .. }: PartSource| {
             let acl = acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
-            Ok::<_, Error>(ObjectFacts { acl, tags })
+            Ok::<_, Error>(ObjectFacts::new(acl, tags))
         };
         let object = source.map(facts).transpose()?;
         let resource_context = ResourceContext { access: Some(request.access()), object: object.as_ref() };
@@ -276,6 +271,7 @@ impl Frontend {
         let object = self.facts_if_needed(request, &access, &[action], key, version).await?;
         let resource_context = ResourceContext { access: Some(&access), object: object.as_ref() };
         self.check(request, resource_context, action, &resource_name(bucket, Some(key)))?;
+        self.check_may_see_past(request, &access)?;
         Ok(access.bucket)
     }
 
@@ -303,7 +299,7 @@ impl Frontend {
     /// Whether `request`, which has found `object`, may do `action` to it, too.
     pub(crate) fn permits(&self, request: &Request, object: &Object, action: Action) -> bool {
         let Ok(acl) = object.acl.as_deref().map(bucket_config::acl::of_object).transpose() else { return false };
-        let facts = ObjectFacts { acl, tags: object.tags.clone() };
+        let facts = ObjectFacts::new(acl, object.tags.clone());
         let resource_context = ResourceContext { access: Some(request.access()), object: Some(&facts) };
         self.decide(request, resource_context, action, &resource_name(request.bucket(), request.target.key())).is_ok()
     }
@@ -316,75 +312,6 @@ impl Frontend {
     pub(crate) fn check_object(&self, request: &Request, action: Action, key: &str) -> Result<()> {
         let resource_context = ResourceContext { access: Some(request.access()), object: None };
         self.check(request, resource_context, action, &resource_name(request.bucket(), Some(key)))
-    }
-
-    /// What decides about the object that `request` is about, if that can matter.
-    async fn object_facts(&self, request: &mut Request, action: Action) -> Result<Option<ObjectFacts>> {
-        if matches!(request.operation, Operation::AbortMultipartUpload | Operation::ListParts) {
-            return self.upload_facts(request).await;
-        }
-        if !request.operation.needs_object() {
-            return Ok(None);
-        }
-        let access = request.access();
-        let access = BucketAccess { bucket: access.bucket.clone(), settings: access.settings.clone() };
-        let (key, version) = (request.key().to_owned(), request.version()?);
-        let actions: Vec<Action> = std::iter::once(action).chain(more_actions(request)).collect();
-        self.facts_if_needed(request, &access, &actions, &key, version).await
-    }
-
-    /// What decides about an upload that another account than the bucket's owner asks for: whether it is its own.
-    async fn upload_facts(&self, request: &mut Request) -> Result<Option<ObjectFacts>> {
-        let bucket = request.access().bucket.clone();
-        if request.caller.account.canonical_id() == bucket.owner {
-            return Ok(None);
-        }
-        let acl = match self.store.uploads().list_parts(&bucket, &upload_id(request), 0, 1).await {
-            Ok(page) => page.upload.acl.as_deref().map(bucket_config::acl::of_object).transpose()?,
-            // The operation itself will say that it is not there, to who may ask.
-            Err(store::Error::NoSuchUpload) => None,
-            Err(error) => return Err(error.into()),
-        };
-        Ok(acl.map(|acl| ObjectFacts { acl: Some(acl), tags: BTreeMap::new() }))
-    }
-
-    /// What decides about `actions` on the object `key` of a bucket, if it is there and that can matter.
-    async fn facts_if_needed(
-        &self,
-        request: &mut Request,
-        access: &BucketAccess,
-        actions: &[Action],
-        key: &str,
-        version: Option<VersionName>,
-    ) -> Result<Option<ObjectFacts>> {
-        let BucketAccess { bucket, settings } = access;
-        // Nobody else has ever been let into a bucket that was never configured: its objects are all its owner's.
-        let untouched = bucket.configured == Hlc::ZERO && request.caller.account.canonical_id() == bucket.owner;
-        let by_tags = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
-        let own = request.caller.policies();
-        let tags_count = actions.iter().any(|action| {
-            let by_bucket = settings.policy.as_ref().is_some_and(|document| document.policy().needs(*action, by_tags));
-            by_bucket || own.needs(*action, by_tags)
-        });
-        if !tags_count && (untouched || !settings.ownership().has_acls()) {
-            return Ok(None);
-        }
-        // What a shadow copies has no ACL: only tags are a reason to ask its old store.
-        let bucket = if tags_count { bucket } else { &bucket.without_shadow() };
-        let object = match self.store.head_object(bucket, key, version).await {
-            Ok(object) => object,
-            // The operation itself will say what is wrong with it.
-            Err(
-                store::Error::NoSuchKey
-                | store::Error::KeyDeleted(_)
-                | store::Error::NoSuchVersion(_)
-                | store::Error::IsDeleteMarker(_),
-            ) => return Ok(None),
-            Err(error) => return Err(error.into()),
-        };
-        let acl = object.acl.filter(|_| bucket.snapshot_of.is_none());
-        let acl = acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
-        Ok(Some(ObjectFacts { acl, tags: object.tags }))
     }
 
     /// Refuses what is not permitted, and tells why those who may know.
@@ -427,6 +354,9 @@ impl Frontend {
         resource: &str,
     ) -> Result<GrantedBy, String> {
         let ResourceContext { access, object } = resource_context;
+        if let Some(today) = object.and_then(|object| object.today.as_deref()) {
+            self.decide(request, ResourceContext { access, object: Some(today) }, action, resource)?;
+        }
         let context = ConditionContext {
             request,
             region: &self.config.region,
@@ -451,6 +381,12 @@ impl Frontend {
             object_acl: object.and_then(|object| object.acl.as_ref()),
             ..access.policies()
         });
+        if let Some(action) = in_snapshot.and_then(|_| snapshot::also_deniable(action))
+            && let Decision::Denied(denied @ Denied::Explicitly { .. }) =
+                evaluate(&AccessRequest { action, ..asked }, &request.caller.policies(), policies.as_ref())
+        {
+            return Err(denied.explain(action));
+        }
         match evaluate(&asked, &request.caller.policies(), policies.as_ref()) {
             Decision::Allowed(Allowed::Acl) => Ok(GrantedBy::AclAlone),
             Decision::Allowed(_) => Ok(GrantedBy::Other),

@@ -1,23 +1,74 @@
 //! Who may look into a snapshot: who may read the versions of its bucket, by what is configured there today.
 
+use std::collections::BTreeMap;
+
 use iam::Action;
+use store::VersionName;
 use store::bucket::Bucket;
 
+use super::BucketAccess;
 use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::request::Request;
+
+/// Actions on current objects, and the same actions on versions.
+const OF_VERSIONS: [(Action, Action); 6] = [
+    (Action::GetObject, Action::GetObjectVersion),
+    (Action::GetObjectAcl, Action::GetObjectVersionAcl),
+    (Action::GetObjectAnnotation, Action::GetObjectVersionAnnotation),
+    (Action::GetObjectAttributes, Action::GetObjectVersionAttributes),
+    (Action::GetObjectTagging, Action::GetObjectVersionTagging),
+    (Action::ListObjectAnnotations, Action::ListObjectVersionAnnotations),
+];
 
 /// What has to be permitted on the bucket itself for `action` on a snapshot of it. `s3:*` has no right to delete one: a
 /// key that may write objects must not thereby take the way back.
 pub(super) fn action(action: Action) -> Action {
     match action {
         Action::ListBucket => Action::ListBucketVersions,
-        Action::GetObject => Action::GetObjectVersion,
-        Action::GetObjectAcl => Action::GetObjectVersionAcl,
-        Action::GetObjectAnnotation => Action::GetObjectVersionAnnotation,
-        Action::GetObjectAttributes => Action::GetObjectVersionAttributes,
-        Action::GetObjectTagging => Action::GetObjectVersionTagging,
-        Action::ListObjectAnnotations => Action::ListObjectVersionAnnotations,
         Action::DeleteBucket => Action::DeleteSnapshot,
-        other => other,
+        other => OF_VERSIONS.iter().find(|(current, _)| *current == other).map_or(other, |(_, version)| *version),
+    }
+}
+
+/// Returns the action on current objects whose explicit denial also denies `action` in a snapshot. The policy of a
+/// bucket without versioning has no reason to deny actions on versions.
+pub(super) fn also_deniable(action: Action) -> Option<Action> {
+    OF_VERSIONS.iter().find(|(_, version)| *version == action).map(|(current, _)| *current)
+}
+
+impl Frontend {
+    /// Requires `s3:ListBucketVersions` for an object in a snapshot. Its key alone names it, so `s3:Get*` would expose
+    /// deleted objects. In the bucket itself, those can be read only by a version id.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`.
+    pub(super) fn check_may_see_past(&self, request: &Request, access: &BucketAccess) -> Result<()> {
+        access.bucket.snapshot_of.map_or(Ok(()), |_| self.check_bucket(request, access, Action::ListBucket))
+    }
+
+    /// Returns the tags that a version in `snapshot` has in the bucket itself, if it is still there.
+    pub(super) async fn tags_today(
+        &self,
+        snapshot: &Bucket,
+        key: &str,
+        version: Option<VersionName>,
+    ) -> Result<Option<BTreeMap<String, String>>> {
+        if snapshot.snapshot_of.is_none() || snapshot.is_deleted() {
+            return Ok(None);
+        }
+        let bucket = self.store.buckets().source_of(snapshot).await?.without_shadow();
+        match self.store.head_object(&bucket, key, Some(version.unwrap_or(VersionName::Null))).await {
+            Ok(object) => Ok(Some(object.tags)),
+            Err(
+                store::Error::NoSuchKey
+                | store::Error::KeyDeleted(_)
+                | store::Error::NoSuchVersion(_)
+                | store::Error::IsDeleteMarker(_),
+            ) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
     }
 }
 

@@ -1,0 +1,106 @@
+//! [`ObjectFacts`]: the ACL and the tags of an object, which are read only if a decision can depend on them.
+
+use std::collections::BTreeMap;
+
+use iam::Action;
+use iam::acl::Acl;
+use iam::condition::ConditionKey;
+use store::VersionName;
+use store::bucket::Hlc;
+
+use super::{BucketAccess, more_actions, snapshot};
+use crate::error::Result;
+use crate::frontend::Frontend;
+use crate::operation::{Operation, upload_id};
+use crate::request::Request;
+
+/// What decides about an object besides its bucket.
+pub(super) struct ObjectFacts {
+    /// Its ACL, unless it is the bucket's owner's alone.
+    pub(super) acl: Option<Acl>,
+    pub(super) tags: BTreeMap<String, String>,
+    /// For an object in a snapshot: the same version in the bucket itself, if its tags have changed since.
+    pub(super) today: Option<Box<ObjectFacts>>,
+}
+
+impl ObjectFacts {
+    pub(super) fn new(acl: Option<Acl>, tags: BTreeMap<String, String>) -> Self {
+        Self { acl, tags, today: None }
+    }
+}
+
+impl Frontend {
+    /// What decides about the object that `request` is about, if that can matter.
+    pub(super) async fn object_facts(&self, request: &mut Request, action: Action) -> Result<Option<ObjectFacts>> {
+        if matches!(request.operation, Operation::AbortMultipartUpload | Operation::ListParts) {
+            return self.upload_facts(request).await;
+        }
+        if !request.operation.needs_object() {
+            return Ok(None);
+        }
+        let access = request.access();
+        let access = BucketAccess { bucket: access.bucket.clone(), settings: access.settings.clone() };
+        let (key, version) = (request.key().to_owned(), request.version()?);
+        let actions: Vec<Action> = std::iter::once(action).chain(more_actions(request)).collect();
+        self.facts_if_needed(request, &access, &actions, &key, version).await
+    }
+
+    /// What decides about an upload that another account than the bucket's owner asks for: whether it is its own.
+    async fn upload_facts(&self, request: &mut Request) -> Result<Option<ObjectFacts>> {
+        let bucket = request.access().bucket.clone();
+        if request.caller.account.canonical_id() == bucket.owner {
+            return Ok(None);
+        }
+        let acl = match self.store.uploads().list_parts(&bucket, &upload_id(request), 0, 1).await {
+            Ok(page) => page.upload.acl.as_deref().map(bucket_config::acl::of_object).transpose()?,
+            // The operation itself will say that it is not there, to who may ask.
+            Err(store::Error::NoSuchUpload) => None,
+            Err(error) => return Err(error.into()),
+        };
+        Ok(acl.map(|acl| ObjectFacts::new(Some(acl), BTreeMap::new())))
+    }
+
+    /// What decides about `actions` on the object `key` of a bucket, if it is there and that can matter.
+    pub(super) async fn facts_if_needed(
+        &self,
+        request: &mut Request,
+        access: &BucketAccess,
+        actions: &[Action],
+        key: &str,
+        version: Option<VersionName>,
+    ) -> Result<Option<ObjectFacts>> {
+        let BucketAccess { bucket, settings } = access;
+        // Nobody else has ever been let into a bucket that was never configured: its objects are all its owner's.
+        let untouched = bucket.configured == Hlc::ZERO && request.caller.account.canonical_id() == bucket.owner;
+        let by_tags = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
+        let own = request.caller.policies();
+        // In a snapshot, policies are asked about the action on current objects and about that on versions.
+        let of_versions = actions.iter().filter(|_| bucket.snapshot_of.is_some()).map(|it| snapshot::action(*it));
+        let in_snapshot = of_versions.flat_map(|action| snapshot::also_deniable(action).into_iter().chain([action]));
+        let tags_count = actions.iter().copied().chain(in_snapshot).any(|action| {
+            let by_bucket = settings.policy.as_ref().is_some_and(|document| document.policy().needs(action, by_tags));
+            by_bucket || own.needs(action, by_tags)
+        });
+        if !tags_count && (untouched || !settings.ownership().has_acls()) {
+            return Ok(None);
+        }
+        // What a shadow copies has no ACL: only tags are a reason to ask its old store.
+        let bucket = if tags_count { bucket } else { &bucket.without_shadow() };
+        let object = match self.store.head_object(bucket, key, version).await {
+            Ok(object) => object,
+            // The operation itself will say what is wrong with it.
+            Err(
+                store::Error::NoSuchKey
+                | store::Error::KeyDeleted(_)
+                | store::Error::NoSuchVersion(_)
+                | store::Error::IsDeleteMarker(_),
+            ) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        let acl = object.acl.filter(|_| bucket.snapshot_of.is_none());
+        let acl = acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
+        let today = if tags_count { self.tags_today(bucket, key, object.version).await? } else { None };
+        let today = today.filter(|tags| *tags != object.tags).map(|tags| Box::new(ObjectFacts::new(None, tags)));
+        Ok(Some(ObjectFacts { acl, tags: object.tags, today }))
+    }
+}
