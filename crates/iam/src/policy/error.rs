@@ -4,9 +4,12 @@
 /// `MalformedPolicy`, IAM with `MalformedPolicyDocument`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PolicyError {
-    /// Not JSON, or a member of an object is there twice.
+    /// Not text.
     #[error("This policy contains invalid Json")]
     InvalidJson,
+    /// Not JSON, or a member of an object is there twice. The text gives the cause, the line and the column.
+    #[error("This policy contains invalid Json: {0}")]
+    JsonSyntax(String),
     /// No object at all.
     #[error("Policies must be valid JSON and the first byte must be '{{'")]
     NotAnObject,

@@ -18,8 +18,8 @@ pub(super) enum Json {
 
 impl Json {
     /// Reads one value that fills `text`.
-    pub(super) fn parse(text: &str) -> Option<Self> {
-        serde_json::from_str(text).ok()
+    pub(super) fn parse(text: &str) -> serde_json::Result<Self> {
+        serde_json::from_str(text)
     }
 
     /// The text of a string.
@@ -121,7 +121,7 @@ mod tests {
         let list = Json::List(vec![Json::Bare("1".into()), Json::Text("x".into()), Json::Null]);
         assert_eq!(found, Json::Object(vec![("b".into(), list), ("a".into(), Json::Bare("true".into()))]));
         for text in [r#"{"a": 1, "a": 2}"#, "{", "", "{} {}", "{'a': 1}", &"[".repeat(1000)] {
-            assert!(Json::parse(text).is_none(), "{text}");
+            assert!(Json::parse(text).is_err(), "{text}");
         }
     }
 }

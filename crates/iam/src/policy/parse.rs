@@ -90,7 +90,7 @@ fn parse(text: &str, owner: Owner<'_>) -> Result<Policy, PolicyError> {
     if !text.trim_start().starts_with('{') {
         return Err(PolicyError::NotAnObject);
     }
-    let document = Json::parse(text).ok_or(PolicyError::InvalidJson)?;
+    let document = Json::parse(text).map_err(|error| PolicyError::JsonSyntax(error.to_string()))?;
     let members = document.as_object().ok_or(PolicyError::NotAnObject)?;
     let fields = Fields::of(members, &["Version", "Id", "Statement"])?;
     let version = match fields.text("Version")? {

@@ -16,6 +16,19 @@ fn refused_in_bucket(text: &str, message: &str) {
 }
 
 #[test]
+fn a_syntax_error_names_its_cause_and_its_line() {
+    for (text, cause) in [
+        ("{", "EOF while parsing an object at line 1"),
+        ("{} x", "trailing characters at line 1"),
+        ("{\n\"Id\": \"a\",\n}", "trailing comma at line 3"),
+        ("{\"Id\": 1,\n\"Id\": 2}", "a member is there twice at line 2"),
+    ] {
+        let message = Policy::of_bucket(text, "photos").unwrap_err().to_string();
+        assert!(message.starts_with(&format!("This policy contains invalid Json: {cause}")), "{message}");
+    }
+}
+
+#[test]
 fn documents_of_buckets_are_read_in_all_their_forms() {
     for text in [
         document(ALL),
@@ -47,9 +60,6 @@ fn malformed_documents_are_refused_in_the_words_of_aws() {
     for (text, message) in [
         (String::new(), "Policies must be valid JSON and the first byte must be '{'"),
         ("[]".to_owned(), "Policies must be valid JSON and the first byte must be '{'"),
-        ("{".to_owned(), "This policy contains invalid Json"),
-        (format!("{} x", document(ALL)), "This policy contains invalid Json"),
-        (with(r#""Effect": "Deny""#), "This policy contains invalid Json"),
         ("{}".to_owned(), "Missing required field Statement"),
         (r#"{"Statement": []}"#.to_owned(), "Could not parse the policy: Statement is empty!"),
         (r#"{"Statement": ["x"]}"#.to_owned(), "Invalid policy syntax."),
