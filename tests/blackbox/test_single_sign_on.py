@@ -145,7 +145,7 @@ def slapd(tmp_path_factory):
     (folder / "conf").write_text(SLAPD.format(folder=folder))
     entries = ["dn: o=test\nobjectClass: organization"]
     entries += [f"dn: cn={dn},o=test\nobjectClass: person\nsn: {name}\nuserPassword: sesame" for name, dn in PEOPLE.items()]
-    entries += ["dn: cn=lab,o=test\nobjectClass: groupOfNames\nmember: cn=ann,o=test\nmember: cn=Doe\\, J (*),o=test\n"]
+    entries += ["dn: cn=lab,o=test\nobjectClass: groupOfNames\ndescription: ann\nmember: cn=ann,o=test\nmember: cn=Doe\\, J (*),o=test\n"]
     subprocess.run([program, "-T", "add", "-f", folder / "conf"], input="\n\n".join(entries).encode(), check=True)
     with running([program, "-d", "0", "-f", folder / "conf", "-h", "ldap://127.0.0.1:{} ldaps://127.0.0.1:{}".format(*ports)]):
         wait_until(lambda: not any(map(is_free, ports)), what="slapd")
@@ -178,6 +178,13 @@ def test_ldap_groups_name_the_policies(make_server, slapd, lookup):
     iam.create_policy(PolicyName="lab", PolicyDocument=LAB)
     pytest.raises(ClientError, s3.list_buckets).match("InvalidToken")
     assert "sesame" not in server.log()
+
+
+@pytest.mark.parametrize("lookup", [BY_TEMPLATE, BY_SEARCH], ids=["template", "search"])
+def test_ldap_groups_do_not_depend_on_how_the_name_is_typed(make_server, slapd, lookup):
+    exact = ["--ldap-group-filter", "(&(cn=lab)(description:caseExactMatch:=%s))"]
+    server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", [*lookup, *exact])
+    assert [len(by_password(server, name)) for name in ("ann", "Ann", "loner")] == [3, 3, 1]
 
 
 # Linux leads 0.0.0.0 to loopback, while the server takes it for another machine and uses StartTLS.

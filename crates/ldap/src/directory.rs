@@ -9,8 +9,9 @@ use https::Roots;
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry};
 use tokio::sync::Semaphore;
 
-use crate::config::{Config, Lookup};
+use crate::config::{Config, Lookup, Search};
 use crate::error::Error;
+use crate::spelling::NamingAttribute;
 use crate::template;
 
 /// For a whole login, with the wait for its turn.
@@ -79,9 +80,8 @@ impl Directory {
             Lookup::Dn(pattern) => template::dn(pattern, name),
             Lookup::Search(users) => {
                 self.bind_service_account(&mut ldap).await?;
-                only_dn(
-                    search(&mut ldap, &users.base, Scope::Subtree, &template::filter(&users.filter, name, "")).await?,
-                )?
+                let filter = template::filter(&users.filter, name, "");
+                only(search(&mut ldap, &users.base, Scope::Subtree, &filter, &["cn"]).await?)?.dn
             }
         };
         let bound = ldap.simple_bind(&dn, password).await?;
@@ -90,10 +90,24 @@ impl Directory {
         }
         bound.success()?;
         self.bind_service_account(&mut ldap).await?;
-        let dn = only_dn(search(&mut ldap, &dn, Scope::Base, "(objectClass=*)").await?)?;
-        let filter = template::filter(&self.config.groups.filter, name, &dn);
-        let groups = search(&mut ldap, &self.config.groups.base, Scope::Subtree, &filter).await?;
-        Ok(User { dn, groups: groups.into_iter().flat_map(|group| group.attrs.into_values().flatten()).collect() })
+        let (Lookup::Dn(lookup) | Lookup::Search(Search { filter: lookup, .. })) = &self.config.users;
+        let naming = NamingAttribute::of(lookup);
+        let wanted = [naming.as_ref().map_or("cn", |naming| naming.name)];
+        let entry = only(search(&mut ldap, &dn, Scope::Base, "(objectClass=*)", &wanted).await?)?;
+        let values = Vec::from_iter(entry.attrs.values().flatten().map(String::as_str));
+        let Search { base, filter } = &self.config.groups;
+        let names = match naming {
+            _ if !filter.contains("%s") => vec![name],
+            Some(naming) => naming.names(values, &entry.dn),
+            None => Vec::new(),
+        };
+        if names.is_empty() {
+            return Err(Error::UnreadableName { attribute: wanted[0].to_owned() });
+        }
+        let any: String = names.iter().map(|name| parenthesized(template::filter(filter, name, &entry.dn))).collect();
+        let groups = search(&mut ldap, base, Scope::Subtree, &format!("(|{any})"), &["cn"]).await?;
+        let groups = groups.into_iter().flat_map(|group| group.attrs.into_values().flatten()).collect();
+        Ok(User { dn: entry.dn, groups })
     }
 
     async fn bind_service_account(&self, ldap: &mut Ldap) -> Result<(), Error> {
@@ -104,12 +118,23 @@ impl Directory {
     }
 }
 
-/// Entries with their common names. A result that the server has cut short is an error: a missing group might deny.
-async fn search(ldap: &mut Ldap, base: &str, scope: Scope, filter: &str) -> Result<Vec<SearchEntry>, Error> {
-    let (entries, _) = ldap.search(base, scope, filter, ["cn"]).await?.success()?;
+/// Entries with these attributes. A result that the server has cut short is an error: a missing group might deny.
+async fn search(
+    ldap: &mut Ldap,
+    base: &str,
+    scope: Scope,
+    filter: &str,
+    attributes: &[&str],
+) -> Result<Vec<SearchEntry>, Error> {
+    let (entries, _) = ldap.search(base, scope, filter, attributes).await?.success()?;
     Ok(entries.into_iter().map(SearchEntry::construct).collect())
 }
 
-fn only_dn(entries: Vec<SearchEntry>) -> Result<String, Error> {
-    <[SearchEntry; 1]>::try_from(entries).map(|[entry]| entry.dn).map_err(|_| Error::Refused)
+fn only(entries: Vec<SearchEntry>) -> Result<SearchEntry, Error> {
+    <[SearchEntry; 1]>::try_from(entries).map(|[entry]| entry).map_err(|_| Error::Refused)
+}
+
+/// A filter of one assertion may be configured without parentheses.
+fn parenthesized(filter: String) -> String {
+    if filter.starts_with('(') { filter } else { format!("({filter})") }
 }

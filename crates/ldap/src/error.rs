@@ -9,6 +9,12 @@ pub enum Error {
     /// Try again later.
     #[error("the LDAP server does not answer in time")]
     Timeout,
+    /// Let the service account, or the user, read the attribute.
+    #[error("the group filter needs the user's name, and the attribute {attribute} cannot be read")]
+    UnreadableName {
+        /// The attribute that holds the name.
+        attribute: String,
+    },
     /// Check the server and the settings.
     #[error("the LDAP server cannot be used: {0}")]
     Failed(#[from] ldap3::LdapError),

@@ -9,6 +9,7 @@
 mod config;
 mod directory;
 mod error;
+mod spelling;
 mod template;
 
 pub use config::{Config, Lookup, Search, ServiceAccount};

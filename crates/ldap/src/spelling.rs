@@ -1,0 +1,60 @@
+//! Finds how the directory spells the name of a user who has logged in.
+//!
+//! `uid` matches regardless of case and extra spaces, but `memberUid` matches only exactly (RFC 4519, RFC 2307). A
+//! search for groups by the typed name would miss some groups, and one of those may deny.
+
+/// An assertion such as `uid=%s` or `mail=%s@example.com`, in a filter or a DN template.
+pub(crate) struct NamingAttribute<'a> {
+    pub(crate) name: &'a str,
+    before: &'a str,
+    after: &'a str,
+}
+
+impl<'a> NamingAttribute<'a> {
+    /// Returns the assertion of `template` that contains the typed name. Of several it prefers an account name, which
+    /// users cannot edit and which `memberUid` refers to.
+    pub(crate) fn of(template: &'a str) -> Option<Self> {
+        let assertions = template.split(['(', ')', ',', '+']).filter_map(|assertion| assertion.split_once('='));
+        let naming = assertions.filter_map(|(name, value)| {
+            let (before, after) = value.split_once("%s")?;
+            Some(Self { name: name.split([':', '~']).next()?.trim(), before, after })
+        });
+        naming.min_by_key(|it| !["uid", "sAMAccountName"].iter().any(|name| name.eq_ignore_ascii_case(it.name)))
+    }
+
+    /// Returns the names in the `values` of this attribute. The DN stands in for an attribute that cannot be read.
+    pub(crate) fn names<'v>(&self, mut values: Vec<&'v str>, dn: &'v str) -> Vec<&'v str> {
+        let first = dn.split([',', '+']).next().and_then(|first| first.split_once('='));
+        if let Some((name, value)) = first.filter(|_| values.is_empty())
+            && name.eq_ignore_ascii_case(self.name)
+            && !value.contains('\\')
+        {
+            values.push(value);
+        }
+        let names = values.into_iter().filter_map(|value| {
+            let (start, rest) = value.split_at_checked(self.before.len())?;
+            let (name, end) = rest.split_at_checked(rest.len().checked_sub(self.after.len())?)?;
+            (start.eq_ignore_ascii_case(self.before) && end.eq_ignore_ascii_case(self.after)).then_some(name)
+        });
+        names.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_come_from_the_entry() {
+        for (template, attribute, values, expected) in [
+            ("uid=%s,ou=people,dc=lab", "uid", vec![], vec!["ann"]),
+            ("(&(objectClass=person)(uid=%s))", "uid", vec!["Ann", "annie"], vec!["Ann", "annie"]),
+            ("(userPrincipalName=%s@corp)", "userPrincipalName", vec!["ann@CORP", "ann@lab"], vec!["ann"]),
+            ("(|(mail=%s)(uid=%s))", "uid", vec!["ann"], vec!["ann"]),
+            ("(cn=%s)", "cn", vec![], vec![]),
+        ] {
+            let naming = NamingAttribute::of(template).unwrap();
+            assert_eq!((naming.name, naming.names(values, "uid=ann,dc=lab")), (attribute, expected), "{template}");
+        }
+    }
+}
