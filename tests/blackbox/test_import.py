@@ -123,6 +123,32 @@ def test_identities_keep_their_secrets_and_gain_no_rights(old, new, old_bucket, 
     assert "secret-of" not in str(differences) + new.log()
 
 
+def test_a_denial_covers_what_it_covers_in_minio(old, new, old_bucket, tmp_path):
+    everything, objects = statement("Allow", "s3:*"), f"{old_bucket}/*"
+    policies = {
+        "denied": policy(everything, statement("Deny", "s3:*", objects)),
+        "excepted": policy({"Effect": "Allow", "Action": ["s3:*"], "NotResource": [f"arn:aws:s3:::{objects}"]}),
+        "implied": policy(everything, statement("Deny", "s3:GetObjectVersion s3:PutBucketPolicy s3:ListBucket", objects)),
+    }
+    (tmp_path / "iam.zip").write_bytes(archive(iam(policies, {name: name for name in policies}, {}, {})))
+    old.client().put_object(Bucket=old_bucket, Key="key")
+    imported(new, old, "--bucket", old_bucket, "--iam", tmp_path / "iam.zip")
+    for name in policies:
+        s3 = s3_client(new.endpoint, name, secret(name))
+        for call, more in [(s3.list_objects_v2, {}), (s3.put_bucket_acl, {"ACL": "public-read"}), (s3.get_object, {"Key": "key"})]:
+            pytest.raises(ClientError, call, Bucket=old_bucket, **more).match("AccessDenied")
+
+
+def test_a_denial_in_a_bucket_policy_covers_versions(old, new, old_bucket):
+    objects = f"{old_bucket}/*"
+    statements = [statement("Allow", "s3:*", objects, Principal="*"), statement("Deny", "s3:GetObject", objects, Principal="*")]
+    old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(policy(*statements)))
+    imported(new, old, "--bucket", old_bucket)
+    new.client().put_object(Bucket=old_bucket, Key="key")
+    anybody = new.client(signature_version=UNSIGNED)
+    pytest.raises(ClientError, anybody.get_object, Bucket=old_bucket, Key="key", VersionId="null").match("AccessDenied")
+
+
 def test_settings_come_from_an_export_and_what_is_passed_over_is_told(old, new, old_bucket, tmp_path):
     rule = "<ID>a</ID><Status>Enabled</Status><Filter/><Expiration><Days>9</Days></Expiration>"
     rule += "<DelMarkerExpiration><Days>9</Days></DelMarkerExpiration>"

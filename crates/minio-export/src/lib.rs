@@ -14,4 +14,4 @@ mod policy;
 pub use archive::Archive;
 pub use error::{Error, Result};
 pub use identities::{Identities, Remark};
-pub use policy::sorted;
+pub use policy::{complete_denials, sorted};

@@ -9,8 +9,16 @@ use iam::Action;
 use iam::condition::ConditionKey;
 use serde_json::{Map, Value, json};
 
-/// Actions by which MinIO decides about single versions, too, and what these take here.
-const OF_VERSIONS: [(&str, &str); 6] = [
+/// Denying the first action in MinIO also denies requests that need the second action here. MinIO has no separate
+/// actions for versions and ACLs, and its `s3:GetObjectVersion` implies `s3:GetObject`.
+const ALSO_DENIED: [(&str, &str); 13] = [
+    ("s3:GetObjectVersion", "s3:GetObject"),
+    ("s3:GetBucketPolicy", "s3:GetBucketAcl"),
+    ("s3:GetBucketPolicy", "s3:GetObjectAcl"),
+    ("s3:GetBucketPolicy", "s3:GetObjectVersionAcl"),
+    ("s3:PutBucketPolicy", "s3:PutBucketAcl"),
+    ("s3:PutBucketPolicy", "s3:PutObjectAcl"),
+    ("s3:PutBucketPolicy", "s3:PutObjectVersionAcl"),
     ("s3:GetObject", "s3:GetObjectVersion"),
     ("s3:DeleteObject", "s3:DeleteObjectVersion"),
     ("s3:GetObjectTagging", "s3:GetObjectVersionTagging"),
@@ -68,14 +76,67 @@ fn translate_statement(mut statement: Map<String, Value>, unknown: &mut BTreeSet
     if let Some(named) = statement.remove("Action") {
         let mut actions = actions(&named, unknown);
         if !allows(&statement) {
-            let denied: Vec<_> =
-                actions.iter().flat_map(|pattern| Action::matching(pattern)).map(Action::name).collect();
-            let implied = OF_VERSIONS.iter().filter(|(action, _)| denied.contains(action));
-            actions.extend(implied.map(|(_, of_version)| *of_version));
+            actions.extend(also_denied(actions.clone()));
         }
         statement.insert("Action".to_owned(), json!(Some(actions).filter(|actions| !actions.is_empty())?));
     }
+    if allows(&statement) && statement.contains_key("Resource") {
+        let resources = list(&statement["Resource"]).iter().filter_map(Value::as_str);
+        let (wider, kept): (Vec<_>, Vec<_>) = resources.partition(|resource| matches_buckets_only_here(resource));
+        unknown.extend(wider.iter().map(|resource| format!("the resource {resource}")));
+        if !wider.is_empty() {
+            let kept = json!(Some(kept).filter(|kept| !kept.is_empty())?);
+            statement.insert("Resource".to_owned(), kept);
+        }
+    }
+    let restricting = if allows(&statement) { "NotResource" } else { "Resource" };
+    if let Some(resources) = statement.get_mut(restricting) {
+        let mut all = BTreeSet::from_iter(list(resources).iter().filter_map(Value::as_str));
+        all.extend(all.clone().into_iter().filter_map(buckets_matched_by));
+        if list(resources).len() < all.len() {
+            *resources = json!(all);
+        }
+    }
     Some(statement.into())
+}
+
+/// Returns the actions that a `Deny` of `patterns` must add in order to deny what it denies in MinIO.
+fn also_denied<'a>(patterns: impl IntoIterator<Item = &'a str>) -> BTreeSet<&'static str> {
+    let denied: Vec<_> = patterns.into_iter().flat_map(Action::matching).map(Action::name).collect();
+    ALSO_DENIED.iter().filter(|(action, _)| denied.contains(action)).map(|(_, also)| *also).collect()
+}
+
+/// Returns a bucket policy whose `Deny` statements cover what they cover in MinIO; `None` if it needs no change.
+pub fn complete_denials(document: &[u8]) -> Option<Vec<u8>> {
+    let (mut policy, mut is_changed) = (serde_json::from_slice::<Value>(document).ok()?, false);
+    let statements = match policy.get_mut("Statement")? {
+        Value::Array(statements) => statements.as_mut_slice(),
+        statement => std::slice::from_mut(statement),
+    };
+    for statement in statements.iter_mut().filter(|statement| statement["Effect"] == "Deny") {
+        let named = Vec::from_iter(list(&statement["Action"]).iter().filter_map(Value::as_str));
+        let covered: Vec<_> = named.iter().flat_map(|pattern| Action::matching(pattern)).map(Action::name).collect();
+        let missing = also_denied(named.iter().copied()).into_iter().filter(|action| !covered.contains(action));
+        let all = Vec::from_iter(named.iter().map(|action| json!(action)).chain(missing.map(|action| json!(action))));
+        if named.len() < all.len() {
+            (statement["Action"], is_changed) = (all.into(), true);
+        }
+    }
+    is_changed.then(|| policy.to_string().into_bytes())
+}
+
+/// Returns whether a pattern such as `*-logs` matches buckets here. In MinIO it matches none, because of the slash.
+fn matches_buckets_only_here(resource: &str) -> bool {
+    resource.contains(['*', '?']) && !resource.contains('/') && !resource.ends_with('*')
+}
+
+/// MinIO matches a request for a bucket as `BUCKET/`, so `BUCKET/*` covers the bucket too. Returns the pattern for
+/// those buckets here.
+fn buckets_matched_by(resource: &str) -> Option<&str> {
+    resource
+        .trim_end_matches('*')
+        .strip_suffix(['/', '?'])
+        .filter(|buckets| !buckets.contains('/') && !buckets.ends_with(':'))
 }
 
 /// The actions of S3 among those `named`. Those of MinIO's own APIs are about nothing that exists here.

@@ -105,6 +105,9 @@ impl Import {
             Some((archive, file)) => archive.bucket_file(bucket, file).map(Bytes::from),
             None => source.service.known_document(bucket, setting.name).await.map_err(source.error())?,
         };
+        let completed =
+            document.as_deref().filter(|_| setting.name == "policy").and_then(minio_export::complete_denials);
+        let document = completed.map(Bytes::from).or(document);
         let wanted = setting.content(document.as_deref());
         if wanted.is_empty() && !(pair.exists && setting.name == "policy") {
             return Ok(None);
