@@ -15,6 +15,8 @@ const LOOK_PERIOD: Duration = Duration::from_millis(25);
 /// Pauses after failures double from the first to the longest.
 const PAUSE_FIRST: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(16);
+/// The longest pause that a target can ask for.
+const REQUESTED_PAUSE_MAX: Duration = Duration::from_secs(300);
 /// For a connection and one batch.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(30);
 /// Batches double while they take less than this. So a slow target gets small ones, which end in time.
@@ -71,7 +73,8 @@ impl<'a> Delivery<'a> {
             self.events.acknowledge(id, last).await?;
         }
         let (region, now, is_full) = (self.region.to_owned(), clock.now(), events.len() == self.batch_length);
-        let encode = move || Vec::from_iter(events.iter().map(|(at, event)| Message::of(*at, event, &region, now)));
+        let queue = format!("{:032x}-{id}", self.events.cluster_id());
+        let encode = move || Vec::from_iter(events.iter().map(|(at, it)| Message::of(&queue, *at, it, &region, now)));
         let messages = self.dialer.env.blocking(encode).await;
         let (begun, was_connected) = (clock.monotonic(), self.sink.is_some());
         if let Err(failure) = sink::within(self.dialer, ATTEMPT_TIME_MAX, self.send(&messages)).await {
@@ -91,7 +94,8 @@ impl<'a> Delivery<'a> {
         if 0 < std::mem::take(&mut self.failures) {
             tracing::info!(name = id, "a notification target takes events again");
         }
-        Ok(if is_full { Duration::ZERO } else { LOOK_PERIOD })
+        let requested = self.sink.as_ref().map_or(Duration::ZERO, |(sink, _)| sink.pause().min(REQUESTED_PAUSE_MAX));
+        Ok(requested.max(if is_full { Duration::ZERO } else { LOOK_PERIOD }))
     }
 
     /// The sink is kept only if all has gone well.

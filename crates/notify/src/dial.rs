@@ -40,16 +40,21 @@ impl Dialer {
 
     /// Connects, with TLS if the target has it.
     pub(crate) async fn connect(&self, target: &Target) -> io::Result<Box<dyn Stream>> {
-        let stream = self.connect_plain(target).await?;
-        if target.has_tls() { self.start_tls(target, stream).await } else { Ok(stream) }
+        self.connect_to(target, target.host(), target.port()).await
+    }
+
+    /// As [`Dialer::connect`], for any server of the target's cluster.
+    pub(crate) async fn connect_to(&self, target: &Target, host: &str, port: u16) -> io::Result<Box<dyn Stream>> {
+        let stream = Reach::Private.connect(self.env.net.as_ref(), host, port).await?;
+        if target.has_tls() { self.start_tls(host, stream).await } else { Ok(stream) }
     }
 
     pub(crate) async fn connect_plain(&self, target: &Target) -> io::Result<Box<dyn Stream>> {
         Reach::Private.connect(self.env.net.as_ref(), target.host(), target.port()).await
     }
 
-    pub(crate) async fn start_tls(&self, target: &Target, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
-        let name = target.host().to_owned().try_into().map_err(io::Error::other)?;
+    pub(crate) async fn start_tls(&self, host: &str, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
+        let name = host.to_owned().try_into().map_err(io::Error::other)?;
         Ok(Box::new(TlsConnector::from(self.tls.clone()).connect(name, stream).await?))
     }
 

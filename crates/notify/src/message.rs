@@ -14,7 +14,8 @@ const SERVICE: &str = "s3.amazonaws.com";
 pub(crate) struct Message {
     /// `BUCKET/KEY`.
     pub(crate) key: String,
-    /// The same each time that the event is sent.
+    /// The same each time that the event is sent to a target. It differs between targets and between clusters, because
+    /// JetStream and Elasticsearch keep one message for each id.
     pub(crate) id: String,
     /// Such as `s3:ObjectCreated:Put`.
     pub(crate) name: String,
@@ -37,8 +38,8 @@ pub(crate) enum Row {
 }
 
 impl Message {
-    /// `region` is that of buckets which name none.
-    pub(crate) fn of(position: Position, event: &Event, region: &str, sent: UnixMillis) -> Self {
+    /// `queue` names the cluster and the target. `region` is that of buckets which name none.
+    pub(crate) fn of(queue: &str, position: Position, event: &Event, region: &str, sent: UnixMillis) -> Self {
         let (key, name) = (format!("{}/{}", event.source.bucket, event.key), format!("s3:{}", name(event)));
         let record = record_of(position, event, region);
         let body = if event.is_minio {
@@ -55,7 +56,7 @@ impl Message {
                 Row::Set(records(&record_of(position, &put, region)))
             }
         };
-        Self { key, id: position.to_string(), name, time: event.source.time.millis(), sent, record, body, row }
+        Self { key, id: format!("{queue}-{position}"), name, time: event.source.time.millis(), sent, record, body, row }
     }
 
     /// What Amazon S3 sends to try a destination.

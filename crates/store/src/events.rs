@@ -60,6 +60,11 @@ pub struct Events<'a> {
 }
 
 impl Events<'_> {
+    /// Returns the identity of the cluster. Positions of events are unique only within one cluster.
+    pub fn cluster_id(self) -> u128 {
+        self.store.cluster().id()
+    }
+
     /// Replaces the notification configuration of a bucket.
     ///
     /// # Errors

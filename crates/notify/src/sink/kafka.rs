@@ -1,24 +1,44 @@
 //! Kafka: records whose key decides on the partition, confirmed by all replicas in sync (`acks=all`).
+//!
+//! This uses the protocol layer of rskafka, not its client. A broker stores the records of a client that exceeds its
+//! quota, and adds a throttle time to the successful response (KIP-219). The client of rskafka 0.6 then sends them
+//! again.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
 use std::time::Duration;
 
+use env::Stream;
 use futures_util::future::try_join_all;
-use rskafka::BackoffConfig;
-use rskafka::chrono::DateTime;
-use rskafka::client::partition::{Compression, PartitionClient, UnknownTopicHandling};
-use rskafka::client::{ClientBuilder, Credentials, SaslConfig};
-use rskafka::record::Record;
+use rskafka::client::{Credentials, SaslConfig};
+use rskafka::messenger::Messenger;
+use rskafka::protocol::messages::{
+    MetadataRequest, MetadataRequestTopic, MetadataResponse, ProduceRequest, ProduceRequestPartitionData,
+    ProduceRequestTopicData,
+};
+use rskafka::protocol::primitives::{Boolean, Int16, Int32, NullableString, Records, String_};
+use rskafka::protocol::record::{
+    ControlBatchOrRecords, Record, RecordBatch, RecordBatchCompression, RecordBatchTimestampType,
+};
+use tokio::io::BufStream;
 
 use super::{Attempt, Kind, Pending, Sink, lanes};
 use crate::dial::Dialer;
 use crate::message::Message;
 use crate::target::Target;
 
-/// How long the library tries again before it tells why it fails.
-const RETRY_TIME_MAX: Duration = Duration::from_secs(3);
 /// So many of the largest events fit the megabyte that brokers take by default.
 const REQUEST_LENGTH_MAX: usize = 64;
+/// Of a response, in bytes. The largest is the description of one topic.
+const RESPONSE_SIZE_MAX: usize = 16 << 20;
+/// How long a bootstrap broker may take before the next one is tried.
+const BOOTSTRAP_TIME_MAX: Duration = Duration::from_secs(5);
+/// A topic that was just created has no leaders for a moment.
+const METADATA_ATTEMPTS_MAX: u32 = 12;
+const METADATA_PAUSE: Duration = Duration::from_millis(250);
+/// How long the leader waits for its replicas, in milliseconds. It is below the time limit of a delivery.
+const REPLICATION_MILLIS_MAX: i32 = 25_000;
 
 pub(super) const KIND: Kind = Kind {
     name: "kafka",
@@ -29,31 +49,31 @@ pub(super) const KIND: Kind = Kind {
     connect: |dialer, target| Box::pin(connect(dialer, target)),
 };
 
-struct Kafka(Vec<PartitionClient>);
+type Broker = Messenger<BufStream<Box<dyn Stream>>>;
+
+/// After any failure the sink is dropped, so the next attempt finds the leaders again.
+struct Kafka {
+    topic: String,
+    /// The leader of each partition.
+    leaders: Vec<Arc<Broker>>,
+    /// The longest throttle time in the last responses.
+    throttle_time: Duration,
+}
 
 async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
-    let backoff = BackoffConfig { deadline: Some(RETRY_TIME_MAX), ..BackoffConfig::default() };
-    let mut builder =
-        ClientBuilder::new(bootstrap(dialer, target).await?).client_id("stonecrop").backoff_config(backoff);
-    if target.has_tls() {
-        builder = builder.tls_config(dialer.tls.clone());
+    let metadata = describe_topic(dialer, target, &bootstrap(dialer, target).await?).await?;
+    let mut partitions = Vec::from_iter(metadata.topics.iter().flat_map(|topic| &topic.partitions));
+    partitions.sort_by_key(|partition| partition.partition_index.0);
+    let (mut connected, mut leaders) = (BTreeMap::new(), Vec::new());
+    for partition in partitions {
+        if let Entry::Vacant(entry) = connected.entry(partition.leader_id.0) {
+            let leader = metadata.brokers.iter().find(|broker| broker.node_id.0 == partition.leader_id.0);
+            let leader = leader.ok_or("a partition has no leader")?;
+            entry.insert(Arc::new(open(dialer, target, &leader.host.0, leader.port.0.try_into()?).await?));
+        }
+        leaders.push(connected[&partition.leader_id.0].clone());
     }
-    if !target.user.is_empty() {
-        let mechanism = match target.parameter("sasl").as_str() {
-            "scram-sha-256" => SaslConfig::ScramSha256,
-            "scram-sha-512" => SaslConfig::ScramSha512,
-            _ => SaslConfig::Plain,
-        };
-        builder = builder.sasl_config(mechanism(Credentials::new(target.user.clone(), target.password.clone())));
-    }
-    let client = builder.build().await?;
-    let partition = |number| client.partition_client(target.path.clone(), number, UnknownTopicHandling::Retry);
-    // Asking for the topic creates it, where the broker does that.
-    let first = partition(0).await?;
-    let topic = client.list_topics().await?.into_iter().find(|topic| topic.name == target.path);
-    let others =
-        try_join_all(topic.ok_or("there is no such topic")?.partitions.into_iter().skip(1).map(partition)).await?;
-    Ok(Box::new(Kafka(std::iter::once(first).chain(others).collect())))
+    Ok(Box::new(Kafka { topic: target.path.clone(), leaders, throttle_time: Duration::ZERO }))
 }
 
 fn brokers(target: &Target) -> Option<Vec<(String, u16)>> {
@@ -64,37 +84,118 @@ fn brokers(target: &Target) -> Option<Vec<(String, u16)>> {
     others.chain([Some((target.host().to_owned(), target.port()))]).collect()
 }
 
-/// The brokers to ask first: by checked address, or with TLS by the name that their certificates must have.
-async fn bootstrap(dialer: &Dialer, target: &Target) -> Attempt<Vec<String>> {
-    let (mut found, mut failure) = (Vec::new(), None);
+/// Connects to the first configured broker that responds.
+async fn bootstrap(dialer: &Dialer, target: &Target) -> Attempt<Broker> {
+    let mut opened = Err("no broker is named".into());
     for (host, port) in brokers(target).unwrap_or_default() {
-        match dialer.resolve(&host, port).await {
-            Ok(_) if target.has_tls() => found.push(format!("{host}:{port}")),
-            Ok(addresses) => found.extend(addresses.iter().map(ToString::to_string)),
-            Err(error) => failure = Some(error),
+        opened = tokio::select! {
+            opened = open(dialer, target, &host, port) => opened,
+            () = dialer.env.clock.sleep(BOOTSTRAP_TIME_MAX) => Err(format!("{host}:{port} does not respond").into()),
+        };
+        if opened.is_ok() {
+            break;
         }
     }
-    failure.filter(|_| found.is_empty()).map_or(Ok(found), |error| Err(error.into()))
+    opened
+}
+
+async fn open(dialer: &Dialer, target: &Target, host: &str, port: u16) -> Attempt<Broker> {
+    let stream = dialer.connect_to(target, host, port).await?;
+    let mut broker = Messenger::new(BufStream::new(stream), RESPONSE_SIZE_MAX, "stonecrop".into());
+    broker.sync_versions().await?;
+    if !target.user.is_empty() {
+        let mechanism = match target.parameter("sasl").as_str() {
+            "scram-sha-256" => SaslConfig::ScramSha256,
+            "scram-sha-512" => SaslConfig::ScramSha512,
+            _ => SaslConfig::Plain,
+        };
+        broker.do_sasl(mechanism(Credentials::new(target.user.clone(), target.password.clone()))).await?;
+    }
+    Ok(broker)
+}
+
+/// Returns the partitions of the target's topic, at least one. The request creates the topic if the broker allows that.
+async fn describe_topic(dialer: &Dialer, target: &Target, broker: &Broker) -> Attempt<MetadataResponse> {
+    let mut reason = String::new();
+    for _ in 0..METADATA_ATTEMPTS_MAX {
+        let topics = Some(vec![MetadataRequestTopic { name: String_(target.path.clone()) }]);
+        let metadata =
+            broker.request(MetadataRequest { topics, allow_auto_topic_creation: Some(Boolean(true)) }).await?;
+        let [topic] = &metadata.topics[..] else { return Err("the broker did not describe the topic".into()) };
+        reason = match topic.error {
+            Some(error) => format!("{error:?}"),
+            None if topic.partitions.is_empty() || topic.partitions.iter().any(|it| it.leader_id.0 < 0) => {
+                "a partition has no leader".to_owned()
+            }
+            None => return Ok(metadata),
+        };
+        dialer.env.clock.sleep(METADATA_PAUSE).await;
+    }
+    Err(format!("the topic is not available: {reason}").into())
 }
 
 impl Sink for Kafka {
     fn send<'a>(&'a mut self, messages: &'a [Message]) -> Pending<'a, ()> {
-        let lanes = self.0.iter().zip(lanes(messages, self.0.len()));
-        let produced = try_join_all(lanes.map(|(partition, lane)| produce(partition, lane)));
-        Box::pin(async { produced.await.map(drop) })
+        Box::pin(async move {
+            let lanes = lanes(messages, self.leaders.len()).into_iter().enumerate();
+            let produced = Vec::from_iter(lanes.map(|(partition, lane)| self.produce(partition, lane)));
+            self.throttle_time = try_join_all(produced).await?.into_iter().max().unwrap_or_default();
+            Ok(())
+        })
+    }
+
+    fn pause(&self) -> Duration {
+        self.throttle_time
     }
 }
 
-async fn produce(partition: &PartitionClient, messages: Vec<&Message>) -> Attempt<()> {
-    for request in messages.chunks(REQUEST_LENGTH_MAX) {
-        let records = request.iter().copied().map(record).collect();
-        partition.produce(records, Compression::NoCompression).await?;
+impl Kafka {
+    /// Returns the throttle time of the last response. The broker itself delays the requests before it.
+    async fn produce(&self, partition: usize, messages: Vec<&Message>) -> Attempt<Duration> {
+        let mut throttle_millis = 0;
+        for messages in messages.chunks(REQUEST_LENGTH_MAX) {
+            let records = Records(vec![batch(messages)]);
+            let partition_data = vec![ProduceRequestPartitionData { index: Int32(partition.try_into()?), records }];
+            let request = ProduceRequest {
+                transactional_id: NullableString(None),
+                acks: Int16(-1),
+                timeout_ms: Int32(REPLICATION_MILLIS_MAX),
+                topic_data: vec![ProduceRequestTopicData { name: String_(self.topic.clone()), partition_data }],
+            };
+            let response = self.leaders[partition].request(request).await?;
+            let result = response.responses.first().and_then(|topic| topic.partition_responses.first());
+            if let Some(error) = result.ok_or("the broker did not confirm the records")?.error {
+                return Err(format!("the broker refused the records: {error:?}").into());
+            }
+            throttle_millis = response.throttle_time_ms.map_or(0, |time| time.0);
+        }
+        Ok(Duration::from_millis(throttle_millis.try_into().unwrap_or_default()))
     }
-    Ok(())
 }
 
-fn record(Message { key, body, sent, .. }: &Message) -> Record {
+/// Returns a record batch of a producer without an identity.
+fn batch(messages: &[&Message]) -> RecordBatch {
     // Not the date of the event, by which the broker would expire an old backlog on arrival.
-    let timestamp = DateTime::from_timestamp_millis(sent.0.cast_signed()).unwrap_or_default();
-    Record { key: Some(key.clone().into()), value: Some(body.clone().into()), headers: BTreeMap::new(), timestamp }
+    let sent = messages.first().map_or(0, |message| message.sent.0.cast_signed());
+    let records = Vec::from_iter(messages.iter().zip(0..).map(|(message, offset_delta)| Record {
+        timestamp_delta: 0,
+        offset_delta,
+        key: Some(message.key.clone().into()),
+        value: Some(message.body.clone().into()),
+        headers: Vec::new(),
+    }));
+    RecordBatch {
+        last_offset_delta: records.last().map_or(0, |record| record.offset_delta),
+        records: ControlBatchOrRecords::Records(records),
+        first_timestamp: sent,
+        max_timestamp: sent,
+        timestamp_type: RecordBatchTimestampType::CreateTime,
+        compression: RecordBatchCompression::NoCompression,
+        base_offset: 0,
+        partition_leader_epoch: 0,
+        producer_id: -1,
+        producer_epoch: -1,
+        base_sequence: -1,
+        is_transactional: false,
+    }
 }

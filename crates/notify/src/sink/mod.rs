@@ -33,6 +33,11 @@ type Pending<'a, T> = BoxFuture<'a, Attempt<T>>;
 pub(crate) trait Sink: Send {
     /// Returns once the target has confirmed all messages. Those of one key arrive in order.
     fn send<'a>(&'a mut self, messages: &'a [Message]) -> Pending<'a, ()>;
+
+    /// Returns how long the target has asked us to wait after the last messages.
+    fn pause(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// A parameter of a URL, and its values; any if there are none.

@@ -51,7 +51,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
         if stream.read_u8().await? != b'S' {
             return Err("the server has no TLS".into());
         }
-        stream = dialer.start_tls(target, stream).await?;
+        stream = dialer.start_tls(target.host(), stream).await?;
     }
     let mut config = Config::new();
     config.user(&target.user).password(&target.password).dbname(&target.path).application_name("stonecrop");
