@@ -19,6 +19,7 @@ mod pem;
 mod reach;
 mod roots;
 mod self_signed;
+mod server_verifier;
 mod x509;
 
 pub use certificates::{Certificate, Certificates};

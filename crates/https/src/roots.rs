@@ -11,23 +11,33 @@ use rustls::{ClientConfig, RootCertStore};
 
 use crate::clock::Time;
 use crate::pem::{invalid, tidy};
+use crate::server_verifier::ServerVerifier;
 
-/// Authorities that may vouch for servers.
+/// Trust anchors for servers. A server may also present one of these certificates as its own.
 #[derive(Clone)]
-pub struct Roots(Arc<RootCertStore>);
+pub struct Roots {
+    anchors: Arc<RootCertStore>,
+    certificates: Arc<[CertificateDer<'static>]>,
+    accepts_any: bool,
+}
 
 impl Roots {
     /// No authority: no server with TLS will do.
     pub fn none() -> Self {
-        Self(Arc::new(RootCertStore::empty()))
+        Self { anchors: Arc::new(RootCertStore::empty()), certificates: Arc::default(), accepts_any: false }
+    }
+
+    /// Accepts every certificate, as `--insecure` asks. The connection is encrypted, but anybody may be its other end.
+    pub fn insecure() -> Self {
+        Self { accepts_any: true, ..Self::none() }
     }
 
     /// Those that the machine trusts, or the ones in `SSL_CERT_FILE` and `SSL_CERT_DIR` if these are set: so
     /// `rustls-native-certs` does it. Blocks to read them, 300 KB usually.
     pub fn of_system() -> Self {
-        let mut store = RootCertStore::empty();
-        store.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        Self(Arc::new(store))
+        let (mut anchors, certificates) = (RootCertStore::empty(), rustls_native_certs::load_native_certs().certs);
+        anchors.add_parsable_certificates(certificates.iter().cloned());
+        Self { anchors: Arc::new(anchors), certificates: certificates.into(), accepts_any: false }
     }
 
     /// These and the ones in `certificates` (PEM).
@@ -36,27 +46,33 @@ impl Roots {
     ///
     /// [`io::ErrorKind::InvalidData`] if a certificate cannot be read, or there is none.
     pub fn with(&self, certificates: &[u8]) -> io::Result<Self> {
-        let mut store = RootCertStore::clone(&self.0);
-        let count = store.len();
+        let (mut anchors, mut all) = (RootCertStore::clone(&self.anchors), self.certificates.to_vec());
         for certificate in CertificateDer::pem_slice_iter(&tidy(certificates)?) {
-            store.add(certificate.map_err(invalid)?).map_err(invalid)?;
+            let certificate = certificate.map_err(invalid)?;
+            anchors.add(certificate.clone()).map_err(invalid)?;
+            all.push(certificate);
         }
-        if store.len() == count {
+        if all.len() == self.certificates.len() {
             return Err(invalid("there is no certificate in it"));
         }
-        Ok(Self(Arc::new(store)))
+        Ok(Self { anchors: Arc::new(anchors), certificates: all.into(), accepts_any: self.accepts_any })
     }
 
     pub(crate) fn store(&self) -> Arc<RootCertStore> {
-        self.0.clone()
+        self.anchors.clone()
     }
 
     /// How a client greets servers with TLS 1.2 or 1.3 whose certificates are valid by `clock`.
     pub fn config(&self, clock: Arc<dyn Clock>) -> ClientConfig {
-        ClientConfig::builder_with_details(Arc::new(ring::default_provider()), Arc::new(Time(clock)))
+        let provider = ring::default_provider();
+        let algorithms = provider.signature_verification_algorithms;
+        let Self { anchors, certificates: named, accepts_any } = self.clone();
+        let verifier = ServerVerifier { anchors, named, accepts_any, algorithms };
+        ClientConfig::builder_with_details(Arc::new(provider), Arc::new(Time(clock)))
             .with_safe_default_protocol_versions()
             .expect("ring has the suites of TLS 1.2 and 1.3")
-            .with_root_certificates(self.0.clone())
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier))
             .with_no_client_auth()
     }
 }
