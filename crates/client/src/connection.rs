@@ -1,13 +1,17 @@
 //! One keep-alive connection to an S3 endpoint.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use env::Env;
 use http::{HeaderMap, HeaderValue, Method, Request, Response};
-use http_body_util::{BodyExt, Full};
+use http_body_util::BodyExt;
 use https::Client;
 use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
+use tokio::sync::Notify;
 
+use crate::paced_body::{PacedBody, while_progressing};
 use crate::sign::{Call, Cover};
 use crate::{Endpoint, Error, Result};
 
@@ -34,7 +38,9 @@ pub enum Keep {
 pub struct Connection {
     env: Env,
     endpoint: Endpoint,
-    sender: SendRequest<Full<Bytes>>,
+    sender: SendRequest<PacedBody>,
+    /// Notified whenever the connection takes a piece of a request body.
+    progress: Arc<Notify>,
 }
 
 impl Connection {
@@ -46,8 +52,8 @@ impl Connection {
     pub async fn open(env: &Env, endpoint: &Endpoint) -> Result<Self> {
         let client = Client::new(env, endpoint.reach, &endpoint.roots);
         let connect_error = |source| Error::Connect { authority: endpoint.authority().to_owned(), source };
-        let sender = client.connect(&endpoint.server).await.map_err(connect_error)?;
-        Ok(Self { env: env.clone(), endpoint: endpoint.clone(), sender })
+        let sender = client.connect_for(&endpoint.server).await.map_err(connect_error)?;
+        Ok(Self { env: env.clone(), endpoint: endpoint.clone(), sender, progress: Arc::default() })
     }
 
     /// Sends a signed request with an unsigned payload and waits for the whole answer.
@@ -94,18 +100,19 @@ impl Connection {
     }
 
     /// Sends `call` and waits for the head of the answer, whatever its status is. The body is to be read to its end
-    /// before the next request.
+    /// before the next request. The timeout restarts whenever the server accepts more of the request body.
     pub(crate) async fn begin(&mut self, call: &Call) -> Result<Response<Incoming>> {
-        let request = self.signed(call, call.cover)?;
-        self.begin_signed(request).await
+        let (request, clock, progress) =
+            (self.signed(call, call.cover)?, self.env.clock.clone(), self.progress.clone());
+        while_progressing(clock.as_ref(), &progress, self.begin_signed(request)).await
     }
 
-    async fn begin_signed(&mut self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>> {
+    async fn begin_signed(&mut self, request: Request<PacedBody>) -> Result<Response<Incoming>> {
         self.sender.ready().await?;
         Ok(self.sender.send_request(request).await?)
     }
 
-    async fn exchange(&mut self, request: Request<Full<Bytes>>, keep: Keep) -> Result<Answer> {
+    async fn exchange(&mut self, request: Request<PacedBody>, keep: Keep) -> Result<Answer> {
         let (method, path) = (request.method().clone(), request.uri().to_string());
         let (parts, mut incoming) = self.begin_signed(request).await?.into_parts();
         let refused = !parts.status.is_success();
@@ -125,7 +132,8 @@ impl Connection {
         Ok(Answer { headers: parts.headers, body_size, body: kept.into() })
     }
 
-    fn signed(&self, call: &Call, cover: Cover) -> Result<Request<Full<Bytes>>> {
-        self.endpoint.signed(call, cover, self.env.clock.now())
+    fn signed(&self, call: &Call, cover: Cover) -> Result<Request<PacedBody>> {
+        let request = self.endpoint.signed(call, cover, self.env.clock.now())?;
+        Ok(request.map(|_| PacedBody::new(call.body.clone(), self.progress.clone())))
     }
 }

@@ -20,6 +20,8 @@ pub struct Endpoint {
     pub(crate) server: Uri,
     /// Who may vouch for a server with `https`.
     pub(crate) roots: Roots,
+    /// What the service's ETags say about the bytes.
+    pub etags: ETags,
     pub(crate) region: String,
     /// `None` asks as nobody in particular.
     pub(crate) credentials: Option<Credentials>,
@@ -29,6 +31,15 @@ pub struct Endpoint {
     pub(crate) headers: HeaderMap,
     /// Set if requests are signed with the time of the server.
     pub(crate) skew: Option<Skew>,
+}
+
+/// What the ETags of a service are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ETags {
+    /// MD5 digests where Amazon S3 has those.
+    Digests,
+    /// Random values of the same form, as from `minio server --no-compat`.
+    Opaque,
 }
 
 impl Endpoint {
@@ -57,6 +68,7 @@ impl Endpoint {
             reach,
             headers,
             roots: Roots::none(),
+            etags: ETags::Digests,
             region: region.to_owned(),
             credentials: None,
             skew: None,
@@ -111,6 +123,18 @@ impl Endpoint {
     pub fn trust(self, certificates: &[u8]) -> Result<Self> {
         let roots = self.roots.with(certificates).map_err(|source| Error::Certificates { source })?;
         Ok(Self { roots, ..self })
+    }
+
+    /// The same, for a service whose ETags are [`ETags::Opaque`].
+    #[must_use]
+    pub fn with_opaque_etags(self) -> Self {
+        Self { etags: ETags::Opaque, ..self }
+    }
+
+    /// The same, but any certificate is accepted.
+    #[must_use]
+    pub fn insecure(self) -> Self {
+        Self { roots: Roots::insecure(), ..self }
     }
 
     /// Host and port, as in `Host`.

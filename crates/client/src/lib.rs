@@ -15,6 +15,7 @@ mod histories;
 mod listing;
 pub mod load;
 mod objects;
+mod paced_body;
 mod pool;
 mod replicas;
 mod service;
@@ -25,7 +26,7 @@ mod uploads;
 
 pub use checksum::{Checksum, ChecksumKind, Summing};
 pub use connection::{Answer, Connection, Keep};
-pub use endpoint::Endpoint;
+pub use endpoint::{ETags, Endpoint};
 pub use error::{Error, Refusal, Result};
 pub use histories::{Histories, History, KeyRange};
 pub use listing::{Next, Object, Page, Scope, Version};

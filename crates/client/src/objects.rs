@@ -84,6 +84,18 @@ impl Service {
         Ok(Description::of(std::mem::take(self.pool.ask(&call).await?.headers_mut())))
     }
 
+    /// Returns the size of one part of the object that has this ETag. Parts are numbered from 1.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn part_size(&self, name: ObjectName<'_>, etag: &str, number: u16) -> Result<u64> {
+        let (path, joint) = (object_path(name.bucket, name.key, name.version), name.version.map_or('?', |_| '&'));
+        let call = Call::new(Method::HEAD, format!("{path}{joint}partNumber={number}"));
+        let mut answer = self.pool.ask(&call.with_header("if-match", &format!("\"{etag}\""))?).await?;
+        Ok(Description::of(std::mem::take(answer.headers_mut())).size)
+    }
+
     /// Begins to read an object, whole or a range of its bytes. With `etag` only what has this entity tag is read.
     ///
     /// # Errors

@@ -23,7 +23,8 @@ const ATTEMPTS_MAX: u32 = 6;
 /// How long to wait before the second attempt; twice as long before each further one.
 const PAUSE: Duration = Duration::from_millis(150);
 
-/// For an answer to begin, and for each further piece of it. Completing a large upload takes some stores minutes.
+/// For each piece of a request body, for the response to begin, and for each piece of it. Completing a large upload
+/// takes some stores minutes.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(300);
 
 /// No answer that is kept whole is larger: a listing of 1000 long keys is a tenth of it.
@@ -113,11 +114,11 @@ impl Pool {
             Some(connection) => connection,
             None => Connection::open(&self.0.env, &self.0.endpoint).await?,
         };
-        let begun = match self.within_silence(connection.begin(call)).await {
+        let begun = match connection.begin(call).await {
             // The server may have closed it while nobody used it.
             Err(Error::Http(_)) if was_idle => {
                 connection = Connection::open(&self.0.env, &self.0.endpoint).await?;
-                self.within_silence(connection.begin(call)).await?
+                connection.begin(call).await?
             }
             begun => begun?,
         };

@@ -1,7 +1,6 @@
 //! A request whose body is too large for memory.
 
 use std::io;
-use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,7 +12,7 @@ use https::Client;
 use hyper::body::Frame;
 use tokio::sync::Notify;
 
-use crate::pool::SILENCE_MAX;
+use crate::paced_body::while_progressing;
 use crate::sign::{Call, Cover};
 use crate::{Error, Result, Service};
 
@@ -36,7 +35,7 @@ impl Service {
         let mut request =
             endpoint.signed(&Call::new(Method::POST, path), Cover::Head, env.clock.now())?.map(|_| frames);
         request.headers_mut().insert("content-length", size.into());
-        let mut answered = pin!(async {
+        let answered = async {
             sender.ready().await?;
             let (head, body) = sender.send_request(request).await?.into_parts();
             if head.status.is_success() {
@@ -44,14 +43,7 @@ impl Service {
             }
             let body = Limited::new(body, REFUSAL_SIZE_MAX).collect().await.unwrap_or_default().to_bytes();
             Err(Error::refused(Method::POST, path.to_owned(), head.status, &body))
-        });
-        loop {
-            tokio::select! {
-                biased;
-                answer = &mut answered => return answer,
-                () = progress.notified() => {}
-                () = env.clock.sleep(SILENCE_MAX) => return Err(Error::Silent),
-            }
-        }
+        };
+        while_progressing(env.clock.as_ref(), &progress, answered).await
     }
 }
