@@ -8,13 +8,16 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{Args, Parser, Subcommand};
-use shell::{Afterwards, FolderNames};
+use shell::{Afterwards, FolderNames, PatternScope};
 
 use crate::cli::{Openness, ShellCommand, With};
-use crate::shell::{carry_out, copy, with_shell};
+use crate::shell::{carry_out, copy, mirror, with_shell};
 
-/// Flags that change nothing here. Certificates are checked in spite of `--insecure`.
-const IGNORED: [&str; 6] = ["--quiet", "-q", "--no-color", "--disable-pager", "--dp", "--insecure"];
+/// Flags that change nothing here.
+const IGNORED: [&str; 5] = ["--quiet", "-q", "--no-color", "--disable-pager", "--dp"];
+
+/// Flags that `mc` takes in any position.
+const GLOBAL: [&str; 2] = ["--json", "--insecure"];
 
 /// Those of `alias set` with a value: requests are always signed by version 4, with the bucket in the path.
 const IGNORED_OF_ALIAS: [&str; 3] = ["--api", "--path", "--lookup"];
@@ -131,6 +134,7 @@ pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
             ShellCommand::Mv(With { own, .. }) => {
                 copy(shell, own, Afterwards::Delete, FolderNames::WithoutSlash).await.map(done)
             }
+            ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::WholePath).await.map(done),
             other => carry_out(shell, other).await,
         }),
         Mc::Other(words) => bail!(
@@ -141,11 +145,11 @@ pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// `words` without what is ignored, in the newest spelling, and with `--json` where our commands take it.
+/// `words` without what is ignored, in the newest spelling, and with global flags where our commands take them.
 fn normalized(mut words: Vec<OsString>) -> Vec<OsString> {
     let literal = words.split_off(words.iter().position(|word| word == "--").unwrap_or(words.len()));
-    let json = words.iter().find(|word| *word == "--json").cloned();
-    words.retain(|word| word != "--json" && !IGNORED.iter().any(|flag| word == flag));
+    let global = Vec::from_iter(GLOBAL.map(OsString::from).into_iter().filter(|flag| words.contains(flag)));
+    words.retain(|word| !GLOBAL.iter().chain(&IGNORED).any(|flag| word == flag));
     for (theirs, ours) in SYNONYMS {
         let theirs: Vec<OsString> = theirs.split(' ').map(OsString::from).collect();
         if words[1..].starts_with(&theirs) {
@@ -159,9 +163,9 @@ fn normalized(mut words: Vec<OsString>) -> Vec<OsString> {
             let is_flag = IGNORED_OF_ALIAS.contains(&word.split('=').next().unwrap_or_default());
             !std::mem::replace(&mut is_value, is_flag && !word.contains('=')) && !is_flag
         });
-        words.splice(2..2, json);
+        words.splice(2..2, global);
     } else {
-        words.extend(json);
+        words.extend(global);
     }
     words.extend(literal);
     words

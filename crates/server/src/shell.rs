@@ -8,14 +8,14 @@ use std::process::ExitCode;
 use anyhow::Context;
 use env::Env;
 use shell::{
-    Access, Afterwards, BucketOptions, Compared, Consent, CopyOptions, Existing, Filter, FindOptions, FolderNames,
-    Form, Keys, ListOptions, Mode, NewAlias, Output, Past, Remains, RemoveOptions, RestoreOptions, Shell, Surroundings,
-    SyncOptions, UndoOptions,
+    Access, Afterwards, BucketOptions, Compared, Consent, CopyOptions, DeletionLimits, Existing, Filter, FindOptions,
+    FolderNames, Form, Keys, ListOptions, Mode, NewAlias, Output, Past, PatternScope, Remains, RemoveOptions,
+    RestoreOptions, Shell, Surroundings, SyncOptions, UndoOptions,
 };
 
 use crate::cli::{
-    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
-    RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
+    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, MirrorArguments,
+    Openness, PastCommand, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
 use crate::credentials::ROOT;
 use crate::exit::{self, WRONG_USE};
@@ -69,11 +69,21 @@ pub(crate) fn open(service: &ServiceArguments) -> Shell {
     let variables: BTreeMap<String, String> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
-    let ServiceArguments { endpoint, region, profile, no_sign_request, ca_bundle, json } = service.clone();
+    let ServiceArguments { endpoint, region, profile, no_sign_request, ca_bundle, insecure, opaque_etags, json } =
+        service.clone();
     let ca_bundle = ca_bundle.map(PathBuf::from);
     let kept = kept_keys(&env, &variables);
-    let surroundings =
-        Surroundings { variables, endpoint, region, profile, ca_bundle, is_anonymous: no_sign_request, kept };
+    let surroundings = Surroundings {
+        variables,
+        endpoint,
+        region,
+        profile,
+        ca_bundle,
+        is_insecure: insecure,
+        has_opaque_etags: opaque_etags,
+        is_anonymous: no_sign_request,
+        kept,
+    };
     Shell::new(&env, surroundings, Output::new(if json { Form::Json } else { Form::Text }))
 }
 
@@ -105,7 +115,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Re
         ShellCommand::Cp(With { own, .. }) => copy(shell, own, Afterwards::Keep, FolderNames::OfSeveral).await?,
         ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete, FolderNames::OfSeveral).await?,
         ShellCommand::Sync(With { own, .. }) => sync(shell, own).await?,
-        ShellCommand::Mirror(With { own, .. }) => mirror(shell, own).await?,
+        ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::LastPart).await?,
         ShellCommand::Import(With { own, .. }) => {
             return Ok(exit::answer(shell.import(&own.from, own.options()).await? == 0));
         }
@@ -242,7 +252,7 @@ pub(crate) async fn copy(
 
 async fn sync(shell: &Shell, SyncArguments { folders, delete }: SyncArguments) -> shell::Result<()> {
     let options = SyncOptions {
-        deletes: delete,
+        deletes: delete.then(|| deletion_limits(&folders)),
         existing: Existing::Overwrite,
         by_content: folders.checksum,
         mode: mode(folders.dry_run),
@@ -252,14 +262,18 @@ async fn sync(shell: &Shell, SyncArguments { folders, delete }: SyncArguments) -
     shell.telling(folders.verbose).sync(&folders.source, &folders.target, &options).await
 }
 
-async fn mirror(shell: &Shell, own: MirrorArguments) -> shell::Result<()> {
+fn deletion_limits(folders: &FolderArguments) -> DeletionLimits {
+    DeletionLimits { allows_empty_source: folders.allow_empty_source, count_max: folders.max_delete }
+}
+
+pub(crate) async fn mirror(shell: &Shell, own: MirrorArguments, scope: PatternScope) -> shell::Result<()> {
     let folders = own.folders;
     let options = SyncOptions {
-        deletes: own.remove,
+        deletes: own.remove.then(|| deletion_limits(&folders)),
         existing: if own.overwrite { Existing::Overwrite } else { Existing::Keep },
         by_content: folders.checksum,
         mode: mode(folders.dry_run),
-        filter: filter(folders.filter),
+        filter: Filter { scope, ..filter(folders.filter) },
         watch: own.watch.then_some(own.interval),
     };
     shell.telling(folders.verbose || own.watch).sync(&folders.source, &folders.target, &options).await
@@ -280,7 +294,7 @@ pub(crate) fn consent(yes: bool) -> Consent {
     if yes { Consent::Given } else { Consent::Ask }
 }
 
-fn consent_on_terminal(yes: bool) -> Consent {
+pub(crate) fn consent_on_terminal(yes: bool) -> Consent {
     if yes { Consent::Given } else { Consent::AskOnTerminal }
 }
 
@@ -289,7 +303,7 @@ pub(crate) fn mode(dry_run: bool) -> Mode {
 }
 
 fn filter(FilterArguments { exclude, include }: FilterArguments) -> Filter {
-    Filter { include, exclude }
+    Filter { include, exclude, scope: PatternScope::LastPart }
 }
 
 impl From<Openness> for shell::Openness {

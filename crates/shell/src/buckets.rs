@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use client::Scope;
 use http::{HeaderMap, HeaderValue};
+use s3_wire::timestamp;
 use s3_wire::xml::Writer;
 use serde::Serialize;
 
@@ -99,12 +100,14 @@ impl Shell {
             if is_snapshot && mode == Mode::Act {
                 consent.confirm(&format!("Delete the snapshot {} for good?", target.shown()))?;
             }
-            if remains == Remains::Delete {
+            let is_removed = remains == Remains::Delete && mode == Mode::Act && remove_if_empty(&target).await?;
+            if remains == Remains::Delete && !is_removed {
+                self.refuse_locked_versions(&target).await?;
                 let filter = Filter::default();
                 let options = RemoveOptions { is_recursive: true, with_versions: true, is_forced: true, mode, filter };
                 self.remove_all(&target, &options).await?;
             }
-            if mode == Mode::Act {
+            if mode == Mode::Act && !is_removed {
                 target.service.delete_bucket(&target.bucket).await.map_err(target.error())?;
             } else if remains == Remains::Refuse && has_versions(&target).await? && !is_snapshot {
                 return Err(Error::Refused { place: target.shown(), message: "the bucket is not empty".to_owned() });
@@ -114,6 +117,40 @@ impl Shell {
             self.output.tell(&event, || format!("{verb} {}", target.shown()))?;
         }
         Ok(())
+    }
+
+    /// Fails if a retention period or a legal hold protects a version. The bucket could then be emptied only in part.
+    async fn refuse_locked_versions(&self, bucket: &Remote) -> Result<()> {
+        // A user who may not read the setting cannot read the locks either.
+        if !matches!(bucket.service.bucket_document(&bucket.bucket, "object-lock").await, Ok(Some(_))) {
+            return Ok(());
+        }
+        let (scope, mut next) = (Scope { prefix: "", is_folded: false }, None);
+        loop {
+            let page = bucket.service.list_versions(&bucket.bucket, scope, next.as_ref()).await;
+            let page = page.map_err(bucket.error())?;
+            for version in page.objects.iter().filter(|version| !version.is_marker()).map(|it| bucket.at_version(it)) {
+                let found = match version.service.head(version.name()).await {
+                    Ok(found) => found,
+                    Err(error) if error.is_not_found() => continue,
+                    Err(error) => {
+                        let message =
+                            format!("its lock cannot be read ({error}): delete it with `rm --versions` first");
+                        return Err(Error::Refused { place: version.shown(), message });
+                    }
+                };
+                let header = |name: &str| found.headers.get(name).and_then(|value| value.to_str().ok());
+                let until = header("x-amz-object-lock-retain-until-date").and_then(timestamp::parse_any);
+                if header("x-amz-object-lock-legal-hold") == Some("ON") || Some(self.env.clock.now()) < until {
+                    let message = "the version is locked, so nothing is deleted from the bucket".to_owned();
+                    return Err(Error::Refused { place: version.shown(), message });
+                }
+            }
+            next = page.next;
+            if next.is_none() {
+                return Ok(());
+            }
+        }
     }
 
     /// The buckets that are named: all names are looked at before anything happens.
@@ -128,6 +165,18 @@ impl Shell {
             }
         };
         targets.iter().map(parse).collect()
+    }
+}
+
+/// Returns whether the bucket was empty and is removed. Any obstacle other than its objects, such as a shadow or a
+/// missing permission, fails here, before an object is deleted.
+async fn remove_if_empty(bucket: &Remote) -> Result<bool> {
+    let has_objects =
+        |refusal: client::Refusal| refusal.code == "BucketNotEmpty" && !refusal.message.contains("snapshots");
+    match bucket.service.delete_bucket(&bucket.bucket).await {
+        Ok(()) => Ok(true),
+        Err(error) if error.refusal().is_some_and(has_objects) => Ok(false),
+        Err(error) => Err(bucket.error()(error)),
     }
 }
 

@@ -22,6 +22,11 @@ enum Known {
 }
 
 impl Known {
+    /// Returns `None` for an MD5.
+    fn kind(&self) -> Option<ChecksumKind> {
+        if let Self::Checksum(kind, _) = self { Some(*kind) } else { None }
+    }
+
     /// Everything that is known of an object, the best first.
     fn of(found: &Description) -> Vec<Self> {
         let sum = Checksum::in_headers(&found.headers).map(|(kind, value)| Self::Checksum(kind, value));
@@ -36,23 +41,31 @@ impl Known {
 ///
 /// As the file or the service fails.
 pub(crate) async fn is_same_content(shell: &Shell, first: &Place, second: &Place) -> Result<bool> {
+    Ok(compare_content(shell, first, second).await? == Some(true))
+}
+
+/// As [`is_same_content`], but returns `None` if there are no comparable digests.
+pub(crate) async fn compare_content(shell: &Shell, first: &Place, second: &Place) -> Result<Option<bool>> {
     let [one, other] = [known(first).await?, known(second).await?];
     let (known, path) = match (first, second) {
-        (Place::Remote(_), Place::Remote(_)) => return Ok(one.iter().any(|digest| other.contains(digest))),
+        (Place::Remote(_), Place::Remote(_)) => {
+            let is_comparable = one.iter().any(|one| other.iter().any(|other| one.kind() == other.kind()));
+            return Ok(is_comparable.then(|| one.iter().any(|digest| other.contains(digest))));
+        }
         (Place::Local(path), Place::Remote(_)) => (other, path),
         (Place::Remote(_), Place::Local(path)) => (one, path),
         (Place::Local(one), Place::Local(other)) => {
             let (one, other) = (one.clone(), other.clone());
-            return shell.env.blocking(move || Ok(md5_of(&one)? == md5_of(&other)?)).await;
+            return shell.env.blocking(move || Ok(Some(md5_of(&one)? == md5_of(&other)?))).await;
         }
     };
-    let Some(known) = known.into_iter().next() else { return Ok(false) };
+    let Some(known) = known.into_iter().next() else { return Ok(None) };
     let path = path.clone();
     shell
         .env
         .blocking(move || match known {
-            Known::Checksum(kind, expected) => Ok(checksum_of(kind, &path)?.encode() == expected),
-            Known::Md5(expected) => Ok(md5_of(&path)? == expected),
+            Known::Checksum(kind, expected) => Ok(Some(checksum_of(kind, &path)?.encode() == expected)),
+            Known::Md5(expected) => Ok(Some(md5_of(&path)? == expected)),
         })
         .await
 }

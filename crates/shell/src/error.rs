@@ -87,7 +87,7 @@ pub enum Error {
         name: String,
     },
     /// Do it again; if it happens again, disks, memory or network are broken.
-    #[error("{} did not arrive as it was stored: its checksum differs", printable(.name))]
+    #[error("{} did not arrive as it was stored: its checksum differs. If the ETags of its service are not MD5 digests, pass --opaque-etags", printable(.name))]
     Damaged {
         /// What arrived.
         name: String,
@@ -111,6 +111,34 @@ pub enum Error {
     Exists {
         /// What would be replaced.
         name: String,
+    },
+    /// Correct the name, or mount the disk.
+    #[error(
+        "{} has no files, so nothing is deleted from the target: check the name, or pass --allow-empty-source to delete {}",
+        printable(.name),
+        count(*.files, "file")
+    )]
+    EmptySource {
+        /// The source.
+        name: String,
+        /// How many files would be deleted.
+        files: u64,
+    },
+    /// Look at the deletions with `--dry-run`.
+    #[error("nothing is deleted: {} to delete exceed --max-delete {limit}", count(*.files, "file"))]
+    TooManyDeletions {
+        /// How many files would be deleted.
+        files: u64,
+        /// The limit.
+        limit: u64,
+    },
+    /// Change the policy or the ACL.
+    #[error("{} is still public, by {reason}", printable(.name))]
+    StillPublic {
+        /// The bucket or prefix.
+        name: String,
+        /// What grants the access.
+        reason: String,
     },
     /// Copy without comparing.
     #[error("{} is out of order: the service does not list names as UTF-8 sorts them, and cannot be compared", printable(.name))]

@@ -1,18 +1,30 @@
 //! [`Filter`]: which names are meant.
 
 /// Names that count: those that a pattern includes, or all if there is none, without those that one excludes. `*`
-/// stands for anything, slashes too, and `?` for one character. A pattern without a slash is about the last part of a
-/// name.
+/// stands for anything, slashes too, and `?` for one character.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     /// Patterns of names that count.
     pub include: Vec<String>,
     /// Patterns of names that do not.
     pub exclude: Vec<String>,
+    /// What a pattern without a slash is compared with.
+    pub scope: PatternScope,
+}
+
+/// The part of a name that a pattern without a slash must match.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PatternScope {
+    /// The part after the last slash.
+    #[default]
+    LastPart,
+    /// The whole path below the folder, as in `mc mirror`.
+    WholePath,
 }
 
 impl Filter {
     pub(crate) fn has(&self, name: &str) -> bool {
+        let is_match = if self.scope == PatternScope::WholePath { matches_whole } else { is_match };
         let is_one_of = |patterns: &[String]| patterns.iter().any(|pattern| is_match(pattern, name));
         (self.include.is_empty() || is_one_of(&self.include)) && !is_one_of(&self.exclude)
     }
@@ -21,6 +33,10 @@ impl Filter {
 /// Whether a name is what `pattern` describes.
 pub(crate) fn is_match(pattern: &str, name: &str) -> bool {
     let name = if pattern.contains('/') { name } else { name.trim_end_matches('/').rsplit('/').next().unwrap_or(name) };
+    matches_whole(pattern, name)
+}
+
+fn matches_whole(pattern: &str, name: &str) -> bool {
     let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
     let (mut at, mut seen) = (0, 0);
     // Where to go on when the last star has to stand for one character more.
@@ -63,7 +79,8 @@ mod tests {
         }
         let long = "a".repeat(10_000);
         assert!(!is_match("*a*a*a*a*a*a*b", &long), "and soon");
-        let filter = Filter { include: vec!["*.jpg".to_owned()], exclude: vec!["old/*".to_owned()] };
+        let filter =
+            Filter { include: vec!["*.jpg".to_owned()], exclude: vec!["old/*".to_owned()], ..Filter::default() };
         assert_eq!(["a.jpg", "a.png", "old/a.jpg"].map(|name| filter.has(name)), [true, false, false]);
     }
 }

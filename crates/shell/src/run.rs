@@ -1,7 +1,7 @@
 //! [`Run`]: many files and objects copied or deleted by one command, and what came of it.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -11,14 +11,17 @@ use env::{Task, UserFiles};
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use crate::content::is_same_content;
 use crate::crew::Crew;
+use crate::freshness::compare_and_unmark;
 use crate::place::{Place, Remote};
 use crate::progress::Progress;
 use crate::text::{count, number, printable, size};
 use crate::transfer::{Folder, Mover, needs_service};
 use crate::tree::Leaf;
 use crate::{Error, Result, Shell};
+
+/// How often a file that keeps changing is uploaded before that is reported.
+const UPLOADS_MAX: usize = 3;
 
 /// Where a copy goes.
 #[derive(Clone)]
@@ -86,6 +89,8 @@ struct Tally {
     copied: AtomicU64,
     deleted: AtomicU64,
     same: AtomicU64,
+    /// Copies that failed, other than those of keys that can never be files.
+    uncopied: AtomicU64,
 }
 
 /// One result for programs.
@@ -166,7 +171,10 @@ impl Run {
                         shell.tell_copy("success", &job);
                     }
                 }
-                Err(error) => shell.output.fail(&error),
+                Err(error) => {
+                    tally.uncopied.fetch_add(u64::from(!matches!(error, Error::Unnameable { .. })), Relaxed);
+                    shell.output.fail(&error);
+                }
             }
         };
         self.crew.begin(work).await;
@@ -184,6 +192,15 @@ impl Run {
         self.unwanted.lock().extend(places);
     }
 
+    /// Cancels all deletions, and reports a failure, if there are more than `limit`.
+    pub(crate) fn limit_deletions(&self, limit: u64) {
+        let mut unwanted = self.unwanted.lock();
+        if limit < unwanted.len() as u64 {
+            self.shell.output.fail(&Error::TooManyDeletions { files: unwanted.len() as u64, limit });
+            unwanted.clear();
+        }
+    }
+
     /// Waits for the copies that have begun, and fails.
     pub(crate) async fn abandon(self, error: Error) -> Result<()> {
         self.unwanted.lock().clear();
@@ -195,7 +212,12 @@ impl Run {
     pub(crate) async fn finish(mut self) -> Result<()> {
         self.mover.progress.plan_ends();
         self.crew.finish().await;
-        let unwanted = std::mem::take(&mut *self.unwanted.lock());
+        let mut unwanted = std::mem::take(&mut *self.unwanted.lock());
+        if 0 < self.tally.uncopied.load(Relaxed) && !unwanted.is_empty() {
+            // A file may have been renamed, so its old name holds the only copy in the target.
+            self.shell.output.notice("nothing is deleted, as not all files could be copied");
+            unwanted.clear();
+        }
         let deleted = self.shell.delete_places(unwanted, self.mode).await?;
         self.tally.deleted.fetch_add(deleted, Relaxed);
         if let Some(bar) = self.bar.take() {
@@ -206,7 +228,7 @@ impl Run {
     }
 
     fn summarise(&self) -> Result<()> {
-        let Tally { copied, deleted, same } = &*self.tally;
+        let Tally { copied, deleted, same, .. } = &*self.tally;
         let (transferred, resumed) = self.mover.progress.bytes();
         let summary = Summary {
             status: "summary",
@@ -279,7 +301,7 @@ impl Job {
 
     async fn make(&self, shell: &Shell, mover: &Mover) -> Result<Made> {
         if let Some(twin) = &self.twin
-            && is_same_content(shell, &self.source, twin).await.unwrap_or(false)
+            && matches!(compare_and_unmark(shell, &self.source, twin).await, Ok(Some(true)))
         {
             return Ok(Made::Nothing);
         }
@@ -293,7 +315,7 @@ impl Job {
     async fn transfer(&self, mover: &Mover) -> Result<()> {
         let path = match (&self.source, &self.target) {
             (Place::Local(path), Target::Object(target)) => {
-                return mover.upload(path, self.leaf.size, target).await;
+                return self.upload(mover, path, target).await;
             }
             (Place::Remote(source), Target::Object(target)) => {
                 return mover.relay(source, self.leaf.size, target).await;
@@ -308,6 +330,20 @@ impl Job {
             Place::Remote(source) => mover.download(source, self.leaf.size, &path).await,
             Place::Local(_) => needs_service(&self.source, &Place::Local(path)),
         }
+    }
+
+    /// Uploads a file again if it was overwritten meanwhile with the same size. Its object would have the later date,
+    /// so no later `sync` would notice the change.
+    async fn upload(&self, mover: &Mover, path: &Path, target: &Remote) -> Result<()> {
+        let mut modified = self.leaf.modified;
+        for _ in 0..UPLOADS_MAX {
+            mover.upload(path, self.leaf.size, target).await?;
+            match UserFiles.stat(path) {
+                Ok(now) if now.size == self.leaf.size && now.modified != modified => modified = now.modified,
+                _ => return Ok(()),
+            }
+        }
+        Err(Error::Changed { name: self.source.shown() })
     }
 
     /// Deletes what was moved, unless it has changed since it was looked at.

@@ -5,8 +5,9 @@ use std::time::Duration;
 use env::UserFiles;
 
 use crate::compare::{Comparison, Pair};
-use crate::content::is_same_content;
+use crate::content::compare_content;
 use crate::copy::{Targets, inside};
+use crate::freshness::{self, Freshness, compare_and_unmark};
 use crate::pattern::Filter;
 use crate::place::{Place, Remote};
 use crate::run::{Job, Mode, Run};
@@ -26,11 +27,20 @@ pub enum Existing {
     Keep,
 }
 
+/// Limits on the deletion of what is only in the target.
+#[derive(Clone, Copy, Debug)]
+pub struct DeletionLimits {
+    /// Whether a source without files may empty the target. A mistyped prefix and an unmounted disk look like that.
+    pub allows_empty_source: bool,
+    /// Nothing is deleted if there are more files to delete.
+    pub count_max: Option<u64>,
+}
+
 /// How to compare and copy.
 #[derive(Clone, Debug)]
 pub struct SyncOptions {
-    /// Whether what is only in the target is deleted.
-    pub deletes: bool,
+    /// `None` keeps what is only in the target.
+    pub deletes: Option<DeletionLimits>,
     /// What becomes of files that differ.
     pub existing: Existing,
     /// Whether files of one size are compared by their content, not by their dates.
@@ -84,6 +94,9 @@ impl Shell {
                 (Err(error), _) | (_, Err(error)) => Err(error),
             },
         };
+        if let Some(limit) = options.deletes.and_then(|limits| limits.count_max).filter(|_| synced.is_ok()) {
+            run.limit_deletions(limit);
+        }
         match synced {
             Ok(()) => run.finish().await,
             Err(error) => run.abandon(error).await,
@@ -118,8 +131,11 @@ impl Shell {
         check_readable(source)?;
         let targets = Targets::new(self, target);
         let mut comparison = Comparison::new(Some(Leaves::of(&self.env, source)), there);
-        let (mut unwanted, mut is_complete) = (Vec::new(), true);
+        let (mut unwanted, mut is_complete, mut is_source_empty) = (Vec::new(), true, true);
         while let Some(pair) = comparison.next().await {
+            if let Ok(Pair::First(leaf) | Pair::Both(leaf, _)) = &pair {
+                is_source_empty &= !options.filter.has(&leaf.name) || leaf.name.ends_with('/');
+            }
             match pair {
                 Err(error) if error.is_of_one_file() => {
                     self.output.fail(&error);
@@ -141,14 +157,14 @@ impl Shell {
                 }
             }
         }
-        if !options.deletes {
-            return Ok(());
-        }
-        if is_complete {
-            run.delete_later(unwanted);
-        } else {
+        let Some(limits) = options.deletes else { return Ok(()) };
+        if !is_complete {
             // What could not be read only seems to be gone.
             self.output.notice("nothing is deleted, as not all of the source could be read");
+        } else if is_source_empty && !unwanted.is_empty() && !limits.allows_empty_source {
+            self.output.fail(&Error::EmptySource { name: source.shown(), files: unwanted.len() as u64 });
+        } else {
+            run.delete_later(unwanted);
         }
         Ok(())
     }
@@ -156,30 +172,32 @@ impl Shell {
     /// Copies a file that is in the target, too, if it differs from `twin` there, which `there` describes.
     async fn replace(&self, run: &Run, job: Job, twin: Place, there: &Leaf, options: &SyncOptions) {
         let may_replace = options.existing == Existing::Overwrite;
-        let is_same = if job.leaf.size != there.size {
-            false
-        } else if !options.by_content {
-            is_up_to_date(&job.source, &job.leaf, there)
-        } else if may_replace && options.mode == Mode::Act {
+        let freshness = match job.leaf.size == there.size {
+            false => Freshness::Stale,
+            true if options.by_content => Freshness::Ambiguous,
+            true => freshness::by_dates(&job.leaf, there),
+        };
+        let is_same = match freshness {
+            Freshness::Current => true,
+            Freshness::Stale => false,
             // Compared beside others, as the copies are made.
-            return run.copy(Job { twin: Some(twin), ..job }).await;
-        } else {
-            // What cannot be compared is copied.
-            is_same_content(self, &job.source, &twin).await.unwrap_or(false)
+            Freshness::Ambiguous if may_replace && options.mode == Mode::Act => {
+                return run.copy(Job { twin: Some(twin), ..job }).await;
+            }
+            Freshness::Ambiguous => {
+                let compared = match options.mode {
+                    Mode::DryRun => compare_content(self, &job.source, &twin).await,
+                    Mode::Act => compare_and_unmark(self, &job.source, &twin).await,
+                };
+                // What has no comparable digest is copied where that is allowed. Its date alone proves no difference.
+                compared.is_ok_and(|is_same| is_same.unwrap_or(!may_replace && !options.by_content))
+            }
         };
         match (is_same, may_replace) {
             (true, _) => run.keep(),
             (false, true) => run.copy(job).await,
             (false, false) => self.output.fail(&Error::Exists { name: twin.shown() }),
         }
-    }
-}
-
-/// Whether the copy `there` is not older than `leaf`. Files get the date of their object, to the second.
-fn is_up_to_date(source: &Place, leaf: &Leaf, there: &Leaf) -> bool {
-    match source {
-        Place::Local(_) => leaf.modified <= there.modified,
-        Place::Remote(_) => leaf.modified.0 / 1000 <= there.modified.0 / 1000,
     }
 }
 
@@ -203,22 +221,5 @@ pub(crate) fn bucket_or_folder(place: Place) -> Result<Place> {
     match place {
         Place::Remote(remote) => remote.in_bucket().map(Place::Remote),
         local => Ok(local),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::PathBuf;
-
-    use env::UnixMillis;
-
-    use super::*;
-
-    #[test]
-    fn a_download_is_up_to_date_though_its_file_knows_no_parts_of_a_second() {
-        let leaf = |modified| Leaf { name: String::new(), size: 1, modified: UnixMillis(modified), etag: None };
-        let here = Place::Local(PathBuf::from("."));
-        assert!(is_up_to_date(&here, &leaf(5_999), &leaf(5_999)));
-        assert!(!is_up_to_date(&here, &leaf(5_999), &leaf(5_000)), "changed right after it was sent");
     }
 }

@@ -167,8 +167,12 @@ impl Buckets<'_> {
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`, `SnapshotLocked`.
+    /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`, `SnapshotLocked`; `InvalidBucketState` for a shadow.
     pub async fn delete(self, bucket: &Bucket) -> Result<()> {
+        // The command reports objects before a shadow. A client would delete the objects, and then fail all the same.
+        if bucket.shadow.is_some() {
+            return Err(meta::Refusal::Shadowing.into());
+        }
         let command = match bucket.snapshot_of {
             Some(_) => Command::DropSnapshot(DropSnapshot { snapshot: bucket.id, reason: DropReason::Requested }),
             None => Command::DeleteBucket(DeleteBucket { bucket: bucket.id }),

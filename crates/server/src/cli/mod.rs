@@ -32,8 +32,8 @@ pub(crate) use login::LoginArguments;
 pub(crate) use server::ServerArguments;
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
-    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, MirrorArguments, Openness, PastCommand,
-    RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
+    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, MirrorArguments,
+    Openness, PastCommand, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
 pub(crate) use shell::{
     BackupCommand, DigestArguments, In, ReplicateArguments, ReplicateCommand, Repository, SiteCommand,

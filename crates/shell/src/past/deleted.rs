@@ -24,7 +24,7 @@ impl Past {
             if !self.output.is_json() {
                 self.output.write(format!("{}:\n", printable(&bucket.shown())).as_bytes())?;
             }
-            self.list_snapshots(&bucket.shown()).await?;
+            unless_gone(&bucket, self.list_snapshots(&bucket.shown()).await).await?;
         }
         Ok(())
     }
@@ -37,7 +37,7 @@ impl Past {
     pub async fn fork_deleted(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
         let former = self.bucket_named(source)?;
         for bucket in deleted_as(&former).await?.iter().rev() {
-            let snapshots = snapshots_of(bucket).await?.snapshots;
+            let snapshots = unless_gone(bucket, snapshots_of(bucket).await.map(|list| list.snapshots)).await?;
             if let Some(newest) = snapshots.iter().rfind(|snapshot| at.is_none_or(|at| at == snapshot.name)) {
                 return self.fork(&bucket.shown(), fork, Some(&newest.name)).await;
             }
@@ -45,6 +45,14 @@ impl Past {
         let wanted = format!("{} from before a deletion", at.unwrap_or("left"));
         Err(Error::NoSnapshot { bucket: former.shown(), wanted })
     }
+}
+
+/// Returns an empty result if the request has failed because `bucket` is gone. A deleted bucket disappears with its
+/// last snapshot, which may happen between the listing of the buckets and the request.
+async fn unless_gone<T: Default>(bucket: &Remote, result: Result<T>) -> Result<T> {
+    let is_gone = matches!(result, Err(Error::Refused { .. }))
+        && bucket.service.buckets_starting(&bucket.bucket).await.is_ok_and(|buckets| buckets.is_empty());
+    if is_gone { Ok(T::default()) } else { result }
 }
 
 /// The deleted buckets that were called `former`, or all of a service; the oldest first.

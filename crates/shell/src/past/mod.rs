@@ -89,7 +89,11 @@ impl Past {
 
 impl Consent {
     /// Goes on only if the answer to `question` is yes.
-    pub(crate) fn confirm(self, question: &str) -> Result<()> {
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Declined`], or [`Error::Usage`] if the question needs a terminal and there is none.
+    pub fn confirm(self, question: &str) -> Result<()> {
         if self == Self::Given || self == Self::AskOnTerminal && !stdin().is_terminal() {
             return Ok(());
         }

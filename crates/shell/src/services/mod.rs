@@ -73,6 +73,10 @@ pub struct Surroundings {
     pub profile: Option<String>,
     /// Authorities (PEM) that may vouch for any service, besides those of the machine.
     pub ca_bundle: Option<PathBuf>,
+    /// Whether any certificate is accepted.
+    pub is_insecure: bool,
+    /// Whether ETags are never taken for digests.
+    pub has_opaque_etags: bool,
     /// Ask without credentials.
     pub is_anonymous: bool,
     /// The credentials that the server on this machine keeps, if there are some that this user may read.
@@ -190,6 +194,10 @@ impl Services {
             }
             None => Endpoint::anonymous(url, region).map_err(wrong)?,
         };
+        let endpoint = if self.surroundings.has_opaque_etags { endpoint.with_opaque_etags() } else { endpoint };
+        if self.surroundings.is_insecure {
+            return Ok(endpoint.insecure());
+        }
         match self.surroundings.ca_bundle.as_deref().filter(|path| !path.as_os_str().is_empty()) {
             Some(path) if endpoint.is_encrypted() => {
                 let certificates = read(path)?.unwrap_or_default();

@@ -6,11 +6,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Description, Download, Summing, hex_md5, is_md5};
+use client::{Checksum, ChecksumKind, Description, Download, Summing};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::partial::Partial;
+use super::verifier::Verifier;
 use super::{Mover, PART_SIZE, PARTS_AT_ONCE, part_size, ranges};
+use crate::freshness::file_date;
 use crate::place::Remote;
 use crate::{Error, Result};
 
@@ -49,18 +51,18 @@ impl Mover {
             self.fetch_all(source, &description, &partial).await?;
         }
         let env = self.env.clone();
-        let finished = self.env.blocking(move || partial.finish(&env, description.size, description.modified)).await;
+        let finished = self.env.blocking(move || partial.finish(&env, description.size, file_date(&description))).await;
         finished.map_err(Error::file("write", target))
     }
 
     /// Writes a small object.
     async fn store(&self, source: &Remote, found: Description, pieces: Vec<Bytes>, target: &Path) -> Result<()> {
-        let (env, path, name) = (self.env.clone(), target.to_owned(), source.shown());
-        let size = found.size;
+        let (env, path, size, name) = (self.env.clone(), target.to_owned(), found.size, source.shown());
+        let verifier = Verifier::of(source, &found).await?;
         let stored = self.env.blocking(move || {
-            verify(&found, &pieces, || name)?;
+            check(verifier, size, &pieces, || name)?;
             let written = Partial::open(&path).and_then(|partial| {
-                let written = partial.write(&pieces, 0).and_then(|()| partial.finish(&env, found.size, found.modified));
+                let written = partial.write(&pieces, 0).and_then(|()| partial.finish(&env, size, file_date(&found)));
                 if written.is_err() {
                     partial.discard(&env);
                 }
@@ -101,9 +103,26 @@ impl Mover {
         };
         let sums = stream::iter(parts.into_iter().enumerate().map(fetch)).buffered(PARTS_AT_ONCE);
         let sums: Vec<Checksum> = sums.try_collect().await?;
-        let whole = sums.into_iter().reduce(Checksum::then);
-        let is_whole = whole.is_none_or(|whole| expected.is_none_or(|(_, expected)| whole.encode() == expected));
+        let is_whole = match expected {
+            Some((_, expected)) => {
+                sums.into_iter().reduce(Checksum::then).is_none_or(|whole| whole.encode() == expected)
+            }
+            None => self.reread(source, found, partial).await?,
+        };
         if is_whole { Ok(()) } else { Err(Error::Damaged { name: source.shown() }) }
+    }
+
+    /// Reads the file again in order, for a digest that cannot be combined from ranges. Returns whether it matches.
+    async fn reread(&self, source: &Remote, found: &Description, partial: &Arc<Partial>) -> Result<bool> {
+        let Some(mut verifier) = Verifier::of(source, found).await? else { return Ok(true) };
+        let (size, partial) = (found.size, partial.clone());
+        let matches = self.env.blocking(move || {
+            for start in (0..size).step_by(WRITE_SIZE) {
+                verifier.add(&partial.read(&(start..size.min(start + WRITE_SIZE as u64)))?);
+            }
+            Ok(verifier.matches())
+        });
+        matches.await.map_err(Error::file("read", source.shown()))
     }
 
     /// Writes a part as it arrives; returns its checksum.
@@ -163,22 +182,16 @@ impl<'a> RangeReader<'a> {
     }
 }
 
-fn checksum(kind: ChecksumKind, pieces: &[Bytes]) -> Checksum {
-    let mut summing = Summing::new(kind);
-    pieces.iter().for_each(|piece| summing.add(piece));
-    summing.sum()
+/// Compares a whole object with the digest that its service reports.
+pub(super) async fn verify(source: &Remote, found: &Description, body: &Bytes) -> Result<()> {
+    check(Verifier::of(source, found).await?, found.size, std::slice::from_ref(body), || source.shown())
 }
 
-/// Compares a whole object with its checksum, or, where the service keeps none, with the entity tag that is its MD5
-/// unless the object is encrypted or was uploaded in parts.
-pub(super) fn verify(found: &Description, pieces: &[Bytes], name: impl FnOnce() -> String) -> Result<()> {
-    let size: u64 = pieces.iter().map(|piece| piece.len() as u64).sum();
-    let has_own_key = found.headers.get("x-amz-server-side-encryption").is_some_and(|kind| kind != "AES256")
-        || found.headers.contains_key("x-amz-server-side-encryption-customer-algorithm");
-    let is_same = match Checksum::in_headers(&found.headers) {
-        Some((kind, expected)) => checksum(kind, pieces).encode() == expected,
-        None if is_md5(&found.etag) && !has_own_key => found.etag == hex_md5(&pieces.concat()),
-        None => true,
-    };
-    if is_same && size == found.size { Ok(()) } else { Err(Error::Damaged { name: name() }) }
+fn check(verifier: Option<Verifier>, size: u64, pieces: &[Bytes], name: impl FnOnce() -> String) -> Result<()> {
+    let is_complete = pieces.iter().map(|piece| piece.len() as u64).sum::<u64>() == size;
+    let matches = verifier.is_none_or(|mut verifier| {
+        pieces.iter().for_each(|piece| verifier.add(piece));
+        verifier.matches()
+    });
+    if is_complete && matches { Ok(()) } else { Err(Error::Damaged { name: name() }) }
 }

@@ -12,6 +12,7 @@ mod source;
 mod stream;
 mod upload;
 mod upload_record;
+mod verifier;
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -37,7 +37,7 @@ impl Mover {
             return self.send_large(&source, &target, stamp).await;
         }
         let body: Bytes = download.finish().await.map_err(source.error())?.into_body();
-        download::verify(&description, std::slice::from_ref(&body), || source.shown())?;
+        download::verify(&source, &description, &body).await?;
         headers.extend(stamp);
         let sum = Checksum::of(ChecksumKind::Crc64Nvme, &body);
         target.service.put(target.name(), body, headers, sum).await.map_err(target.error())?;

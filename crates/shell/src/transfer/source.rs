@@ -14,6 +14,7 @@ use http::{HeaderMap, HeaderValue};
 
 use super::PART_SIZE;
 use super::download::RangeReader;
+use super::verifier::Verifier;
 use crate::place::Remote;
 use crate::{Error, Result};
 
@@ -58,8 +59,9 @@ impl Source {
                 while let Some(piece) = download.next().await.map_err(remote.error())? {
                     pieces.extend_from_slice(&piece);
                 }
-                super::download::verify(&description, &[Bytes::from(pieces.clone())], || remote.shown())?;
-                return Ok(Self::Whole { body: pieces.into(), headers: description.attributes() });
+                let body = Bytes::from(pieces);
+                super::download::verify(remote, &description, &body).await?;
+                return Ok(Self::Whole { body, headers: description.attributes() });
             }
         }
         let description = remote.service.head(remote.name()).await.map_err(remote.error())?;
@@ -124,8 +126,17 @@ impl Source {
         Ok((body, sum))
     }
 
+    /// Returns what verifies the parts, in order. A CRC64NVME needs none: the upload computes that checksum anyway.
+    pub(super) async fn verifier(&self) -> Result<Option<Verifier>> {
+        let Self::Object { remote, description, .. } = self else { return Ok(None) };
+        match Checksum::in_headers(&description.headers) {
+            Some((ChecksumKind::Crc64Nvme, _)) => Ok(None),
+            _ => Verifier::of(remote, description).await,
+        }
+    }
+
     /// Checks that all parts, which have this checksum together, were of the same file or object.
-    pub(super) fn check(&self, sum: Checksum) -> Result<()> {
+    pub(super) fn check(&self, sum: Checksum, verifier: Option<Verifier>) -> Result<()> {
         match self {
             Self::Whole { .. } => Ok(()),
             Self::File { file, path, stat } => {
@@ -136,7 +147,8 @@ impl Source {
                 Some((kind, expected)) if kind == sum.kind && expected != sum.encode() => {
                     Err(Error::Damaged { name: remote.shown() })
                 }
-                _ => Ok(()),
+                _ if verifier.is_none_or(Verifier::matches) => Ok(()),
+                _ => Err(Error::Damaged { name: remote.shown() }),
             },
         }
     }

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::pin::Pin;
 
+use bytes::Bytes;
 use client::{Checksum, ChecksumKind, ObjectName, Part, Service, Upload};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::HeaderMap;
@@ -20,7 +21,9 @@ const COPY_SIZE_MAX: u64 = 5 << 30;
 /// Size of the parts that a service copies by itself, in bytes: they cross no network.
 const COPY_PART_SIZE: u64 = 1 << 30;
 
-type Sent<'a> = Pin<Box<dyn Future<Output = Result<(Part, Checksum)>> + Send + 'a>>;
+/// A part that is sent, with its bytes and their memory if they are still to be verified.
+type Sent<'a> = Pin<Box<dyn Future<Output = Result<(Part, Checksum, Option<Unverified>)>> + Send + 'a>>;
+type Unverified = (Bytes, OwnedSemaphorePermit);
 
 impl Mover {
     /// Writes a file of about this size as an object.
@@ -106,13 +109,15 @@ impl Mover {
         known: &[Part],
         target: &Remote,
     ) -> Result<(Vec<Part>, Checksum)> {
-        let size = source.size();
+        let (size, mut verifier) = (source.size(), source.verifier().await?);
+        let is_verified = verifier.is_some();
         let send = |(range, number): (std::ops::Range<u64>, u32)| -> Sent<'_> {
             Box::pin(async move {
                 let length = range.end - range.start;
-                let _memory = self.reserve(length).await;
+                let memory = self.reserve(length).await;
                 self.pace(length).await;
                 let (body, sum) = source.read(&self.env, range).await?;
+                let kept = is_verified.then(|| body.clone());
                 let is_same = |part: &&Part| {
                     let has_sum = part
                         .checksum
@@ -131,13 +136,24 @@ impl Mover {
                         sent
                     }
                 };
-                Ok((part, sum))
+                Ok((part, sum, kept.map(|body| (body, memory))))
             })
         };
-        let parts = stream::iter(ranges(size, part_size(size)).zip(1..).map(send));
-        let sent: Vec<(Part, Checksum)> = parts.buffered(PARTS_AT_ONCE).try_collect().await?;
+        // Parts reserve memory in order, so those that wait here for their turn cannot starve an earlier one.
+        let mut parts = stream::iter(ranges(size, part_size(size)).zip(1..).map(send)).buffered(PARTS_AT_ONCE);
+        let mut sent = Vec::new();
+        while let Some((part, sum, unverified)) = parts.try_next().await? {
+            sent.push((part, sum));
+            if let Some(((body, _memory), mut own)) = unverified.zip(verifier.take()) {
+                let add = move || {
+                    own.add(&body);
+                    own
+                };
+                verifier = Some(self.env.blocking(add).await);
+            }
+        }
         let whole = sent.iter().map(|(_, sum)| *sum).reduce(Checksum::then).expect("there is more than one part");
-        source.check(whole)?;
+        source.check(whole, verifier)?;
         Ok((sent.into_iter().map(|(part, _)| part).collect(), whole))
     }
 

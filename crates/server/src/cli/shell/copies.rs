@@ -47,7 +47,7 @@ pub(crate) struct SyncArguments {
     pub(crate) folders: FolderArguments,
 
     /// Delete what is only in the target.
-    #[arg(long)]
+    #[arg(long, group = "deletes")]
     pub(crate) delete: bool,
 }
 
@@ -57,7 +57,7 @@ pub(crate) struct MirrorArguments {
     pub(crate) folders: FolderArguments,
 
     /// Delete what is only in the target.
-    #[arg(long)]
+    #[arg(long, group = "deletes")]
     pub(crate) remove: bool,
 
     /// Replace what differs in the target.
@@ -85,6 +85,14 @@ pub(crate) struct FolderArguments {
     /// Compare files of one size by their checksums instead of their dates.
     #[arg(long)]
     pub(crate) checksum: bool,
+
+    /// Delete from the target even if the source has no files.
+    #[arg(long, requires = "deletes")]
+    pub(crate) allow_empty_source: bool,
+
+    /// Delete nothing, and fail, if there are more files than this to delete.
+    #[arg(long, value_name = "COUNT", requires = "deletes")]
+    pub(crate) max_delete: Option<u64>,
 
     /// Only tell what would be done.
     #[arg(long)]

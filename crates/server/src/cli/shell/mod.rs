@@ -13,7 +13,7 @@ use std::ffi::OsString;
 use clap::{Args, Subcommand};
 
 pub(crate) use backup::{BackupCommand, In, Repository};
-pub(crate) use copies::{CopyArguments, FilterArguments, MirrorArguments, SyncArguments};
+pub(crate) use copies::{CopyArguments, FilterArguments, FolderArguments, MirrorArguments, SyncArguments};
 use import::ImportArguments;
 pub(crate) use objects::{
     AliasAction, AliasArguments, CatArguments, DiffArguments, FindArguments, HeadArguments, ListArguments,
@@ -136,6 +136,14 @@ pub(crate) struct ServiceArguments {
     // Not a path: none may be empty, as the variable of somebody who wants no file is.
     #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE")]
     pub(crate) ca_bundle: Option<OsString>,
+
+    /// Accept any certificate. Whoever intercepts the connection can then read and change the data.
+    #[arg(long)]
+    pub(crate) insecure: bool,
+
+    /// Verify downloads only by checksums, for a service whose ETags are not MD5 digests.
+    #[arg(long)]
+    pub(crate) opaque_etags: bool,
 
     /// Print JSON, one object a line.
     #[arg(long)]

@@ -1,5 +1,7 @@
 //! `public`: what anybody may do with a bucket or a part of it, as statements of its policy.
 
+mod closing;
+
 use bytes::Bytes;
 use client::hex_md5;
 use serde::Serialize;
@@ -52,10 +54,21 @@ impl Shell {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         let mut policy = policy_of(&target).await?;
         change(&mut policy, &target.bucket, &target.key, openness);
+        let is_closed = openness == Openness::Private;
+        let removed = if is_closed { Self::remove_grants(&target, &mut policy) } else { Vec::new() };
         let is_empty = statements(&policy).next().is_none();
         let document = (!is_empty).then(|| Bytes::from(policy.to_string()));
         target.service.set_bucket_document(&target.bucket, "policy", document).await.map_err(target.error())?;
-        self.tell_public(&target, &policy)
+        for statement in removed {
+            self.output.notice(&format!("removed from the bucket policy: {}", printable(&statement.to_string())));
+        }
+        if is_closed && target.key.is_empty() {
+            self.ignore_public_acls(&target).await?;
+        }
+        if is_closed {
+            Self::check_closed(&target, &policy).await?;
+        }
+        self.tell_public(&target, &policy).await
     }
 
     /// Tells what anybody may do with a bucket.
@@ -65,14 +78,26 @@ impl Shell {
     /// As [`Shell::set_public`].
     pub async fn public(&self, target: &str) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
-        self.tell_public(&target, &policy_of(&target).await?)
+        self.tell_public(&target, &policy_of(&target).await?).await
     }
 
-    fn tell_public(&self, target: &Remote, policy: &Value) -> Result<()> {
-        let mut is_private = true;
-        for statement in statements(policy).filter(|statement| is_for_anybody(statement)) {
-            is_private = false;
-            let (actions, resources) = (texts(&statement["Action"]), texts(&statement["Resource"]));
+    async fn tell_public(&self, target: &Remote, policy: &Value) -> Result<()> {
+        let is_public = closing::is_public(target).await?.unwrap_or_else(|| {
+            self.output.notice("only the bucket policy is shown: GetBucketPolicyStatus is not available to this user");
+            false
+        });
+        let permissions = if is_public { closing::public_permissions(target).await? } else { Vec::new() };
+        let by_acl = Vec::from_iter(permissions.iter().map(|permission| format!("acl:{permission}")));
+        let arn = format!("arn:aws:s3:::{}", target.bucket);
+        let for_anybody = statements(policy).filter(|statement| is_for_anybody(statement));
+        let mut grants = Vec::from_iter(for_anybody.map(|it| (texts(&it["Action"]), texts(&it["Resource"]))));
+        if !by_acl.is_empty() {
+            grants.push((by_acl.iter().map(String::as_str).collect(), vec![&arn]));
+        } else if is_public && grants.is_empty() {
+            grants.push((vec!["unknown actions"], vec![&arn]));
+        }
+        let is_private = grants.is_empty();
+        for (actions, resources) in grants {
             let text = format!("anybody: {} on {}", actions.join(", "), resources.join(", "));
             let grant = Grant { status: "success", bucket: &target.bucket, actions, resources };
             self.output.tell(&grant, || printable(&text).into_owned())?;
