@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use crate::additions::Additions;
 use crate::config::ClusterConfig;
-use crate::disk_monitor::answer;
+use crate::disk_monitor::{DiskHook, answer};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::health::Health;
@@ -53,6 +53,7 @@ pub struct Cluster {
     pub(crate) read_watermarks: Arc<ReadWatermarks>,
     pub(crate) links: Arc<Links>,
     pub(crate) additions: Arc<Additions>,
+    pub(crate) disk_hook: Arc<Mutex<Option<DiskHook>>>,
     pub(crate) node_queries: Arc<NodeQueries>,
     pub(crate) speed_meter: Arc<SpeedMeter>,
     pub(crate) paused: watch::Sender<PausedWork>,
@@ -113,6 +114,25 @@ impl Cluster {
             Ok(agreed.0.clone())
         })
         .await
+    }
+
+    /// Replaces the value that all nodes call `name`. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cluster::agree`].
+    pub async fn set_agreed(&self, name: &str, value: Vec<u8>) -> Result<()> {
+        documents::change(&self.consensus(), &format!("agreed/{name}"), |agreed: &mut Agreed| {
+            agreed.0 = Some(value.clone());
+            Ok(())
+        })
+        .await
+    }
+
+    /// Calls `hook` with the directory of each disk of this node that enters service from now on. The disk is already
+    /// listed by [`Cluster::health`] then. A disk for which the hook fails is taken out of service. The hook may block.
+    pub fn on_disk_entering_service(&self, hook: DiskHook) {
+        *self.disk_hook.lock() = Some(hook);
     }
 
     /// Where metadata is changed and read.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use disk::{Disk, DiskIdentity};
 use env::{Env, Moment};
+use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
 use tokio::sync::{mpsc, watch};
 
@@ -39,6 +40,9 @@ const ANSWER_DEADLINE: Duration = Duration::from_secs(30);
 /// Space beyond the reserve with which a disk that refused shards is given some again; it grows in such steps.
 const SPACE_MIN: u64 = 16 << 20;
 
+/// Prepares the directory of a disk that enters service.
+pub(crate) type DiskHook = Arc<dyn Fn(&Path) -> std::io::Result<()> + Send + Sync>;
+
 /// The task that watches this node's disks.
 pub(crate) struct Monitor {
     pub(crate) env: Env,
@@ -48,6 +52,7 @@ pub(crate) struct Monitor {
     pub(crate) directories: Vec<PathBuf>,
     /// Directories that operators want added.
     pub(crate) additions: mpsc::Receiver<Addition>,
+    pub(crate) disk_hook: Arc<Mutex<Option<DiskHook>>>,
     pub(crate) disks: DiskSet,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) consensus: Arc<RaftConsensus>,
@@ -270,7 +275,8 @@ impl Monitor {
                 _ => BTreeMap::new(),
             };
             match self.disks.perform(step, &mut open).await {
-                Ok((id, member)) => self.take_in(id, member).await,
+                // A failure is logged, and a later round tries again.
+                Ok((id, member)) => drop(self.take_in(id, member).await),
                 Err(Error::Disk(error)) => {
                     tracing::warn!(path = %path.display(), %error, "disk cannot be taken into service");
                     self.pause(&path);
@@ -315,7 +321,7 @@ impl Monitor {
         }
     }
 
-    pub(crate) async fn take_in(&mut self, id: DiskId, member: Member) {
+    pub(crate) async fn take_in(&mut self, id: DiskId, member: Member) -> Result<()> {
         let path = member.path.clone();
         tracing::info!(disk = %id, path = %member.path.display(), "disk is in service");
         if let Err(error) = self.disks.mark(member.path.clone()).await {
@@ -323,13 +329,26 @@ impl Monitor {
         }
         let (node, roster) = (self.disks.node(), self.disks.roster());
         self.publisher.change_members(|members| {
-            members.insert(id, member);
+            members.insert(id, member.clone());
             leave_replaced(members, roster, node);
         });
         let topology = self.publisher.current();
         let others = topology.local_disks().map(|disk| disk.path().to_path_buf());
         let others = others.filter(|other| *other != path).collect();
         copy_node_file(&self.env, others, path).await;
+        self.run_disk_hook(id, &member).await
+    }
+
+    async fn run_disk_hook(&mut self, id: DiskId, member: &Member) -> Result<()> {
+        let hook = self.disk_hook.lock().clone();
+        let (Some(hook), Some(disk), path) = (hook, member.local(), member.path.clone()) else { return Ok(()) };
+        let reason = match self.probes.run(&member.path, move || hook(&path)).await {
+            Some(Ok(())) => return Ok(()),
+            Some(Err(error)) => error.to_string(),
+            None => "it does not answer".to_owned(),
+        };
+        self.take_out(id, member, disk, reason.clone()).await;
+        Err(disk::Error::Failed { path: member.path.clone(), reason }.into())
     }
 
     fn miss(&mut self, id: DiskId, reason: &str) {

@@ -231,6 +231,7 @@ impl Parts {
         let (additions, wanted) = Additions::queue();
         let cluster = Cluster {
             additions: Arc::new(additions),
+            disk_hook: Arc::default(),
             node_queries: Arc::default(),
             speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
@@ -265,6 +266,7 @@ impl Parts {
             cluster_id: self.identity.cluster_id,
             directories: sites.into_iter().map(|site| site.path).collect(),
             additions: wanted,
+            disk_hook: cluster.disk_hook.clone(),
             disks,
             publisher,
             consensus: self.consensus.clone(),

@@ -8,6 +8,7 @@ use placement::{DiskId, NodeId};
 
 use super::refusal::Taken;
 use crate::cluster::Cluster;
+use crate::disk_monitor::answer;
 use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
@@ -86,6 +87,9 @@ impl Cluster {
     async fn refuse_removal(&self, fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
         self.refuse_slots(disk).await?;
         refuse_last(fleet, node, disk)?;
+        if node == self.node() {
+            self.refuse_last_prepared(disk).await?;
+        }
         if self.topology().disk(disk).is_none() {
             // What lies on a disk that does not answer is lost, and is rebuilt from the other shards.
             return Ok(());
@@ -97,6 +101,20 @@ impl Cluster {
         }
         // The scan of all manifests can take minutes. A node whose removal is cancelled meanwhile gets slots again.
         self.refuse_slots(disk).await
+    }
+
+    /// Refuses unless the disk hook succeeds for another disk of this node. A single node has its keys only in the
+    /// files that the hook writes.
+    async fn refuse_last_prepared(&self, disk: DiskId) -> Result<()> {
+        let Some(hook) = self.disk_hook.lock().clone() else { return Ok(()) };
+        let topology = self.topology();
+        for (_, member) in topology.members().iter().filter(|(id, member)| **id != disk && member.local().is_some()) {
+            let (hook, path) = (hook.clone(), member.path.clone());
+            if answer(&self.env, self.env.blocking(move || hook(&path))).await.is_some_and(|done| done.is_ok()) {
+                return Ok(());
+            }
+        }
+        Err(Error::LastDisk { node: self.node() })
     }
 
     async fn refuse_slots(&self, disk: DiskId) -> Result<()> {

@@ -177,7 +177,7 @@ impl Evidence {
         live.retain(|id, _| self.noted.file_systems.contains_key(id));
         let file_systems: BTreeSet<u64> = live.values().map(|disk| disk.device).collect();
         if self.topology.table().profile().parity() == 0 {
-            return vec!["objects are kept once: name more directories for redundancy".to_owned()];
+            return vec!["objects have no parity, and more disks do not add any".to_owned()];
         }
         if file_systems.len() == live.len() {
             return Vec::new();

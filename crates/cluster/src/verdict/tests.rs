@@ -113,10 +113,7 @@ fn a_verdict_says_what_is_missing_and_what_may_fail_next() {
             Scene { per_file_system: 6, ..Scene::new((4, 2), 6, 6) },
             "AT RISK: no disk may fail; 6 directories are on 1 file system: they count as one disk",
         ),
-        (
-            Scene::new((1, 0), 1, 1),
-            "AT RISK: no disk may fail; objects are kept once: name more directories for redundancy",
-        ),
+        (Scene::new((1, 0), 1, 1), "AT RISK: no disk may fail; objects have no parity, and more disks do not add any"),
     ];
     for (scene, expected) in cases {
         assert_eq!(scene.sentence(), expected);
