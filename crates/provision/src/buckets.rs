@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket_config::Document;
+use bucket_config::{BucketPolicy, Document};
 use env::Env;
 use iam::{Account, PublicAccessBlock};
 use identity::{Begun, Directory, Given};
@@ -42,6 +42,9 @@ impl Plan {
                 let entry = Entry { bucket: &bucket.name, setting };
                 let reason = give(&place, &me, &entry, &entry.value()).await?;
                 left.extend(reason.map(|reason| format!("{} was not set: {reason}", entry.title())));
+            }
+            if bucket.is_private {
+                place.withdraw_policy(&bucket.name).await?;
             }
         }
         Ok(left)
@@ -145,6 +148,25 @@ impl Buckets<'_> {
             }
         };
         attempt(outcome)
+    }
+
+    /// Removes the policy of a bucket if it is public and the last one that a plan has set. Any other policy stays.
+    async fn withdraw_policy(&self, name: &str) -> Result<()> {
+        let Some(bucket) = self.bucket(name).await? else { return Ok(()) };
+        let document = self.store.buckets().configuration(&bucket, kind::<BucketPolicy>()).await?;
+        let policy = document.and_then(|document| Setting::policy(&document, name).ok());
+        let Some(policy @ Setting::Configuration { opens: true, .. }) = &policy else { return Ok(()) };
+        let entry = Entry { bucket: name, setting: Some(policy) };
+        let (version, given) = self.recall(&entry).await?;
+        if given.values.last() != Some(&entry.value()) {
+            return Ok(());
+        }
+        let removed = self.store.buckets().change_configuration(&bucket, kind::<BucketPolicy>(), None).await;
+        if attempt(removed)? == Attempt::Done {
+            // Without the note, a later plan can open the bucket again.
+            self.note(&entry, version, &Given::default()).await?;
+        }
+        Ok(())
     }
 
     /// Whether somebody has forbidden that the public is let in.

@@ -45,6 +45,8 @@ pub(crate) struct PlannedBucket {
     pub(crate) name: String,
     /// In the order in which they can be set.
     pub(crate) settings: Vec<Setting>,
+    /// Whether the plan says `private`, as opposed to nothing about access.
+    pub(crate) is_private: bool,
 }
 
 impl Format {
@@ -93,10 +95,14 @@ impl Plan {
     /// What is wrong with the first one that cannot be.
     pub fn add_buckets(&mut self, words: &[String]) -> Result<(), String> {
         for word in words.iter().filter(|word| !word.trim().is_empty()) {
-            let (name, settings) = short::read(word)?;
-            self.buckets.push(PlannedBucket { name, settings });
+            self.buckets.push(short::read(word)?);
         }
         Ok(())
+    }
+
+    /// Returns the names of the buckets that the plan declares private.
+    pub fn private_buckets(&self) -> impl Iterator<Item = &str> {
+        self.buckets.iter().filter(|bucket| bucket.is_private).map(|bucket| bucket.name.as_str())
     }
 }
 
@@ -270,8 +276,9 @@ impl Reader<'_> {
     fn bucket(&mut self, node: &Node) -> Option<String> {
         if let Some(word) = text(node) {
             return match short::read(&word) {
-                Ok((name, settings)) => {
-                    self.plan.buckets.push(PlannedBucket { name: name.clone(), settings });
+                Ok(bucket) => {
+                    let name = bucket.name.clone();
+                    self.plan.buckets.push(bucket);
                     Some(name)
                 }
                 Err(message) => {
@@ -295,7 +302,8 @@ impl Reader<'_> {
             }
         }
         self.check_together(&table, &mut settings);
-        self.plan.buckets.push(PlannedBucket { name: name.clone(), settings });
+        let is_private = table.get("access").is_some() && settings.iter().all(|setting| setting.name() != "policy");
+        self.plan.buckets.push(PlannedBucket { name: name.clone(), settings, is_private });
         Some(name)
     }
 

@@ -3,21 +3,22 @@
 use s3_wire::is_valid_bucket_name;
 
 use crate::canned;
+use crate::plan::PlannedBucket;
 use crate::settings::Setting;
 
 /// The name of a bucket, and the settings that stand behind its colon.
-pub(crate) fn read(text: &str) -> Result<(String, Vec<Setting>), String> {
+pub(crate) fn read(text: &str) -> Result<PlannedBucket, String> {
     let (name, options) = text.trim().split_once(':').unwrap_or((text.trim(), ""));
     if !is_valid_bucket_name(name) {
         return Err(format!("no bucket can be called `{name}`"));
     }
-    let mut settings = Vec::new();
+    let (mut settings, mut is_private) = (Vec::new(), false);
     for option in options.split(',').map(str::trim).filter(|option| !option.is_empty()) {
         match (option, canned::policy(option, name)) {
             ("versioned", _) => settings.push(Setting::versioned()),
             // Only versions can be locked.
             ("locked", _) => settings.extend([Setting::versioned(), Setting::locked()]),
-            (_, Some(None)) => {}
+            (_, Some(None)) => is_private = true,
             (_, Some(Some(policy))) => settings.push(Setting::policy(policy.as_bytes(), name)?),
             (_, None) => {
                 let takes = "a bucket may be private, download, upload, public, versioned and locked";
@@ -25,7 +26,10 @@ pub(crate) fn read(text: &str) -> Result<(String, Vec<Setting>), String> {
             }
         }
     }
-    Ok((name.to_owned(), settings))
+    if is_private && settings.iter().any(|setting| setting.name() == "policy") {
+        return Err(format!("the bucket `{name}` cannot be both private and open"));
+    }
+    Ok(PlannedBucket { name: name.to_owned(), settings, is_private })
 }
 
 #[cfg(test)]
@@ -35,7 +39,7 @@ mod tests {
     #[test]
     fn a_bucket_may_be_one_word() {
         let read = |text: &str| {
-            let (name, settings) = read(text)?;
+            let PlannedBucket { name, settings, .. } = read(text)?;
             let settings = settings.iter().map(Setting::name).collect::<Vec<_>>();
             Ok::<_, String>(format!("{name} {}", settings.join(" ")))
         };
