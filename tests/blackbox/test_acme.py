@@ -97,6 +97,22 @@ def test_a_certificate_is_issued_kept_and_renewed_though_the_authority_is_away_a
         server.stop()
 
 
+def test_another_directory_issues_another_certificate(tmp_path):
+    staging, production = (Authority(tmp_path / name, seconds=90 * 86400) for name in ("staging", "production"))
+    server, certificates = make(tmp_path, staging), []
+    for authority in (staging, production):
+        server.flags[server.flags.index("--tls-acme-directory") + 1] = authority.url
+        server.environment["SSL_CERT_FILE"] = str(authority.certificate)
+        with authority.running(server):
+            server.start()
+            try:
+                wait_until(lambda: server.log().count("clients see a fresh certificate") > len(certificates), 60, "a certificate")
+                certificates.append(shown(server))
+            finally:
+                server.stop()
+    assert certificates[0] != certificates[1] and production.url in (server.disks[0] / "acme-account.json").read_text()
+
+
 def test_a_clock_that_is_ahead_does_not_make_the_server_ask_again_and_again(tmp_path):
     # For such a clock a certificate is over as soon as it is issued.
     authority = Authority(tmp_path / "acme", seconds=5)

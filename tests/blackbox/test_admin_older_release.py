@@ -89,7 +89,7 @@ def release_0_1():
 OF_0_1 = [
     ("info", "GET /admin/v1/info", "node 1 127.0.0.1:9002 up, votes"),
     ("token", "POST /admin/v1/token", "stonecrop1.abc"),
-    ("disk add 1 /mnt/a", "POST /admin/v1/node/1/add-disk/2f6d6e742f61", "disk 0123456789 is added"),
+    ("disk add 1 /mnt/a --yes", "POST /admin/v1/node/1/add-disk/2f6d6e742f61", "disk 0123456789 is added"),
     ("disk drain 0123", "POST /admin/v1/disk/0123/drain", "disk 0123456789 is being emptied"),
     ("disk remove 0123", "POST /admin/v1/disk/0123/remove", "disk 0123456789 is removed"),
     ("node remove 2", "POST /admin/v1/node/2/remove", "node 2 leaves"),

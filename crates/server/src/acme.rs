@@ -26,8 +26,8 @@ use zeroize::Zeroizing;
 
 use crate::certificates::tell_expiry;
 use crate::config::AcmeConfig;
-use crate::kept_secret::replace_file;
 use crate::keys::read_text;
+use crate::secret_file::replace_file;
 
 /// Files in each storage directory: the account with its key, and the certificate with its own.
 const ACCOUNT: &str = "acme-account.json";
@@ -46,6 +46,12 @@ const PAUSE_MAX: Duration = Duration::from_secs(6 * 3600);
 /// Longest sleep until a renewal: somebody may set the clock meanwhile.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
 
+/// The member of the account's file that names its ACME server.
+#[derive(serde::Deserialize)]
+struct AccountOrigin {
+    directory: String,
+}
+
 /// Keeps the certificate of a server fresh.
 pub(crate) struct AcmeCertificate {
     pub(crate) env: Env,
@@ -63,6 +69,11 @@ impl AcmeCertificate {
         let mut current = self.kept().await;
         if let Some(certificate) = &current {
             self.show(certificate);
+        }
+        // Clients see the certificate of another ACME server only until this one has issued its own.
+        if current.is_some() && !self.is_account_current().await {
+            tracing::info!(directory = self.config.directory, "the ACME directory has changed: ordering a certificate");
+            current = None;
         }
         let mut pause = PAUSE_MIN;
         loop {
@@ -106,9 +117,16 @@ impl AcmeCertificate {
         certificates.find(|certificate| self.config.domains.iter().all(|domain| certificate.is_for(domain)))
     }
 
+    /// Returns whether the stored account, and therefore the stored certificate, is of the configured ACME server.
+    async fn is_account_current(&self) -> bool {
+        let texts = self.read(ACCOUNT).await;
+        let mut accounts = texts.iter().filter_map(|text| serde_json::from_str::<AccountOrigin>(text).ok());
+        accounts.all(|account| account.directory == self.config.directory)
+    }
+
     /// Has a certificate issued, and keeps it.
     async fn order(&self, client: &Client) -> anyhow::Result<Certificate> {
-        let account = self.account(client).await?;
+        let (account, credentials) = self.account(client).await?;
         let names: Vec<Identifier> = self.config.domains.iter().cloned().map(Identifier::Dns).collect();
         let mut order = account.new_order(&NewOrder::new(&names)).await.context("the order was refused")?;
         let proved = self.prove(&mut order).await;
@@ -119,6 +137,10 @@ impl AcmeCertificate {
         let text = Zeroizing::new(format!("{chain}\n{}", key.as_str()));
         let certificate = Certificate::read(text.as_bytes(), text.as_bytes())?;
         self.write(CERTIFICATE, text).await;
+        // The account of another ACME server is replaced last, so a restart before this point orders again.
+        if !self.is_account_current().await {
+            self.write(ACCOUNT, credentials).await;
+        }
         Ok(certificate)
     }
 
@@ -148,8 +170,8 @@ impl AcmeCertificate {
         }
     }
 
-    /// The account of the key that is kept, or of a fresh one.
-    async fn account(&self, client: &Client) -> anyhow::Result<Account> {
+    /// The account of the key that is kept, or of a fresh one, and the content of its file.
+    async fn account(&self, client: &Client) -> anyhow::Result<(Account, Zeroizing<String>)> {
         let texts = self.read(ACCOUNT).await;
         let kept = texts.iter().find_map(|text| serde_json::from_str::<AccountCredentials>(text).ok());
         let key = match &kept {
@@ -161,14 +183,15 @@ impl AcmeCertificate {
         let builder = Account::builder_with_http(Box::new(AcmeClient(client.clone())));
         let found = builder.create_from_key(pair, directory.clone()).await;
         let (account, credentials) = found.with_context(|| format!("{directory} gives no account"))?;
+        let credentials = Zeroizing::new(serde_json::to_string(&credentials)?);
         if kept.is_none() {
-            self.write(ACCOUNT, Zeroizing::new(serde_json::to_string(&credentials)?)).await;
+            self.write(ACCOUNT, credentials.clone()).await;
         }
         if let Some(email) = &self.config.email {
             let contact = format!("mailto:{email}");
             account.update_contacts(&[&contact]).await.with_context(|| format!("{email} was refused"))?;
         }
-        Ok(account)
+        Ok((account, credentials))
     }
 
     /// What the storage directories have under `name`.

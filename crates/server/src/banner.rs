@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use cluster::{Health, Verdict};
 
 use crate::config::KeyPair;
-use crate::kept_secret::Origin;
+use crate::keyring::Origin;
 
 /// What there is to say.
 pub(crate) struct Banner<'a> {

@@ -8,14 +8,15 @@ use env::Env;
 use serde::{Deserialize, Serialize};
 
 use crate::config::KeyPair;
-use crate::kept_secret::KeptSecret;
 use crate::keys::read_text;
+use crate::secret_file::SecretFile;
 
 /// The credentials that a server generates when the operator sets none.
-pub(crate) const ROOT: KeptSecret<KeyPair> = KeptSecret {
+pub(crate) static ROOT: SecretFile<KeyPair> = SecretFile {
     what: "root credentials",
     file_name: "credentials.toml",
     document: "root-credentials",
+    preserves_other_values: false,
     generate,
     encode,
     decode,

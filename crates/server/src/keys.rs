@@ -1,11 +1,14 @@
 //! The keys of encrypted objects: the master key that the first start generates, and what the operator sets up besides.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use encryption::{EnvelopeConfig, Envelopes, KeyFile, KeyName, KeyService, LocalKeys, MasterKey, Vault, VaultConfig};
+use encryption::{
+    DataKey, EnvelopeConfig, Envelopes, KeyFile, KeyName, KeyService, LocalKeys, MasterKey, Vault, VaultConfig,
+};
 use env::{Env, Files, OpenMode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -13,14 +16,15 @@ use zeroize::Zeroizing;
 
 use crate::cli::{KeyAction, KeyArguments};
 use crate::config::{KeyServiceConfig, KeysConfig};
-use crate::kept_secret::KeptSecret;
+use crate::secret_file::SecretFile;
 use crate::terminal;
 
 /// The key that encrypts where no named key is asked for.
-pub(crate) const MASTER: KeptSecret<MasterKey> = KeptSecret {
+pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
     what: "master key of encryption",
     file_name: "encryption-key.toml",
     document: "encryption-key",
+    preserves_other_values: true,
     generate: |env| MasterKey::generate(env.entropy.as_ref()),
     encode,
     decode,
@@ -63,12 +67,9 @@ pub(crate) fn envelopes(
 
 fn open_service(env: &Env, config: &KeyServiceConfig, shared: &[u8]) -> anyhow::Result<Arc<dyn KeyService>> {
     match config {
-        KeyServiceConfig::File(path) => {
-            let text = read_text(env.files.as_ref(), path)?;
-            let file = KeyFile::parse(&text).with_context(|| format!("the key file {path:?} cannot be used"))?;
-            Ok(Arc::new(LocalKeys::new(file.keys, env.entropy.clone())))
+        KeyServiceConfig::File(_) | KeyServiceConfig::Keys(_) => {
+            Ok(Arc::new(LocalKeys::new(local_keys(env, Some(config))?, env.entropy.clone())))
         }
-        KeyServiceConfig::Keys(keys) => Ok(Arc::new(LocalKeys::new(keys.clone(), env.entropy.clone()))),
         KeyServiceConfig::Vault { address, mount, token_file, authorities } => {
             let authorities = authorities.as_ref().map(|path| read_text(env.files.as_ref(), path)).transpose()?;
             let shared = (!shared.is_empty()).then(|| shared.to_vec());
@@ -77,6 +78,22 @@ fn open_service(env: &Env, config: &KeyServiceConfig, shared: &[u8]) -> anyhow::
             let config = VaultConfig { address, mount, token_file, authorities };
             Ok(Arc::new(Vault::new(env, config).context("the settings of the Vault cannot be used")?))
         }
+    }
+}
+
+/// Returns the named keys that this node holds itself. The keys of a Vault never leave the Vault.
+///
+/// # Errors
+///
+/// Fails if the key file cannot be read.
+pub(crate) fn local_keys(env: &Env, config: Option<&KeyServiceConfig>) -> anyhow::Result<BTreeMap<KeyName, DataKey>> {
+    match config {
+        Some(KeyServiceConfig::File(path)) => {
+            let text = read_text(env.files.as_ref(), path)?;
+            Ok(KeyFile::parse(&text).with_context(|| format!("the key file {path:?} cannot be used"))?.keys)
+        }
+        Some(KeyServiceConfig::Keys(keys)) => Ok(keys.clone()),
+        Some(KeyServiceConfig::Vault { .. }) | None => Ok(BTreeMap::new()),
     }
 }
 
@@ -133,7 +150,8 @@ fn create(env: &Env, path: &PathBuf, name: &str) -> anyhow::Result<()> {
         file.set_size(0)?;
         file.write_all_at(&[all.as_bytes()], 0)?;
         file.sync_data()?;
-        env.files.rename(&fresh, path)
+        env.files.rename(&fresh, path)?;
+        env.files.sync_directory(std::path::absolute(path)?.parent().unwrap_or(path))
     });
     written.with_context(|| format!("cannot write {path:?}"))
 }

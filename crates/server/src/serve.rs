@@ -1,5 +1,6 @@
 //! `stonecrop server`: wiring, signals and shutdown.
 
+use std::mem::ManuallyDrop;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -8,12 +9,11 @@ use std::time::Duration;
 
 use anyhow::Context;
 use axum::Router;
-use cluster::{Cluster, Entry, Grade, Health};
+use cluster::{Cluster, Entry, Grade};
 use console::{AdminState, Local, Metrics};
 use env::{Clock, CountedFiles, Env};
 use futures_util::FutureExt;
 use http::Extensions;
-use iam::{Account, Credential};
 use identity::Directory;
 use provision::Plan;
 use s3::{Frontend, Limits, Peer};
@@ -30,10 +30,10 @@ use crate::browser;
 use crate::certificates::KeptCertificates;
 use crate::cli::ServerArguments;
 use crate::config::{Config, KeyPair, MinioVariables, UnknownVariable};
-use crate::credentials::{self, ROOT};
+use crate::credentials;
 use crate::descriptors::Descriptors;
 use crate::exit;
-use crate::kept_secret::Origin;
+use crate::keyring::{Keyring, Origin};
 use crate::keys;
 use crate::logging;
 use crate::memory::{Memory, System};
@@ -52,7 +52,10 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     let mut env = Env::real();
     let config = Config::load(arguments, env.files.as_ref())?;
     logging::start(config.log.log_format, config.log.filter())?;
-    let MinioVariables { read, unknown, .. } = &config.minio;
+    let MinioVariables { read, unknown, certificates, .. } = &config.minio;
+    if let Some(directory) = certificates {
+        tracing::info!(?directory, "TLS uses the certificates of MinIO; `--certs-dir off` serves plain HTTP");
+    }
     if !read.is_empty() {
         tracing::info!(variables = read.join(" "), "variables of MinIO count where nothing else is set");
     }
@@ -72,7 +75,8 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
         descriptors: Descriptors::share(env::raise_open_files(), config.cluster.disks.len()),
         memory: Memory::new(config.memory.all, System::read(), config.cluster.disks.len()),
     };
-    runtime.block_on(async {
+    // The runtime is never shut down. After a refused start, its tasks would panic over cancelled blocking work.
+    ManuallyDrop::new(runtime).block_on(async {
         let upkeep = keep_metrics(&env, metrics.clone());
         while serve(env.clone(), config.clone(), metrics.clone(), resources).await? == End::Again {
             tracing::warn!("the disks take metadata again: starting anew with what they have");
@@ -147,20 +151,25 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
     );
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
+    warn_of_public_buckets(&config.plan, &frontend).await;
     let services = (directory.clone(), old_stores, notifier);
     let state = admin_state(&stack, services, &frontend, address, &metrics, certificates.as_ref());
     let commands = operator_routes(&frontend, state.clone());
-    let commands = browser::with_console(&env, &config, frontend.clone(), logins, commands, address);
+    let console = console.filter(|_| !config.minio.disable_console);
+    let commands = match console {
+        Some(_) => browser::with_console(&env, &config, frontend.clone(), logins, commands, address),
+        None => commands,
+    };
     let history = keep_history(&env, &state);
+    let credentials_file = credentials::file_of(&env, &directories, &pair);
     let local = Local {
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
-        credentials: credentials::file_of(&env, &directories, &pair),
+        credentials: credentials_file.clone(),
     };
     let admin = console::admin_routes(env.clone(), metrics.clone(), state.clone(), local).merge(commands);
     let pages = console::health_routes(&stack.store).merge(console::minio_routes(env.clone(), metrics, state));
     let router = s3::router(frontend.clone()).merge(pages);
 
-    let kept_in = directories.iter().map(|directory| directory.join(ROOT.file_name).display().to_string()).next();
     announce(&Banner {
         address,
         public_url: config.addresses.public_url.as_deref(),
@@ -170,7 +179,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         redundancy: redundancy(&stack.cluster.health(), &stack.cluster.verdict()),
         credentials: &pair,
         origin,
-        kept_in: kept_in.unwrap_or_default(),
+        kept_in: credentials_file.map_or_else(|| "the other nodes".to_owned(), |file| file.display().to_string()),
         join: config.cluster.node.as_ref().zip(token.as_deref()).map(|(node, token)| (node.address.as_str(), token)),
     });
 
@@ -290,30 +299,16 @@ async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resourc
     let stack = Stack::open(env.clone(), stack_config(config, resources)).await?;
     let _patience = stack.cluster.be_patient();
     let env = Env { clock: stack.cluster.clock(), ..env.clone() };
-    let directories = own_directories(&stack.cluster, &stack.cluster.health());
-    let agreeing = config.cluster.node.as_ref().map(|_| stack.cluster.as_ref());
-    let mut configured = config.root.credentials.clone();
-    // Release 0.1 ignored these variables: they lock out nobody who knows the store's own credentials.
-    if config.minio.give_credentials && ROOT.is_kept(&env, agreeing, &directories).await? {
-        tracing::warn!(
-            "the store has root credentials, which count before those of MINIO_ROOT_USER: to change them, set \
-             STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, and once STONECROP_PREVIOUS_SECRET_KEY"
-        );
-        configured = None;
-    }
-    let (pair, origin) = match configured {
-        Some(pair) => (pair, Origin::Configured),
-        None => ROOT.find(&env, agreeing, &directories).await?,
-    };
-    let (master, _) = keys::MASTER.find(&env, agreeing, &directories).await?;
+    let keyring = Keyring::new(&env, &stack.cluster, &config.cluster);
+    let master = keyring.master_key(&config.keys).await?;
+    keyring.check_named_keys(&config.keys).await?;
     stack.store.keys().unlock(keys::envelopes(&env, master, &config.keys, authorities)?);
+    let (pair, origin, directory) = keyring.root(config).await?;
+    let directories = keyring.directories();
     let token = match &config.cluster.node {
         Some(node) if node.entry == Entry::Init => Some(stack.cluster.create_join_token(TOKEN_VALIDITY).await?),
         _ => None,
     };
-    let root = root_credential(&pair);
-    let directory =
-        Directory::open(env.clone(), stack.cluster.consensus(), root, config.root.previous_secret.as_ref()).await?;
     carry_out(&config.plan, &env, &stack, &directory).await;
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
     Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory) })
@@ -347,6 +342,18 @@ async fn carry_out(plan: &Plan, env: &Env, stack: &Stack, directory: &Directory)
     }
 }
 
+/// A plan withdraws only the access that a plan has granted.
+async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
+    for bucket in plan.private_buckets() {
+        if frontend.is_public(bucket).await == Some(true) {
+            tracing::warn!(
+                bucket,
+                "the plan says private, but the bucket is public: `stonecrop public … none` closes it"
+            );
+        }
+    }
+}
+
 /// How often what was measured is summed up. Until then every sample takes memory.
 const METRICS_PERIOD: Duration = Duration::from_secs(5);
 
@@ -360,13 +367,6 @@ fn keep_metrics(env: &Env, metrics: Metrics) -> env::Task {
         }
     };
     env.spawn.task("metrics", Box::pin(upkeep))
-}
-
-/// The storage directories of this node that are in service.
-fn own_directories(cluster: &Cluster, health: &Health) -> Vec<PathBuf> {
-    let own = health.disks.iter().filter(|disk| disk.node == cluster.node());
-    let in_service = own.filter(|disk| disk.state.is_in_service());
-    in_service.map(|disk| disk.path.clone()).collect()
 }
 
 async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
@@ -385,11 +385,6 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let etag_threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(8));
     let store = StoreConfig { memory_size_max, cache_size_max, etag_threads, ..config.store.clone() };
     StackConfig { cluster, store, work: Work::Background }
-}
-
-fn root_credential(pair: &KeyPair) -> Credential {
-    let KeyPair { access_key, secret_key } = pair.clone();
-    Credential { access_key, secret_key, account: Account::root() }
 }
 
 /// Writes down now and then, and at the end, which access keys were used.

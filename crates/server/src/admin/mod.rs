@@ -9,6 +9,7 @@ mod credentials;
 mod iam;
 mod identities;
 mod overview;
+mod parity;
 mod quantity;
 mod request;
 mod session;
@@ -31,7 +32,9 @@ use admin_api::speed::OwnNode;
 use anyhow::Context;
 use serde_json::Value;
 
-use crate::cli::{AdminArguments, AdminCommand, BucketAction, HealAction, RebalanceAction, ScrubAction, Watch};
+use crate::cli::{
+    AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, RebalanceAction, ScrubAction, Watch,
+};
 use crate::{exit, terminal};
 use session::Session;
 
@@ -70,6 +73,9 @@ pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
 
 async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     let AdminArguments { command, json, .. } = arguments;
+    if let AdminCommand::Disk(DiskAction::Add { yes, .. }) = command {
+        parity::confirm_another_disk(session, crate::shell::consent_on_terminal(*yes)).await?;
+    }
     let mut answer = session.ask(command).await?;
     if let AdminCommand::SafeToStop { node: None } = command {
         let OwnNode { node, .. } = text::read(&answer)?;

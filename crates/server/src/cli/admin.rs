@@ -206,6 +206,9 @@ pub(crate) enum DiskAction {
         node: u64,
         /// The directory there, from the root: blank, missing, or a disk that was removed.
         path: PathBuf,
+        /// Add it to a store without parity without asking.
+        #[arg(long)]
+        yes: bool,
 
         #[command(flatten)]
         wait: Wait,

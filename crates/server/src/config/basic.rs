@@ -93,6 +93,14 @@ fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, E
     if let Some(path) = disks.iter().find(of_minio) {
         return Err(Error::DiskOfMinio { path: path.clone() });
     }
+    // An earlier release may have created a store in a directory named `~`. That store still starts.
+    let is_unexpanded = |path: &&PathBuf| {
+        let first = path.iter().next().filter(|first| first.as_encoded_bytes().starts_with(b"~"));
+        first.is_some_and(|first| !files.exists(Path::new(first)).unwrap_or(false))
+    };
+    if let Some(path) = disks.iter().find(is_unexpanded) {
+        return Err(Error::Tilde { path: path.clone() });
+    }
     let mut seen = BTreeSet::new();
     match disks.iter().find(|path| !seen.insert(without_dots(path))) {
         Some(path) => Err(Error::RepeatedDisk { path: path.clone() }),

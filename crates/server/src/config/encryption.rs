@@ -38,6 +38,11 @@ pub(super) struct EncryptionSettings {
     #[arg(long, value_name = "NAME", env = "STONECROP_SSE_S3_KEY")]
     sse_s3_key: Option<String>,
 
+    /// Declare the key with this fingerprint lost, and start with another key in its place. Objects that the lost key
+    /// encrypts stay unreadable. A refused start prints the fingerprint.
+    #[arg(long, value_name = "FINGERPRINT", env = "STONECROP_REPLACE_LOST_KEY", value_delimiter = ',')]
+    replace_lost_key: Option<Vec<String>>,
+
     /// `NAME:BASE64`, the one key of a MinIO, where no other keys are named.
     #[arg(skip)]
     #[serde(skip)]
@@ -51,6 +56,8 @@ pub(crate) struct KeysConfig {
     pub(crate) service: Option<KeyServiceConfig>,
     /// The named key of SSE-S3.
     pub(crate) s3_key: Option<String>,
+    /// The fingerprints of the keys that the operator has declared lost.
+    pub(crate) lost_keys: Vec<String>,
 }
 
 /// What keeps named keys.
@@ -67,9 +74,9 @@ pub(crate) enum KeyServiceConfig {
 impl EncryptionSettings {
     pub(super) fn check(mut self) -> Result<KeysConfig, Error> {
         let s3_key = self.sse_s3_key.take();
-        let key = self.key_of_minio.take();
+        let (key, lost_keys) = (self.key_of_minio.take(), self.replace_lost_key.take().unwrap_or_default());
         if let Some(key) = key.filter(|_| self.key_file.is_none() && self.kms_vault_address.is_none()) {
-            return check_key_of_minio(&key, s3_key);
+            return Ok(KeysConfig { lost_keys, ..check_key_of_minio(&key, s3_key)? });
         }
         let service = self.check_service()?;
         let named = |name: &String| service.is_some() && KeyName::parse(name).is_ok();
@@ -77,7 +84,7 @@ impl EncryptionSettings {
             Some(name) if !named(&name) => {
                 Err(Error::value("--sse-s3-key takes the name of a key of --key-file or of the Vault", name))
             }
-            s3_key => Ok(KeysConfig { service, s3_key }),
+            s3_key => Ok(KeysConfig { service, s3_key, lost_keys }),
         }
     }
 
@@ -114,7 +121,10 @@ fn check_key_of_minio(value: &str, s3_key: Option<String>) -> Result<KeysConfig,
             Some(other) if other != name => {
                 Err(Error::value("--sse-s3-key takes the key of MINIO_KMS_SECRET_KEY", other))
             }
-            _ => Ok(KeysConfig { service: Some(KeyServiceConfig::Keys(file.keys)), s3_key: Some(name.to_owned()) }),
+            _ => {
+                let (service, s3_key) = (Some(KeyServiceConfig::Keys(file.keys)), Some(name.to_owned()));
+                Ok(KeysConfig { service, s3_key, lost_keys: Vec::new() })
+            }
         },
         _ => Err(refused),
     }

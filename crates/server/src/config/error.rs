@@ -41,6 +41,15 @@ pub(crate) enum Error {
     /// A file that a setting names.
     #[error("{0:#}")]
     File(anyhow::Error),
+    #[error(
+        "the access key and the secret key go together: set STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, or neither"
+    )]
+    IncompleteKeyPair,
+    /// A setting of MinIO that asks for protection, and that this server cannot apply.
+    #[error("{name} asks for protection that this server would not apply: {remedy}. Then unset {name}")]
+    UnappliedProtection { name: String, remedy: &'static str },
+    #[error("{path:?} starts with ~, which only a shell expands: write the full path, or ./~ for a directory named ~")]
+    Tilde { path: PathBuf },
     #[error("STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY cannot be used: the {reason}")]
     KeyPair { reason: iam::Error },
 }

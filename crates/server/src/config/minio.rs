@@ -2,6 +2,7 @@
 //! our own settings.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use clap::{Args, Command, FromArgMatches};
 use zeroize::Zeroizing;
@@ -44,6 +45,10 @@ pub(crate) struct MinioVariables {
     pub(crate) unknown: Vec<String>,
     /// Whether the root credentials are from them.
     pub(crate) give_credentials: bool,
+    /// Whether they turn the console off.
+    pub(crate) disable_console: bool,
+    /// MinIO's default directory of certificates, if it is used.
+    pub(crate) certificates: Option<PathBuf>,
 }
 
 /// Gives the settings for which `is_set` is false the values that MinIO's `variables` have for them.
@@ -63,6 +68,7 @@ pub(super) fn fill(
             Some((_, "disks")) => line.extend(value.split_whitespace().map(str::to_owned)),
             Some((_, setting)) => line.insert(0, format!("--{}={value}", setting.replace('_', "-"))),
             None if name == KEY => settings.encryption.key_of_minio = Some(Zeroizing::new(value.clone())),
+            None if name == "MINIO_BROWSER" => found.disable_console = super::minio_protection::is_off(value),
             None if name == FLAGS => line.extend(flags(value, &mut found.unknown)),
             None => {
                 found.unknown.push(name.clone());
@@ -88,6 +94,12 @@ pub(super) fn fill(
     Ok(found)
 }
 
+/// Returns whether `MINIO_OPTS` has the flag of the setting `id`.
+pub(super) fn names_flag(variables: &BTreeMap<String, String>, id: &str) -> bool {
+    let (flag, options) = (format!("--{}", id.replace('_', "-")), variables.get(FLAGS));
+    options.is_some_and(|options| options.split([' ', '\t', '=']).any(|word| word == flag))
+}
+
 /// The flags in `text` that are ours, too, with their values; adds the others to `unknown`.
 fn flags(text: &str, unknown: &mut Vec<String>) -> Vec<String> {
     let names = Settings::names();
@@ -97,6 +109,8 @@ fn flags(text: &str, unknown: &mut Vec<String>) -> Vec<String> {
     };
     let (mut known, mut takes) = (Vec::new(), true);
     for word in text.split_whitespace() {
+        let long = word.strip_prefix("-S").map(|value| format!("--certs-dir{value}"));
+        let word = long.as_deref().unwrap_or(word);
         if word.starts_with('-') {
             takes = is_known(word);
         }

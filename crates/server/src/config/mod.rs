@@ -16,6 +16,7 @@ mod login;
 mod machines;
 mod memory;
 mod minio;
+mod minio_protection;
 mod nodes;
 mod observers;
 mod ranges;
@@ -142,7 +143,11 @@ impl Settings {
         };
         settings.update_from_arg_matches(&arguments.given)?;
         let is_set = |id: &str| filed.contains(id) || arguments.given.contains_id(id);
-        let minio = minio::fill(&mut settings, &environment(), is_set)?;
+        let environment = environment();
+        let in_options = |id: &str| minio::names_flag(&environment, id);
+        minio_protection::check(&environment, |id| is_set(id) || in_options(id))?;
+        let mut minio = minio::fill(&mut settings, &environment, is_set)?;
+        minio.certificates = environment.get("HOME").and_then(|home| settings.tls.use_those_of_minio(home, files));
         Ok((settings, minio))
     }
 
@@ -163,6 +168,9 @@ impl Settings {
         let memory = self.memory.check()?;
         self.background.check(&mut store, &mut s3)?;
         let root = self.root.check(files)?;
+        if root.lone_secret.is_some() && cluster.disks.iter().all(|disk| matches!(files.exists(disk), Ok(false))) {
+            return Err(Error::IncompleteKeyPair);
+        }
         let targets = self.targets.check(&mut s3)?;
         let plan = self.first_start.check(files, s3.lifecycle_day)?;
         Ok(Config {

@@ -44,6 +44,8 @@ pub(super) struct RootSettings {
 pub(crate) struct RootConfig {
     /// `None` generates and keeps them.
     pub(crate) credentials: Option<KeyPair>,
+    /// A secret key that was given without an access key. It belongs to the stored access key.
+    pub(crate) lone_secret: Option<SecretKey>,
     /// Under which secrets of other users are still sealed.
     pub(crate) previous_secret: Option<SecretKey>,
 }
@@ -68,17 +70,14 @@ impl RootSettings {
         let access_key = secret(files, self.access_key, self.access_key_file)?;
         let secret_key = secret(files, self.secret_key, self.secret_key_file)?;
         let previous_secret_key = secret(files, self.previous_secret_key, self.previous_secret_key_file)?;
-        let credentials = match (access_key, secret_key) {
-            (None, None) => None,
-            (Some(access_key), Some(secret_key)) => Some(KeyPair::parse(&access_key, &secret_key).map_err(unusable)?),
-            _ => {
-                return Err(Error::Together(
-                    "the access key and the secret key go together: set STONECROP_ACCESS_KEY and \
-                     STONECROP_SECRET_KEY, or neither",
-                ));
+        let (credentials, lone_secret) = match (access_key, secret_key) {
+            (None, secret_key) => (None, secret_key.as_deref().map(SecretKey::parse).transpose().map_err(unusable)?),
+            (Some(access_key), Some(secret_key)) => {
+                (Some(KeyPair::parse(&access_key, &secret_key).map_err(unusable)?), None)
             }
+            (Some(_), None) => return Err(Error::IncompleteKeyPair),
         };
         let previous_secret = previous_secret_key.as_deref().map(SecretKey::parse).transpose().map_err(unusable)?;
-        Ok(RootConfig { credentials, previous_secret })
+        Ok(RootConfig { credentials, lone_secret, previous_secret })
     }
 }

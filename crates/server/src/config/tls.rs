@@ -1,8 +1,9 @@
 //! Settings of the certificates that clients are shown.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
+use env::Files;
 use instant_acme::LetsEncrypt;
 use serde::Deserialize;
 
@@ -23,7 +24,8 @@ pub(super) struct TlsSettings {
     tls_key: Option<PathBuf>,
 
     /// Directory with `public.crt` and `private.key`, and with directories that have a pair for other names each, in
-    /// place of the two files. Authorities in its directory `CAs` vouch for the servers that this one asks.
+    /// place of the two files. Authorities in its directory `CAs` vouch for the servers that this one asks. `off`
+    /// ignores the default [default: ~/.minio/certs, if it has `public.crt` and no other certificate is named].
     #[arg(long, value_name = "DIR", env = "STONECROP_CERTS_DIR")]
     certs_dir: Option<PathBuf>,
 
@@ -82,9 +84,23 @@ pub(crate) struct AcmeConfig {
 }
 
 impl TlsSettings {
+    /// Selects MinIO's default directory, if it has a certificate and no setting names one. Returns that directory.
+    pub(super) fn use_those_of_minio(&mut self, home: &str, files: &dyn Files) -> Option<PathBuf> {
+        let is_named =
+            self.tls_cert.is_some() || self.tls_key.is_some() || self.certs_dir.is_some() || self.tls_acme.is_some();
+        let directory = Path::new(home).join(".minio/certs");
+        // MinIO cannot have used a directory that this user may not enter.
+        if is_named || !files.exists(&directory.join("public.crt")).unwrap_or(false) {
+            return None;
+        }
+        self.certs_dir = Some(directory.clone());
+        Some(directory)
+    }
+
     /// `None` without TLS.
     pub(super) fn check(mut self) -> Result<Option<TlsConfig>, Error> {
         let client_authorities = self.tls_client_ca.take();
+        self.certs_dir.take_if(|directory| directory.as_os_str() == "off");
         match self.check_source()? {
             None if client_authorities.is_some() => {
                 Err(Error::Together("--tls-client-ca needs a certificate of the server: --tls-cert or another"))

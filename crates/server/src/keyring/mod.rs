@@ -1,0 +1,193 @@
+//! [`Keyring`]: finds the master key and the root credentials at the start, and keeps them on every disk.
+//!
+//! The metadata records a fingerprint of each secret. A start uses only a copy with that fingerprint. It generates a
+//! secret only if the store never had one. Decision 0035 states the complete rule.
+
+mod encryption_keys;
+mod root;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context;
+use cluster::Cluster;
+use env::Env;
+use parking_lot::Mutex;
+
+use crate::secret_file::{self, SecretFile};
+pub(crate) use root::Origin;
+
+/// Writes one secret to a storage directory.
+type Installer = Arc<dyn Fn(&Path) -> Result<(), secret_file::Error> + Send + Sync>;
+
+/// The secrets of one node during its start.
+pub(crate) struct Keyring<'a> {
+    env: &'a Env,
+    cluster: &'a Cluster,
+    /// Whether other nodes can join. They read the secrets from the metadata.
+    is_shared: bool,
+    /// One for each secret in use.
+    installers: Arc<Mutex<Vec<Installer>>>,
+}
+
+/// What a store holds of one secret.
+struct Stored<T> {
+    fingerprint: Option<String>,
+    /// The copy in the metadata, if there is one, followed by those in the storage directories.
+    copies: Vec<T>,
+    /// Why a file could not be read.
+    unreadable: Option<secret_file::Error>,
+}
+
+impl<T> Stored<T> {
+    /// Returns the first copy with the recorded fingerprint. Without a recorded fingerprint, any copy qualifies.
+    fn current(&self, kind: &SecretFile<T>) -> Option<&T> {
+        let is_current = |copy: &&T| self.fingerprint.as_ref().is_none_or(|it| *it == fingerprint_of(kind, copy));
+        self.copies.iter().find(is_current)
+    }
+
+    /// Whether there is no trace of the secret.
+    fn is_blank(&self) -> bool {
+        self.fingerprint.is_none() && self.copies.is_empty() && self.unreadable.is_none()
+    }
+}
+
+impl<'a> Keyring<'a> {
+    /// From now on, each disk that enters service receives the secrets that this keyring has found.
+    pub(crate) fn new(env: &'a Env, cluster: &'a Cluster, config: &cluster::ClusterConfig) -> Self {
+        let installers: Arc<Mutex<Vec<Installer>>> = Arc::default();
+        let all = installers.clone();
+        let install = move |directory: &Path| {
+            // A disk that hangs must not hold the lock.
+            let installers = all.lock().clone();
+            installers.iter().try_for_each(|install| install(directory))
+        };
+        cluster.on_disk_entering_service(Arc::new(move |directory| install(directory).map_err(io::Error::other)));
+        Self { env, cluster, is_shared: config.node.is_some(), installers }
+    }
+
+    /// Returns the storage directories of this node that are in service.
+    pub(crate) fn directories(&self) -> Vec<PathBuf> {
+        let own = self.cluster.health().disks.into_iter().filter(|disk| disk.node == self.cluster.node());
+        own.filter(|disk| disk.state.is_in_service()).map(|disk| disk.path).collect()
+    }
+
+    /// Reads the fingerprint first. Another node writes it last, so its copy in the metadata is visible by then.
+    async fn load<T>(&self, kind: &SecretFile<T>) -> anyhow::Result<Stored<T>> {
+        let fingerprint = self.cluster.agree(&fingerprint_document(kind.document), None).await?.map(text);
+        let mut stored = Stored { fingerprint, copies: Vec::new(), unreadable: None };
+        if let Some(shared) = self.cluster.agree(kind.document, None).await? {
+            stored.copies.push(decode(kind, &shared)?);
+        }
+        for directory in self.directories() {
+            match kind.read(self.env, &directory) {
+                Ok(copy) => stored.copies.extend(copy),
+                Err(error) => stored.unreadable = Some(error),
+            }
+        }
+        Ok(stored)
+    }
+
+    /// Stores `secret`, unless another node has stored one first. Returns the secret that all nodes use.
+    async fn adopt<T: Clone + Send + Sync + 'static>(
+        &self,
+        kind: &'static SecretFile<T>,
+        secret: T,
+    ) -> anyhow::Result<T> {
+        let proposal = self.is_shared.then(|| (kind.encode)(&secret).into_bytes());
+        let secret = match self.cluster.agree(kind.document, proposal).await? {
+            Some(shared) => decode(kind, &shared)?,
+            None => secret,
+        };
+        self.install(kind, secret.clone())?;
+        let fingerprint = fingerprint_of(kind, &secret).into_bytes();
+        self.cluster.agree(&fingerprint_document(kind.document), Some(fingerprint)).await?;
+        Ok(secret)
+    }
+
+    /// Stores `secret` in place of the current one. An interrupted call can be repeated.
+    async fn replace<T: Clone + Send + Sync + 'static>(
+        &self,
+        kind: &'static SecretFile<T>,
+        secret: &T,
+    ) -> anyhow::Result<()> {
+        self.install(kind, secret.clone())?;
+        if self.is_shared || self.cluster.agree(kind.document, None).await?.is_some() {
+            self.cluster.set_agreed(kind.document, (kind.encode)(secret).into_bytes()).await?;
+        }
+        self.set_fingerprint(kind.document, &fingerprint_of(kind, secret)).await
+    }
+
+    async fn set_fingerprint(&self, name: &str, fingerprint: &str) -> anyhow::Result<()> {
+        Ok(self.cluster.set_agreed(&fingerprint_document(name), fingerprint.into()).await?)
+    }
+
+    /// Writes `secret` to all directories in service, and later to each one that enters service. One failing disk does
+    /// not stop a start, so a single copy is enough.
+    fn install<T: Send + Sync + 'static>(&self, kind: &'static SecretFile<T>, secret: T) -> anyhow::Result<()> {
+        let env = self.env.clone();
+        let install: Installer = Arc::new(move |directory| kind.install(&env, directory, &secret));
+        // A disk that enters service is listed before its hook reads the installers, so no disk is missed.
+        self.installers.lock().push(install.clone());
+        let directories = self.directories();
+        let errors: Vec<_> = directories.iter().filter_map(|directory| install(directory).err()).collect();
+        for error in &errors {
+            tracing::warn!(%error, "one copy of the {} is missing", kind.what);
+        }
+        // A node of a cluster whose disks are all full still has the copy in the metadata.
+        anyhow::ensure!(self.is_shared || errors.len() < directories.len(), "no disk holds the {}", kind.what);
+        Ok(())
+    }
+}
+
+fn decode<T>(kind: &SecretFile<T>, bytes: &[u8]) -> anyhow::Result<T> {
+    (kind.decode)(bytes).with_context(|| format!("the {} in the metadata cannot be read", kind.what))
+}
+
+fn text(bytes: Vec<u8>) -> String {
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+fn fingerprint_document(name: &str) -> String {
+    format!("fingerprint/{name}")
+}
+
+fn fingerprint_of<T>(kind: &SecretFile<T>, secret: &T) -> String {
+    fingerprint((kind.encode)(secret).as_bytes())
+}
+
+/// Returns 16 hexadecimal digits that identify a secret and do not reveal it.
+fn fingerprint(secret: &[u8]) -> String {
+    hex::encode(&blake3::derive_key("stonecrop key fingerprint 1", secret)[..8])
+}
+
+#[cfg(test)]
+mod tests {
+    use encryption::MasterKey;
+
+    use super::*;
+    use crate::keys::MASTER;
+
+    #[test]
+    fn only_a_copy_with_the_recorded_fingerprint_is_current() {
+        let [one, other, third] = [(); 3].map(|()| (MASTER.generate)(&Env::real()));
+        let current = |recorded: Option<&MasterKey>| {
+            let fingerprint = recorded.map(|key| fingerprint_of(&MASTER, key));
+            let stored = Stored { fingerprint, copies: vec![one.clone(), other.clone()], unreadable: None };
+            stored.current(&MASTER).map(MasterKey::encode)
+        };
+        assert_eq!(current(None), Some(one.encode()));
+        assert_eq!(current(Some(&other)), Some(other.encode()));
+        assert_eq!(current(Some(&third)), None);
+    }
+
+    #[test]
+    fn golden_fingerprints() {
+        let key = MasterKey::parse("AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=").unwrap();
+        let mut samples = golden::Samples::new("document-fingerprint");
+        samples.add(7, &fingerprint_document(MASTER.document), fingerprint_of(&MASTER, &key));
+        samples.add(7, &fingerprint_document("key/photos"), fingerprint(&[7; 32]));
+        samples.check();
+    }
+}

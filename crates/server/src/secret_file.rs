@@ -1,0 +1,126 @@
+//! [`SecretFile`]: a secret that every storage directory holds, in a file with mode 0600.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use env::{Env, Files, OpenMode};
+
+const FILE_SIZE_MAX: u64 = 4096;
+
+/// One kind of secret, and its file format.
+pub(crate) struct SecretFile<T> {
+    /// The name of the secret in messages.
+    pub(crate) what: &'static str,
+    /// The name of its file in each storage directory.
+    pub(crate) file_name: &'static str,
+    /// Its name in the metadata.
+    pub(crate) document: &'static str,
+    /// Whether a file with another value is renamed instead of overwritten. Data may still be encrypted under it.
+    pub(crate) preserves_other_values: bool,
+    pub(crate) generate: fn(&Env) -> T,
+    /// Returns the content of the file.
+    pub(crate) encode: fn(&T) -> String,
+    /// Reads what `encode` writes; `None` for anything else.
+    pub(crate) decode: fn(&[u8]) -> Option<T>,
+}
+
+/// Why a file cannot be read or written.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("cannot {operation} the {what} in {path:?}: {reason}")]
+    Io { what: &'static str, operation: &'static str, path: PathBuf, reason: io::Error },
+    #[error("{path:?} is damaged: restore the {what} from another storage directory or a backup")]
+    Damaged { what: &'static str, path: PathBuf },
+}
+
+impl<T> SecretFile<T> {
+    /// Returns the secret in `directory`, if its file exists and can be read.
+    pub(crate) fn peek(&self, env: &Env, directory: &Path) -> Option<T> {
+        self.read(env, directory).ok().flatten()
+    }
+
+    /// Returns the secret in `directory`; `None` if its file does not exist.
+    pub(crate) fn read(&self, env: &Env, directory: &Path) -> Result<Option<T>, Error> {
+        let (what, path) = (self.what, directory.join(self.file_name));
+        let io_error = |reason| Error::Io { what, operation: "read", path: path.clone(), reason };
+        let damaged = || Error::Damaged { what, path: path.clone() };
+        let file = match env.files.open(&path, OpenMode::Read) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            other => other.map_err(io_error)?,
+        };
+        let size = file.size().map_err(io_error)?;
+        if FILE_SIZE_MAX < size {
+            return Err(damaged());
+        }
+        let mut bytes = vec![0; usize::try_from(size).map_err(|_| damaged())?];
+        file.read_exact_at(&mut bytes, 0).map_err(io_error)?;
+        (self.decode)(&bytes).map(Some).ok_or_else(damaged)
+    }
+
+    /// Writes `secret` to `directory`, unless the file already holds it. Durable on return.
+    pub(crate) fn install(&self, env: &Env, directory: &Path, secret: &T) -> Result<(), Error> {
+        let (content, path) = ((self.encode)(secret), directory.join(self.file_name));
+        let io_error = |reason| Error::Io { what: self.what, operation: "write", path: path.clone(), reason };
+        match self.read(env, directory) {
+            Ok(Some(found)) if (self.encode)(&found) == content => return Ok(()),
+            Ok(Some(_)) | Err(_) if self.preserves_other_values => {
+                let renamed = directory.join(format!("{}.replaced-{:016x}", self.file_name, env.random_u128() >> 64));
+                env.files.rename(&path, &renamed).map_err(io_error)?;
+                tracing::warn!(?renamed, "the file did not hold this store's {}, and was renamed", self.what);
+            }
+            _ => {}
+        }
+        replace_file(env.files.as_ref(), directory, self.file_name, content.as_bytes()).map_err(io_error)?;
+        tracing::info!(?path, "wrote a copy of the {}", self.what);
+        Ok(())
+    }
+}
+
+/// Replaces or creates the file `name` atomically, with mode 0600. Durable on return.
+pub(crate) fn replace_file(files: &dyn Files, directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
+    let fresh = directory.join(format!("{name}.new"));
+    let file = files.open(&fresh, OpenMode::CreateOrOpen)?;
+    file.set_size(0)?;
+    file.write_all_at(&[content], 0)?;
+    file.sync_data()?;
+    files.rename(&fresh, &directory.join(name))?;
+    files.sync_directory(directory)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECRET: SecretFile<u128> = SecretFile {
+        what: "test secret",
+        file_name: "secret",
+        document: "secret",
+        preserves_other_values: true,
+        generate: Env::random_u128,
+        encode: ToString::to_string,
+        decode: |bytes| std::str::from_utf8(bytes).ok()?.parse().ok(),
+    };
+
+    #[test]
+    fn a_file_with_another_value_is_preserved_only_if_its_kind_says_so() {
+        for (preserves_other_values, file_count) in [(true, 2), (false, 1)] {
+            let (root, env) = (tempfile::tempdir().unwrap(), Env::real());
+            let kind = SecretFile { preserves_other_values, ..SECRET };
+            for secret in [1, 1, 2, 2] {
+                kind.install(&env, root.path(), &secret).unwrap();
+                assert_eq!(kind.peek(&env, root.path()), Some(secret));
+            }
+            assert_eq!(env.files.list(root.path()).unwrap().len(), file_count);
+        }
+    }
+
+    #[test]
+    fn a_damaged_file_is_reported_and_can_be_replaced() {
+        let (root, env) = (tempfile::tempdir().unwrap(), Env::real());
+        assert!(matches!(SECRET.read(&env, root.path()), Ok(None)));
+        replace_file(env.files.as_ref(), root.path(), SECRET.file_name, b"").unwrap();
+        assert!(matches!(SECRET.read(&env, root.path()), Err(Error::Damaged { .. })));
+        SECRET.install(&env, root.path(), &7).unwrap();
+        assert_eq!(SECRET.peek(&env, root.path()), Some(7));
+    }
+}
