@@ -244,7 +244,7 @@ def test_keys_are_rotated_and_a_key_that_is_off_is_refused_at_once(root, name, b
 
 def test_a_wrong_secret_is_refused_by_all_services(root, name):
     user = root.user(name, allow("*"))
-    wrong = Identity(root.server, user.access_key, "x" + user.secret_key[1:])
+    wrong = Identity(root.server, user.access_key, user.secret_key + "x")
     assert code(wrong.s3.list_buckets) == "SignatureDoesNotMatch"
     assert code(wrong.iam.list_users) == "SignatureDoesNotMatch"
     assert code(wrong.sts.get_caller_identity) == "SignatureDoesNotMatch"
