@@ -20,7 +20,7 @@ pub struct Endpoint {
     pub(crate) server: Uri,
     /// Who may vouch for a server with `https`.
     pub(crate) roots: Roots,
-    /// What the service's ETags say about the bytes.
+    /// The kind of ETags that the service returns.
     pub etags: ETags,
     pub(crate) region: String,
     /// `None` asks as nobody in particular.
@@ -33,7 +33,7 @@ pub struct Endpoint {
     pub(crate) skew: Option<Skew>,
 }
 
-/// What the ETags of a service are.
+/// The kind of ETags that a service returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ETags {
     /// MD5 digests where Amazon S3 has those.
@@ -125,13 +125,13 @@ impl Endpoint {
         Ok(Self { roots, ..self })
     }
 
-    /// The same, for a service whose ETags are [`ETags::Opaque`].
+    /// Marks the service's ETags as [`ETags::Opaque`].
     #[must_use]
     pub fn with_opaque_etags(self) -> Self {
         Self { etags: ETags::Opaque, ..self }
     }
 
-    /// The same, but any certificate is accepted.
+    /// Turns off the verification of the server's certificate.
     #[must_use]
     pub fn insecure(self) -> Self {
         Self { roots: Roots::insecure(), ..self }

@@ -14,7 +14,7 @@ const SERVICE: &str = "s3.amazonaws.com";
 pub(crate) struct Message {
     /// `BUCKET/KEY`.
     pub(crate) key: String,
-    /// The same each time that the event is sent to a target. It differs between targets and between clusters, because
+    /// The id is stable across retries. It differs between targets and between clusters, because
     /// JetStream and Elasticsearch keep one message for each id.
     pub(crate) id: String,
     /// Such as `s3:ObjectCreated:Put`.

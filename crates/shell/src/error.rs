@@ -121,13 +121,13 @@ pub enum Error {
     EmptySource {
         /// The source.
         name: String,
-        /// How many files would be deleted.
+        /// The number of files that would be deleted.
         files: u64,
     },
     /// Look at the deletions with `--dry-run`.
     #[error("nothing is deleted: {} to delete exceed --max-delete {limit}", count(*.files, "file"))]
     TooManyDeletions {
-        /// How many files would be deleted.
+        /// The number of files that would be deleted.
         files: u64,
         /// The limit.
         limit: u64,
@@ -137,7 +137,7 @@ pub enum Error {
     StillPublic {
         /// The bucket or prefix.
         name: String,
-        /// What grants the access.
+        /// The policy statement or ACL that grants the access.
         reason: String,
     },
     /// Copy without comparing.

@@ -20,7 +20,7 @@ const MARK: u64 = 1;
 /// A response is dated after its object was read, and a copy after its source was read. This allows for the delay.
 const MARGIN_MILLIS: u64 = 1000;
 
-/// What the dates say about a copy.
+/// The result of comparing the modification times of a source and its copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Freshness {
     Current,

@@ -8,7 +8,7 @@ pub struct Filter {
     pub include: Vec<String>,
     /// Patterns of names that do not.
     pub exclude: Vec<String>,
-    /// What a pattern without a slash is compared with.
+    /// The scope of a pattern without a slash.
     pub scope: PatternScope,
 }
 

@@ -20,7 +20,7 @@ use crate::transfer::{Folder, Mover, needs_service};
 use crate::tree::Leaf;
 use crate::{Error, Result, Shell};
 
-/// How often a file that keeps changing is uploaded before that is reported.
+/// The maximum number of upload attempts for a file that keeps changing.
 const UPLOADS_MAX: usize = 3;
 
 /// Where a copy goes.

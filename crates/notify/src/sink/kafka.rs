@@ -32,12 +32,12 @@ use crate::target::Target;
 const REQUEST_LENGTH_MAX: usize = 64;
 /// Of a response, in bytes. The largest is the description of one topic.
 const RESPONSE_SIZE_MAX: usize = 16 << 20;
-/// How long a bootstrap broker may take before the next one is tried.
+/// The connection timeout for each bootstrap broker.
 const BOOTSTRAP_TIME_MAX: Duration = Duration::from_secs(5);
 /// A topic that was just created has no leaders for a moment.
 const METADATA_ATTEMPTS_MAX: u32 = 12;
 const METADATA_PAUSE: Duration = Duration::from_millis(250);
-/// How long the leader waits for its replicas, in milliseconds. It is below the time limit of a delivery.
+/// The leader's timeout for its replicas, in milliseconds. It is below the timeout of a delivery.
 const REPLICATION_MILLIS_MAX: i32 = 25_000;
 
 pub(super) const KIND: Kind = Kind {

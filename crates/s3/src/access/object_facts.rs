@@ -14,7 +14,7 @@ use crate::frontend::Frontend;
 use crate::operation::{Operation, upload_id};
 use crate::request::Request;
 
-/// What decides about an object besides its bucket.
+/// The attributes of an object that authorization depends on.
 pub(super) struct ObjectFacts {
     /// Its ACL, unless it is the bucket's owner's alone.
     pub(super) acl: Option<Acl>,
@@ -30,7 +30,7 @@ impl ObjectFacts {
 }
 
 impl Frontend {
-    /// What decides about the object that `request` is about, if that can matter.
+    /// Returns the ACL and tags of the requested object, if authorization can depend on them.
     pub(super) async fn object_facts(&self, request: &mut Request, action: Action) -> Result<Option<ObjectFacts>> {
         if matches!(request.operation, Operation::AbortMultipartUpload | Operation::ListParts) {
             return self.upload_facts(request).await;
@@ -45,7 +45,7 @@ impl Frontend {
         self.facts_if_needed(request, &access, &actions, &key, version).await
     }
 
-    /// What decides about an upload that another account than the bucket's owner asks for: whether it is its own.
+    /// Returns the ACL of an upload, which names its owner. Only a caller from another account needs it.
     async fn upload_facts(&self, request: &mut Request) -> Result<Option<ObjectFacts>> {
         let bucket = request.access().bucket.clone();
         if request.caller.account.canonical_id() == bucket.owner {
@@ -60,7 +60,7 @@ impl Frontend {
         Ok(acl.map(|acl| ObjectFacts::new(Some(acl), BTreeMap::new())))
     }
 
-    /// What decides about `actions` on the object `key` of a bucket, if it is there and that can matter.
+    /// Returns the ACL and tags of the object `key`, if it exists and `actions` can depend on them.
     pub(super) async fn facts_if_needed(
         &self,
         request: &mut Request,

@@ -31,7 +31,7 @@ pub(crate) struct Keyring<'a> {
     installers: Arc<Mutex<Vec<Installer>>>,
 }
 
-/// What a store holds of one secret.
+/// The recorded fingerprint and the stored copies of one secret.
 struct Stored<T> {
     fingerprint: Option<String>,
     /// The copy in the metadata, if there is one, followed by those in the storage directories.

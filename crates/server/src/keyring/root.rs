@@ -11,7 +11,7 @@ use crate::credentials::ROOT;
 /// Takes the place of the fingerprint when configured credentials have replaced the stored ones.
 const SUPERSEDED: &str = "superseded";
 
-/// Where the root credentials come from.
+/// The source of the root credentials.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// Flags, environment or configuration file.
