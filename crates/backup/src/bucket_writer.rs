@@ -13,6 +13,7 @@ use crate::pack::{Blob, CHUNK_SIZE};
 use crate::point::{Entry, Index, PageLink};
 use crate::repository::READS_AT_ONCE;
 use crate::run::Output;
+use crate::salvage::Salvage;
 
 /// Most entries of a page. A change rewrites its page, and the index has a link for each.
 const PAGE_COUNT_MAX: usize = 128;
@@ -32,16 +33,23 @@ pub(crate) struct BucketWriter<'a, 'b> {
     reached: Option<Name>,
     /// Entries that are in no page of either list.
     open: BTreeMap<Name, Entry>,
+    salvage: Salvage,
     pub(crate) pages: Vec<PageLink>,
     pub(crate) sum: Sum,
     pub(crate) failures: Failures,
 }
 
 impl<'a, 'b> BucketWriter<'a, 'b> {
-    pub(crate) fn new(output: &'a mut Output<'b>, source: &'a Peer, hold: Hold, last: Option<&Index>) -> Self {
+    pub(crate) fn new(
+        output: &'a mut Output<'b>,
+        source: &'a Peer,
+        hold: Hold,
+        last: Option<&Index>,
+        salvage: Salvage,
+    ) -> Self {
         let (old, sum) = last.map(|last| (last.pages.clone().into(), last.sum.clone())).unwrap_or_default();
         let (open, pages, failures) = Default::default();
-        Self { output, source, hold, old, reached: None, open, pages, sum, failures }
+        Self { output, source, hold, old, reached: None, open, salvage, pages, sum, failures }
     }
 
     /// Applies the changes since the snapshot of the last backup. Pages without any are not read.
@@ -49,7 +57,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         let mut span = Span { from: Some(base.name()), to: Some(self.hold.name()), ..Span::default() };
         loop {
             let Page { changes, next } = self.source.changes(&span).await?;
-            let changed = wanted(changes);
+            let changed = self.wanted(changes);
             let is_touched =
                 |after: Option<&Name>, last: &Name| after < changed.range(..=last).next_back().map(|it| it.0);
             let untouched = self.reach(next.as_ref(), is_touched).await?;
@@ -72,7 +80,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         loop {
             span.until = self.old.get(COMPARED_PAGES_MAX).map(|page| page.last.clone());
             let Page { changes, next } = self.source.changes(&span).await?;
-            let (mut changed, next) = (wanted(changes), next.or(span.until.take()));
+            let (mut changed, next) = (self.wanted(changes), next.or(span.until.take()));
             self.reach(next.as_ref(), |_, _| true).await?;
             for name in self.open.keys().take_while(|name| is_up_to(name, next.as_ref())) {
                 changed.entry(name.clone()).or_insert(None);
@@ -124,7 +132,15 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
             let mut excerpts = Vec::new();
             let entries = records.into_iter().map(|record| (record.name.clone(), self.plan(record, &mut excerpts)));
             let mut entries = entries.collect();
-            self.fetch(&mut entries, excerpts).await?;
+            for (name, reason) in self.fetch(&mut entries, excerpts).await? {
+                if !self.open.contains_key(&name) {
+                    let saved = self.salvage.copy(self.output.repository, &mut self.output.data, &name).await?;
+                    entries.extend(saved.map(|saved| (name.clone(), saved)));
+                }
+                let is_kept = self.open.contains_key(&name) || entries.contains_key(&name);
+                let outcome = if is_kept { "its previous backup is kept" } else { "it is missing from this point" };
+                self.failures.add(&name.key, &format!("cannot be read, so {outcome}: {reason}"));
+            }
             for (name, entry) in entries {
                 self.sum.insert(&entry.record);
                 self.open.insert(name, entry).iter().for_each(|old| self.sum.remove(&old.record));
@@ -150,9 +166,13 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Entry { record, pieces }
     }
 
-    /// Saves `excerpts` into their entries, and removes those of which one cannot be read.
-    async fn fetch(&mut self, entries: &mut BTreeMap<Name, Entry>, excerpts: Vec<Excerpt>) -> Result<()> {
-        let (source, hold) = (self.source, self.hold);
+    /// Saves `excerpts` into their entries, and removes those of which one cannot be read. Returns the reasons.
+    async fn fetch(
+        &mut self,
+        entries: &mut BTreeMap<Name, Entry>,
+        excerpts: Vec<Excerpt>,
+    ) -> Result<Vec<(Name, String)>> {
+        let (source, hold, mut unreadable) = (self.source, self.hold, Vec::new());
         let read = |batch: Vec<Excerpt>| async move {
             source.read(hold, &batch).await.map(|read| batch.into_iter().zip(read))
         };
@@ -164,13 +184,27 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
                     (Some(entry), Ok(bytes)) => self.output.save(entry, excerpt, &bytes).await?,
                     (Some(_), Err(reason)) => {
                         entries.remove(&excerpt.name);
-                        self.failures.add(&excerpt.name.key, &reason);
+                        unreadable.push((excerpt.name, reason));
                     }
                     (None, _) => {}
                 }
             }
         }
-        Ok(())
+        Ok(unreadable)
+    }
+
+    /// Returns the record that each changed name should have. Files of the repository have none.
+    fn wanted(&self, changes: Vec<Change>) -> BTreeMap<Name, Option<Record>> {
+        let omitted = self.output.omitted.as_ref().filter(|own| own.bucket == self.source.bucket);
+        let wanted = |change: Change| {
+            let name = change.name()?.clone();
+            if omitted.is_some_and(|own| own.contains(&name.key)) {
+                // Release 0.6 saved these files if their bucket was named.
+                return change.before.map(|_| (name, None));
+            }
+            Some((name, change.after))
+        };
+        changes.into_iter().filter_map(wanted).collect()
     }
 
     /// Writes the open entries up to `end` as pages of equal length.
@@ -188,10 +222,6 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         }
         Ok(())
     }
-}
-
-fn wanted(changes: Vec<Change>) -> BTreeMap<Name, Option<Record>> {
-    changes.into_iter().filter_map(|change| Some((change.name()?.clone(), change.after))).collect()
 }
 
 fn is_up_to(name: &Name, end: Option<&Name>) -> bool {

@@ -16,7 +16,7 @@ use crate::pack::Chunk;
 use crate::point::Point;
 use crate::storage::Storage;
 
-const HEAD: &str = "repository";
+pub(crate) const HEAD: &str = "repository";
 const MAGIC: &[u8] = b"stonecrop backup 1\n";
 /// Small reads that are under way together.
 pub(crate) const READS_AT_ONCE: usize = 8;
@@ -70,8 +70,7 @@ impl Repository {
         let sealed = head.strip_prefix(MAGIC).ok_or_else(|| Error::damaged(HEAD))?;
         let own = Zeroizing::new(key.open(HEAD, MAGIC.len() as u64, sealed).map_err(|_| Error::WrongKey)?);
         let key = Key(Zeroizing::new(own.as_slice().try_into().map_err(|_| Error::damaged(HEAD))?));
-        let holder = u64::from_be_bytes(*blake3::hash(&head).as_bytes().first_chunk().expect("a hash has 32 bytes"));
-        Ok(Self { env: env.clone(), storage, key: Arc::new(key), holder })
+        Ok(Self { env: env.clone(), storage, key: Arc::new(key), holder: holder_of(&head) })
     }
 
     /// All restore points.
@@ -130,6 +129,11 @@ impl Points {
         let mut seen = BTreeSet::new();
         self.intact.iter().rev().filter(|point| seen.insert(&point.selection)).collect()
     }
+}
+
+/// Derives the holder of a repository's snapshots from its first file.
+pub(crate) fn holder_of(head: &[u8]) -> u64 {
+    u64::from_be_bytes(*blake3::hash(head).as_bytes().first_chunk().expect("a hash has 32 bytes"))
 }
 
 /// The number with which the name of each of our files begins.

@@ -11,10 +11,11 @@ use peer::{Failures, Peer, ask_cluster};
 use crate::bodies::Bodies;
 use crate::bucket_writer::BucketWriter;
 use crate::error::{Error, Result};
+use crate::own_files::OwnFiles;
 use crate::pack::{PackId, PackWriter};
 use crate::point::{Entry, Index, Point, SavedBucket};
 use crate::repository::{Points, Repository};
-use crate::storage::Storage;
+use crate::salvage::Salvage;
 
 /// How long the cluster keeps a snapshot for a next run that does not come. Monthly runs find theirs.
 const HOLD_TIME: Duration = Duration::from_secs(35 * 24 * 3600);
@@ -38,13 +39,15 @@ pub struct RunReport {
     pub added: u64,
     /// What could not be read, as `BUCKET/KEY` or `BUCKET`.
     pub failures: Failures,
+    /// The repository's own files, if they lie in one of the selected buckets.
+    pub omitted: Option<OwnFiles>,
 }
 
 /// Where a run writes. Pages have packs of their own, as they are replaced sooner than bodies.
 pub(crate) struct Output<'a> {
     pub(crate) repository: &'a Repository,
     generation: u64,
-    data: PackWriter<'a>,
+    pub(crate) data: PackWriter<'a>,
     pub(crate) pages: PackWriter<'a>,
     pub(crate) bodies: Bodies,
     /// The last backup of each bucket, unless a file of it is missing.
@@ -52,6 +55,7 @@ pub(crate) struct Output<'a> {
     /// The same, whole or not: what a bucket keeps that cannot be read.
     fallback: BTreeMap<String, SavedBucket>,
     failures: Failures,
+    pub(crate) omitted: Option<OwnFiles>,
 }
 
 impl Repository {
@@ -63,7 +67,8 @@ impl Repository {
     pub async fn run(&self, cluster: &Service, options: &RunOptions) -> Result<RunReport> {
         let (points, is_all) = (self.points().await?, options.buckets.is_empty());
         let mut output = Output::open(self, &points, options).await?;
-        let names = if is_all { self.all_buckets(cluster).await? } else { options.buckets.clone() };
+        let names = if is_all { all_buckets(cluster).await? } else { options.buckets.clone() };
+        output.omitted = self.own_files(cluster).await.filter(|own| names.contains(&own.bucket));
         let sources: Vec<_> = names.into_iter().map(|bucket| Peer { service: cluster.clone(), bucket }).collect();
         let hold = Hold::new(self.holder, self.env.random_u128());
         let point = output.point(cluster, &sources, hold, options).await;
@@ -78,25 +83,19 @@ impl Repository {
             drop(source.release(self.holder, newest.and_then(|saved| saved.hold)).await);
         }
         let point = point?;
-        Ok(RunReport { point, added: output.data.written + output.pages.written, failures: output.failures })
+        let added = output.data.written + output.pages.written;
+        Ok(RunReport { point, added, failures: output.failures, omitted: output.omitted })
     }
+}
 
-    /// But for the one that this repository lies in.
-    async fn all_buckets(&self, cluster: &Service) -> Result<BTreeSet<String>> {
-        let mut names = BTreeSet::<String>::new();
-        loop {
-            let (count, after) = (names.len(), names.last().cloned().unwrap_or_default());
-            names.extend(ask_cluster::<Vec<String>>(cluster, &Cluster::Buckets(after)).await?);
-            if names.len() == count {
-                break;
-            }
+async fn all_buckets(cluster: &Service) -> Result<BTreeSet<String>> {
+    let mut names = BTreeSet::<String>::new();
+    loop {
+        let (count, after) = (names.len(), names.last().cloned().unwrap_or_default());
+        names.extend(ask_cluster::<Vec<String>>(cluster, &Cluster::Buckets(after)).await?);
+        if names.len() == count {
+            return Ok(names);
         }
-        if let Storage::Bucket(service, bucket, _) = &self.storage
-            && service.endpoint().to_string() == cluster.endpoint().to_string()
-        {
-            names.remove(bucket);
-        }
-        Ok(names)
     }
 }
 
@@ -114,15 +113,17 @@ impl<'a> Output<'a> {
             if !options.is_full && packs.iter().all(|pack| present.contains_key(&pack.name())) {
                 last.entry(name.clone()).or_insert_with(|| saved.clone());
             }
-            kept.extend(packs.into_iter().filter(|_| !options.is_full));
+            kept.extend(packs);
         }
         let files: Vec<_> = repository.storage.list(Bodies::FOLDER).await?.into_keys().collect();
         let usable = |pack: PackId| {
             (pack.generation == generation || kept.contains(&pack)) && present.contains_key(&pack.name())
         };
-        let bodies = Bodies::load(repository, &files, usable).await?;
+        // A full run is the remedy for damage, so it does not even reuse the packs of an interrupted run.
+        let bodies = if options.is_full { Bodies::default() } else { Bodies::load(repository, &files, usable).await? };
         let (data, pages) = (PackWriter::new(repository, generation), PackWriter::new(repository, generation));
-        Ok(Self { repository, generation, data, pages, bodies, last, fallback, failures: Failures::default() })
+        let failures = Failures::default();
+        Ok(Self { repository, generation, data, pages, bodies, last, fallback, failures, omitted: None })
     }
 
     async fn point(&mut self, cluster: &Service, sources: &[Peer], hold: Hold, options: &RunOptions) -> Result<Point> {
@@ -137,10 +138,17 @@ impl<'a> Output<'a> {
             let saved = if held.contains(&source.bucket) { self.bucket(source, hold, taken).await? } else { None };
             // Otherwise pruning would take the last backup of a bucket that cannot be read.
             let saved = saved.or_else(|| self.fallback.get(&source.bucket).cloned());
+            let saved = saved.filter(|saved| !(options.buckets.is_empty() && self.is_only_repository(source, saved)));
             point.buckets.extend(saved.map(|saved| (source.bucket.clone(), saved)));
         }
         point.failed = self.failures.count;
         self.commit(&point).await.map(|()| point)
+    }
+
+    /// Returns whether a bucket holds nothing but this repository. A restore from it could never fill that bucket.
+    fn is_only_repository(&self, source: &Peer, saved: &SavedBucket) -> bool {
+        let is_empty = saved.digest.versions == 0 && saved.digest.skipped == 0;
+        is_empty && self.omitted.as_ref().is_some_and(|own| own.bucket == source.bucket)
     }
 
     /// Takes the snapshots, one right after the other. Returns the buckets that have one.
@@ -186,7 +194,8 @@ impl<'a> Output<'a> {
             Some(last) => Some(self.repository.read(&last.index).await?),
             None => None,
         };
-        let mut writer = BucketWriter::new(self, source, hold, last_index.as_ref());
+        let salvage = Salvage::new(self.fallback.get(&source.bucket).map(|saved| saved.index.clone()));
+        let mut writer = BucketWriter::new(self, source, hold, last_index.as_ref(), salvage);
         match last.as_ref().and_then(|last| last.hold) {
             Some(base) if source.is_unchanged(base).await?.is_some() => writer.follow(base).await?,
             _ => writer.compare().await?,

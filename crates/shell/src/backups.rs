@@ -70,11 +70,17 @@ impl Backups<'_> {
         loop {
             let begun = clock.monotonic();
             match repository.run(&cluster, options).await {
-                Ok(RunReport { point, added, failures }) => {
+                Ok(RunReport { point, added, failures, omitted }) => {
                     self.tell_failures("", &failures);
                     let mut event = point_json(&point);
                     event["added"] = added.into();
-                    self.shell.output.tell(&event, || format!("{}\nadded {}", point_text(&point), size(added)))?;
+                    let omitted = omitted.map(|own| format!("{}/{}", own.bucket, own.prefix));
+                    event["omitted"] = json!(omitted);
+                    self.shell.output.tell(&event, || {
+                        let omitted =
+                            omitted.map(|it| format!("\nomitted the repository's own files in {}", printable(&it)));
+                        format!("{}{}\nadded {}", point_text(&point), omitted.unwrap_or_default(), size(added))
+                    })?;
                 }
                 Err(error) => self.shell.fail(&self.failed()(error)),
             }
