@@ -18,6 +18,7 @@ mod point;
 mod prune;
 mod repository;
 mod restore;
+mod revival;
 mod run;
 mod salvage;
 mod storage;

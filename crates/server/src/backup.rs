@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use shell::{Backups, RecoveryOptions, RunOptions, Secrets};
+use shell::{Backups, IdentityChoice, RecoveryOptions, RunOptions, Secrets};
 use store::past::Schedule;
 
 use crate::cli::{BackupCommand, In, Repository};
@@ -27,7 +27,13 @@ pub(crate) fn run(command: BackupCommand) -> anyhow::Result<ExitCode> {
             backups.prune(|taken| rules.keeps(taken), mode(own.dry_run)).await
         }),
         BackupCommand::Restore(In { repository, own }) => {
+            let identities = match (own.with_identities, own.without_identities) {
+                (true, _) => IdentityChoice::Always,
+                (_, true) => IdentityChoice::Never,
+                _ => IdentityChoice::IfSafe,
+            };
             let options = RecoveryOptions {
+                identities,
                 buckets: own.buckets,
                 at: own.at,
                 into: own.into,

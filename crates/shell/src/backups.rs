@@ -16,6 +16,9 @@ use crate::sites::contents;
 use crate::text::{count, moment, printable, size};
 use crate::{Error, Mode, Result, Shell};
 
+/// The maximum number of identities that a refusal names.
+const IDENTITIES_NAMED_MAX: usize = 10;
+
 /// The commands for one repository.
 pub struct Backups<'a> {
     shell: &'a Shell,
@@ -34,6 +37,19 @@ pub struct RecoveryOptions {
     pub into: Option<String>,
     /// Whether lifecycle rules stay enabled.
     pub keeps_lifecycle: bool,
+    /// Whether a restore of everything includes the identities.
+    pub identities: IdentityChoice,
+}
+
+/// Whether a restore of everything includes the identities.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IdentityChoice {
+    /// It includes them, and is refused if that could revive a removed identity.
+    IfSafe,
+    /// It includes them.
+    Always,
+    /// It restores only the buckets.
+    Never,
 }
 
 impl Shell {
@@ -130,12 +146,19 @@ impl Backups<'_> {
         }
         let (repository, service) = (self.open().await?, self.shell.services.main()?);
         let point = self.choose(self.points(&repository).await?, options)?;
+        if options.identities == IdentityChoice::Always && !point.has_identities() {
+            let message = format!("point {} has no identities: only `backup run --all` saves them", point.number);
+            return Err(Error::Refused { place: self.place.to_owned(), message });
+        }
+        if options.buckets.is_empty() && options.identities == IdentityChoice::IfSafe {
+            refuse_revival(&repository.revived_identities(&point, &service).await.map_err(self.failed())?)?;
+        }
         let (number, taken) = (point.number, moment(UnixMillis(point.taken)));
         self.shell.output.notice(&format!("restoring point {number} of {taken} to {}", service.endpoint()));
         if 0 < point.failed {
             self.fail(self.place, "the run that made this point could not read everything");
         }
-        if options.buckets.is_empty() && point.has_identities() {
+        if options.buckets.is_empty() && point.has_identities() && options.identities != IdentityChoice::Never {
             let event = json!({ "status": "success", "identities": true });
             match repository.restore_identities(&point, &service).await {
                 Ok(()) => self.shell.output.tell(&event, || "restored the identities".to_owned())?,
@@ -236,6 +259,21 @@ impl Backups<'_> {
             Error::Refused { place: place.to_owned(), message: error.to_string() }
         }
     }
+}
+
+/// Stops a restore that would add `identities` to a cluster that is in use.
+fn refuse_revival(identities: &[String]) -> Result<()> {
+    if identities.is_empty() {
+        return Ok(());
+    }
+    let (named, others) = identities.split_at(identities.len().min(IDENTITIES_NAMED_MAX));
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let message = format!(
+        "nothing was restored, because the backup has identities that may have been removed on purpose: {}{more}. \
+         --with-identities restores them with their saved access keys; --without-identities restores only the buckets",
+        printable(&named.join(", "))
+    );
+    Err(Error::Refused { place: "the cluster".to_owned(), message })
 }
 
 fn point_json(point: &Point) -> Value {

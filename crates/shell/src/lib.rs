@@ -50,7 +50,7 @@ use env::Env;
 
 pub use alias::NewAlias;
 pub use backup::RunOptions;
-pub use backups::{Backups, RecoveryOptions};
+pub use backups::{Backups, IdentityChoice, RecoveryOptions};
 pub use buckets::{BucketOptions, Remains};
 pub use canonical::protocol::Secrets;
 pub use copy::{CopyOptions, FolderNames};

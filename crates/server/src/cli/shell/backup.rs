@@ -106,6 +106,14 @@ pub(crate) struct RestoreArguments {
     /// Leave lifecycle rules enabled, although they may expire what comes back.
     #[arg(long, conflicts_with = "into")]
     pub(crate) keep_lifecycle: bool,
+
+    /// Restore identities also into a cluster that is in use. Removed users return with their access keys.
+    #[arg(long, conflicts_with_all = ["buckets", "without_identities"])]
+    pub(crate) with_identities: bool,
+
+    /// Restore all buckets, but no identities.
+    #[arg(long)]
+    pub(crate) without_identities: bool,
 }
 
 fn read_bucket(text: &str) -> Result<String, &'static str> {

@@ -1,0 +1,100 @@
+"""A backup omits and drops nothing silently, and a restore revives no removed user."""
+
+import pytest
+
+from old_store import MIB
+from stonecrop import ACCESS_KEY, SECRET_KEY, body
+from test_backup import ONLY_THE_NEWEST, flip, packs, save
+from test_identities import Identity, allow, code
+from test_time_travel import contents, write
+from two_sites import commands
+
+
+def user_with_vault(server, folder, place="vault"):
+    run = commands(folder / "user", server.endpoint)
+    run.environment["STONECROP_BACKUP_KEY_FILE"] = "vault.key"
+    if place.startswith("s3://"):
+        run("mb", "s3://ops")
+    run("backup", "init", place)
+    return run
+
+
+@pytest.mark.parametrize("place", ["s3://ops/vault", "s3://ops"])
+def test_the_bucket_of_the_repository_is_saved_without_the_repository(make_server, tmp_path, place):
+    server = make_server().start()
+    s3, run = server.client(), user_with_vault(server, tmp_path, place)
+    assert run.json("backup", "run", place, "--all")[0]["buckets"] == {}
+    assert s3.list_buckets(Prefix="ops--at-")["Buckets"] == []
+
+    objects = {"db/dump.sql": body(100_000), "vault/notes.txt": b"beside the repository"}
+    write(s3, "ops", objects)
+    assert "omitted the repository's own files in ops/" in run("backup", "run", place, "--all")
+    # The same cluster under another address.
+    run("alias", "set", "same", server.endpoint.replace("127.0.0.1", "localhost"), ACCESS_KEY, SECRET_KEY)
+    [named] = run.json("backup", "run", place.replace("s3://", "same/"), "ops")
+    assert named["buckets"]["ops"]["versions"] == 2 and named["added"] < 10_000
+    run("backup", "restore", place, "ops", "--at", "2", "--into", "ops-back")
+    assert contents(s3, "ops-back") == objects
+
+
+def test_a_full_run_reuses_no_file_of_an_interrupted_run(new, bucket, tmp_path):
+    run = user_with_vault(new, tmp_path)
+    write(new.client(), bucket, {"large": body(MIB)})
+    save(run, bucket)
+    (run.folder / "vault/points/0000000001").unlink()
+    flip(packs(run)[-1])
+    save(run, bucket, "--full")
+    assert run.json("backup", "verify", "vault", "--read", "100%")[0]["read"] == MIB
+
+
+def test_a_full_run_keeps_the_backup_of_a_version_that_cannot_be_read(make_server, tmp_path):
+    keys, tool = tmp_path / "keys.toml", commands(tmp_path / "operator", "http://127.0.0.1:1")
+    tool("key", "create", "kept", "--key-file", str(keys))
+    without_lost = keys.read_text()
+    tool("key", "create", "lost", "--key-file", str(keys))
+    server = make_server(flags=["--key-file", str(keys)]).start()
+    s3, run = server.client(), user_with_vault(server, tmp_path)
+    s3.create_bucket(Bucket="docs")
+    sealed = {"Bucket": "docs", "ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "lost"}
+    s3.put_object(**sealed, Key="saved", Body=body(50_000))
+    write(s3, "docs", {"plain": b"readable"})
+    save(run, "docs")
+    s3.put_object(**sealed, Key="unsaved", Body=b"written after the backup")
+    keys.write_text(without_lost)
+    server.restart()
+
+    older = packs(run)
+    errors = [line["error"] for line in run.json("backup", "run", "vault", "docs", "--full", code=1) if "error" in line]
+    assert [error.split(": ")[:2] for error in errors] == [
+        ["docs/saved", "cannot be read, so its previous backup is kept"],
+        ["docs/unsaved", "cannot be read, so it is missing from this point"],
+    ]
+    for path in [*older, run.folder / "vault/points/0000000001"]:
+        path.unlink()
+    run("backup", "prune", "vault", ONLY_THE_NEWEST)
+    run("backup", "restore", "vault", "docs", "--into", "docs-back", code=1, said="could not read everything")
+    assert contents(server.client(), "docs-back") == {"plain": b"readable", "saved": body(50_000)}
+
+
+def test_a_restore_revives_a_removed_user_only_on_request(make_server, tmp_path):
+    server = make_server().start()
+    root, run = Identity(server, ACCESS_KEY, SECRET_KEY), user_with_vault(server, tmp_path)
+    ann = root.user("ann", allow("s3:*"))
+    root.s3.create_bucket(Bucket="docs")
+    write(root.s3, "docs", {"key": b"saved"})
+    save(run, "--all", "--with-secrets")
+    root.iam.delete_access_key(UserName="ann", AccessKeyId=ann.access_key)
+    for name in root.iam.list_user_policies(UserName="ann")["PolicyNames"]:
+        root.iam.delete_user_policy(UserName="ann", PolicyName=name)
+    root.iam.delete_user(UserName="ann")
+    run("rb", "--with-objects", "--yes", "s3://docs")
+
+    run("backup", "restore", "vault", code=1, said="on purpose: user ann.")
+    assert root.s3.list_buckets()["Buckets"] == []
+    run("backup", "restore", "vault", "--without-identities")
+    assert contents(root.s3, "docs") == {"key": b"saved"}
+    assert code(ann.s3.list_objects_v2, Bucket="docs") == "InvalidAccessKeyId"
+    run("backup", "restore", "vault", "--with-identities")
+    assert contents(ann.s3, "docs") == {"key": b"saved"}
+    save(run, "docs")
+    run("backup", "restore", "vault", "--at", "2", "--with-identities", code=1, said="has no identities")
