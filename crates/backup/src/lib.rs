@@ -21,6 +21,7 @@ mod restore;
 mod revival;
 mod run;
 mod salvage;
+mod search;
 mod storage;
 mod verify;
 
@@ -32,5 +33,6 @@ pub use prune::Pruning;
 pub use repository::{Points, Repository};
 pub use restore::{Restored, Target};
 pub use run::{RunOptions, RunReport};
+pub use search::Search;
 pub use storage::Storage;
 pub use verify::Verification;

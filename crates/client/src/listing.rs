@@ -120,6 +120,18 @@ impl Service {
         Ok(Page { objects, folders: folders(&page, &keys)?, next })
     }
 
+    /// The keys of the first 1000 unfinished multipart uploads of `bucket` that start with `prefix`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn keys_of_uploads(&self, bucket: &str, prefix: &str) -> Result<Vec<String>> {
+        let answer = self.ask_list(bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
+        let page = document(&answer, "ListMultipartUploadsResult", "ListMultipartUploads")?;
+        let keys = Keys::of(&page);
+        page.children("Upload").map(|upload| keys.read(&text(upload, "Key"))).collect()
+    }
+
     async fn ask_list(&self, bucket: &str, kind: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<bytes::Bytes> {
         let mut path = format!("{}?{kind}&encoding-type=url&prefix={}", bucket_path(bucket), encode(scope.prefix));
         if scope.is_folded {

@@ -69,6 +69,27 @@ impl Service {
         Ok(buckets)
     }
 
+    /// The names of the caller's buckets that share an origin with `bucket`: itself, its forks, its source and their
+    /// forks. Deleted buckets that have snapshots are included. Only Stonecrop answers this request.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`]; [`Error::Answer`] if the service does not know the request.
+    pub async fn related_buckets(&self, bucket: &str) -> Result<Vec<String>> {
+        let mut names = Vec::new();
+        for prefix in ["", "deleted_"] {
+            let path = format!("/?prefix={prefix}&stonecrop-related-to={}", encode(bucket));
+            let answer = self.pool.ask(&Call::new(Method::GET, path)).await?;
+            let document = document(answer.body(), "ListAllMyBucketsResult", "ListBuckets")?;
+            if text(&document, "RelatedTo") != bucket {
+                return Err(Error::Answer { operation: "ListBuckets", what: "RelatedTo" });
+            }
+            let entries = document.children("Buckets").flat_map(|list| list.children("Bucket"));
+            names.extend(entries.map(|entry| text(entry, "Name")));
+        }
+        Ok(names)
+    }
+
     async fn list_buckets(&self, path: String) -> Result<Vec<BucketEntry>> {
         let answer = self.pool.ask(&Call::new(Method::GET, path)).await?;
         let document = document(answer.body(), "ListAllMyBucketsResult", "ListBuckets")?;

@@ -17,6 +17,9 @@ pub(crate) fn run(command: BackupCommand) -> anyhow::Result<ExitCode> {
             let options = RunOptions { buckets: own.buckets.into_iter().collect(), secrets, is_full: own.full };
             with(&repository, async |backups| backups.run(&options, own.every).await)
         }
+        BackupCommand::Locate(In { repository, own }) => {
+            with(&repository, async |backups| backups.locate(&own.key).await)
+        }
         BackupCommand::Verify(In { repository, own }) => {
             with(&repository, async |backups| backups.verify(own.read).await)
         }

@@ -112,6 +112,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Re
         ShellCommand::Versions(With { own, .. }) => {
             shell.list(&own.place, ListOptions { is_recursive: true, with_versions: true }).await?;
         }
+        ShellCommand::Locate(With { own, .. }) => shell.locate(&own.place).await?,
         ShellCommand::Cp(With { own, .. }) => copy(shell, own, Afterwards::Keep, FolderNames::OfSeveral).await?,
         ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete, FolderNames::OfSeveral).await?,
         ShellCommand::Sync(With { own, .. }) => sync(shell, own).await?,

@@ -111,6 +111,34 @@ impl Backups<'_> {
         points.iter().try_for_each(|point| self.shell.output.tell(&point_json(point), || point_text(point)))
     }
 
+    /// Lists the restore points that hold the data of `place`, which is `BUCKET/KEY` or `BUCKET/FOLDER/`.
+    pub async fn locate(&self, place: &str) -> Result<()> {
+        let place = place.strip_prefix("s3://").unwrap_or(place);
+        let (bucket, key) = place.split_once('/').unwrap_or((place, ""));
+        let repository = self.open().await?;
+        let (points, mut search, mut found) = (self.points(&repository).await?, repository.search(key), 0);
+        if !points.iter().any(|point| point.buckets.contains_key(bucket)) {
+            let message = format!("no restore point has a bucket named {}", printable(bucket));
+            return Err(Error::Refused { place: self.place.to_owned(), message });
+        }
+        for point in &points {
+            let Some(saved) = point.buckets.get(bucket) else { continue };
+            match search.versions_in(saved).await {
+                Ok(0) => {}
+                Ok(versions) => {
+                    found += 1;
+                    let taken = UnixMillis(point.taken);
+                    let event = json!({ "point": point.number, "taken": iso_8601(taken), "versions": versions });
+                    let text = || format!("point {}  {}  {}", point.number, moment(taken), count(versions, "version"));
+                    self.shell.output.tell(&event, text)?;
+                }
+                Err(error) => self.fail(&format!("point {}", point.number), &error.to_string()),
+            }
+        }
+        let event = json!({ "status": "summary", "points": found });
+        self.shell.output.tell(&event, || format!("found in {}", count(found, "restore point")))
+    }
+
     /// Checks all points, and reads `percent` of their bytes.
     pub async fn verify(&self, percent: u8) -> Result<()> {
         let Verification { points, read, problems } =

@@ -23,6 +23,7 @@ mod freshness;
 mod import;
 mod links;
 mod list;
+mod locate;
 mod output;
 mod past;
 mod pattern;

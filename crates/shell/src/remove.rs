@@ -3,6 +3,7 @@
 use client::{Scope, Undeleted};
 use s3_wire::xml::is_writable;
 
+use crate::locate::Selection;
 use crate::pattern::Filter;
 use crate::place::{Place, Remote};
 use crate::run::Mode;
@@ -116,7 +117,8 @@ impl Shell {
         for target in targets {
             deleted += match (options.is_recursive, options.with_versions) {
                 (false, false) => self.remove_one(target, options.mode).await?,
-                _ => self.remove_all(&target, options).await?,
+                (true, false) => self.remove_all(&target, options).await?,
+                (_, true) => self.erase(&target, options).await?,
             };
         }
         if !self.output.is_json() {
@@ -134,6 +136,18 @@ impl Shell {
         let mut deleter = Deleter::new(self, target.clone(), mode);
         deleter.delete(target.key, None).await?;
         deleter.finish().await
+    }
+
+    /// Deletes all versions, and warns if their data remains elsewhere.
+    async fn erase(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
+        let deleted = self.remove_all(target, options).await?;
+        if options.mode == Mode::Act && options.is_recursive {
+            let folder = target.as_folder();
+            self.warn_of_remains(&folder, Selection::Folder(&folder.key, &options.filter)).await;
+        } else if options.mode == Mode::Act {
+            self.warn_of_remains(target, Selection::Key(&target.key)).await;
+        }
+        Ok(deleted)
     }
 
     /// Deletes what is below `target`, or all versions of the one object.

@@ -1,8 +1,11 @@
 //! ListBuckets.
 
+use std::collections::BTreeSet;
+
 use s3_wire::timestamp;
 use s3_wire::xml::Writer;
-use store::bucket::Bucket;
+use store::Store;
+use store::bucket::{Bucket, BucketId, deleted};
 
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
@@ -22,9 +25,18 @@ pub(super) async fn list_buckets(frontend: &Frontend, request: Request) -> Resul
     let owner = request.caller.account.canonical_id().to_owned();
     let region = request.query.get_non_empty("bucket-region").map(str::to_owned);
     let own_region = frontend.config.region.clone();
+    let relative = request.query.get("stonecrop-related-to");
+    let origins = match relative {
+        Some(name) if !s3_wire::is_valid_bucket_name(deleted::former_name(name).unwrap_or(name)) => {
+            return Err(Error::invalid_argument("The value is not a bucket name", "stonecrop-related-to", name));
+        }
+        Some(name) => Some(origins_of(&frontend.store, &owner, name).await?),
+        None => None,
+    };
     let is_asked_for = move |bucket: &Bucket| {
         let is_there = |region: &String| region == bucket.region.as_ref().unwrap_or(&own_region);
-        bucket.owner == owner && region.as_ref().is_none_or(is_there)
+        let is_related = origins.as_ref().is_none_or(|origins| origins.contains(&bucket.origin));
+        bucket.owner == owner && region.as_ref().is_none_or(is_there) && is_related
     };
 
     let mut buckets = frontend.store.buckets().list_where(is_asked_for, prefix, after, usize::from(limit) + 1).await?;
@@ -49,7 +61,21 @@ pub(super) async fn list_buckets(frontend: &Frontend, request: Request) -> Resul
     if request.query.has("prefix") {
         document.text("Prefix", prefix);
     }
+    if let Some(name) = relative {
+        // Older releases ignore the parameter. The echo tells the client that the list is filtered.
+        document.text("RelatedTo", name);
+    }
     Ok(response::xml(document))
+}
+
+/// Returns the origins of the account's bucket `name`, and of its deleted buckets that had this name.
+async fn origins_of(store: &Store, owner: &str, name: &str) -> Result<BTreeSet<BucketId>> {
+    let mut buckets = store.buckets().list(&format!("{}{name}_", deleted::PREFIX), None, BUCKETS_MAX.into()).await?;
+    match store.buckets().find(name).await {
+        Err(store::Error::NoSuchBucket) => {}
+        found => buckets.push(found?),
+    }
+    Ok(buckets.into_iter().filter(|bucket| bucket.owner == owner).map(|bucket| bucket.origin).collect())
 }
 
 fn bucket_limit(request: &Request) -> Result<u16> {

@@ -55,7 +55,7 @@ impl Shell {
 
 impl Past {
     /// A bucket, or keys in it. As no file can be meant, `s3://` may be left out.
-    fn keys_named(&self, text: &str) -> Result<Remote> {
+    pub(crate) fn keys_named(&self, text: &str) -> Result<Remote> {
         match Place::parse(&self.services, text)? {
             Place::Remote(remote) => remote.in_bucket(),
             Place::Local(_) => Remote::parse(&self.services, &format!("s3://{text}"))?.in_bucket(),

@@ -16,6 +16,8 @@ pub(crate) enum BackupCommand {
     Run(In<RunArguments>),
     /// List the restore points.
     List(Repository),
+    /// List the restore points that hold the data of a key. Needs no cluster.
+    Locate(In<LocateArguments>),
     /// Check that all points can be restored. Needs no cluster.
     Verify(In<VerifyArguments>),
     /// Delete the points that no rule keeps, and what only they need.
@@ -69,6 +71,13 @@ pub(crate) struct RunArguments {
     /// Go on, and begin a run so often, such as 1h.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) every: Option<Duration>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct LocateArguments {
+    /// BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
+    #[arg(value_name = "BUCKET/KEY")]
+    pub(crate) key: String,
 }
 
 #[derive(Debug, Args)]

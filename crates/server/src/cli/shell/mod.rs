@@ -17,8 +17,8 @@ pub(crate) use copies::{CopyArguments, FilterArguments, FolderArguments, MirrorA
 use import::ImportArguments;
 pub(crate) use objects::{
     AliasAction, AliasArguments, CatArguments, DiffArguments, FindArguments, HeadArguments, ListArguments,
-    MakeBucketArguments, Openness, PublicArguments, PutArguments, RemoveArguments, RemoveBucketArguments,
-    ShareArguments, StatArguments, UndoArguments, UsageArguments, VersionsArguments,
+    LocateArguments, MakeBucketArguments, Openness, PublicArguments, PutArguments, RemoveArguments,
+    RemoveBucketArguments, ShareArguments, StatArguments, UndoArguments, UsageArguments, VersionsArguments,
 };
 pub(crate) use past::{PastCommand, SnapshotCommand};
 pub(crate) use sites::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand};
@@ -64,6 +64,8 @@ pub(crate) enum ShellCommand {
     Public(With<PublicArguments>),
     /// List the versions of objects, and what was deleted.
     Versions(With<VersionsArguments>),
+    /// List every place that still holds the data of a key: versions, snapshots, forks and known copies.
+    Locate(With<LocateArguments>),
     /// Bring objects back to what they were before their last change.
     Undo(With<UndoArguments>),
     /// Give services short names.
@@ -95,6 +97,7 @@ impl ShellCommand {
             | Self::Share(With { service, .. })
             | Self::Public(With { service, .. })
             | Self::Versions(With { service, .. })
+            | Self::Locate(With { service, .. })
             | Self::Undo(With { service, .. })
             | Self::Alias(With { service, .. }) => service,
             Self::Past(command) => command.service(),

@@ -30,6 +30,12 @@ pub(crate) struct VersionsArguments {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct LocateArguments {
+    /// BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
+    pub(crate) place: String,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct RemoveArguments {
     /// What to delete.
     #[arg(required = true)]
