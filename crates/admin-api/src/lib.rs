@@ -17,6 +17,7 @@ pub mod disks;
 pub mod imports;
 pub mod notify;
 pub mod refusal;
+pub mod root;
 pub mod shadows;
 pub mod speed;
 pub mod trace;

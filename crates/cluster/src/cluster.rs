@@ -55,6 +55,7 @@ pub struct Cluster {
     pub(crate) additions: Arc<Additions>,
     pub(crate) disk_hook: Arc<Mutex<Option<DiskHook>>>,
     pub(crate) node_queries: Arc<NodeQueries>,
+    pub(crate) rotation_queries: Arc<NodeQueries>,
     pub(crate) speed_meter: Arc<SpeedMeter>,
     pub(crate) paused: watch::Sender<PausedWork>,
     pub(crate) sightings: Sightings,

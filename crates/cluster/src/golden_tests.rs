@@ -75,6 +75,7 @@ fn release_of(method: Method) -> Level {
     match method {
         Method::Addresses | Method::ReadClock => 2,
         Method::Introduce | Method::Measure => 3,
+        Method::RootSecret => 7,
         _ => level::FIRST,
     }
 }

@@ -1,4 +1,4 @@
-//! Queries to the background work of all nodes. What they mean is for the crate that does the work.
+//! Queries to all nodes, about background work or the root secret. The crate that answers defines their meaning.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,9 +39,27 @@ impl Cluster {
 
     /// Asks all other nodes; returns what each says, or why it says nothing.
     pub async fn ask_others(&self, question: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
+        self.broadcast(Method::Work, question).await
+    }
+
+    /// Has `handler` answer the messages of [`Cluster::rotate_on_others`].
+    pub fn respond_to_rotations(&self, handler: QueryHandler) {
+        *self.rotation_queries.0.write() = Some(handler);
+    }
+
+    /// Sends a step of a rotation of the root secret to all other nodes. Returns each response, or why there is none.
+    pub async fn rotate_on_others(&self, step: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
+        self.broadcast(Method::RootSecret, step).await
+    }
+
+    async fn broadcast(
+        &self,
+        method: Method,
+        question: &[u8],
+    ) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
         let others = self.links.peers.nodes().into_iter().filter(|node| *node != self.node());
         let asked = others.map(|node| async move {
-            let answer = self.links.peers.call(node, Call::new(Method::Work, &question, DEADLINE)).await;
+            let answer = self.links.peers.call(node, Call::new(method, &question, DEADLINE)).await;
             (node, answer.and_then(|answer| answer.parse(node)).map_err(|error| error.to_string()))
         });
         join_all(asked).await.into_iter().collect()

@@ -233,6 +233,7 @@ impl Parts {
             additions: Arc::new(additions),
             disk_hook: Arc::default(),
             node_queries: Arc::default(),
+            rotation_queries: Arc::default(),
             speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
             sightings: Sightings::default(),
@@ -352,6 +353,7 @@ impl Parts {
             server.answer(&[Method::ReadClock], Arc::new(ClockHandler::new(self.env.clock.clone())));
             let capacities = CapacityHandler { env: self.env.clone(), publisher: cluster.publisher.clone() };
             server.answer(&[Method::Work], cluster.node_queries.clone());
+            server.answer(&[Method::RootSecret], cluster.rotation_queries.clone());
             server.answer(&[Method::Measure], cluster.speed_meter.clone());
             server.answer(&[Method::AddDisk], cluster.additions.clone());
             server.answer(&[Method::DiskRooms], Arc::new(capacities));

@@ -18,6 +18,7 @@ mod refused;
 mod report;
 mod v1;
 
+pub use api::root::RootRotator;
 pub use api::trace::{TraceQuestion, TraceReader};
 pub use api::{AdminState, api_routes};
 pub use health::{health_routes, starting_routes};

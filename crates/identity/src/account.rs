@@ -132,7 +132,7 @@ impl Accounts<'_> {
             Some((access_key, secret_key)) => (access_key.as_str().to_owned(), secret_key.expose().to_owned()),
             None => (self.documents.random_id("AKIA"), access_key::random_secret(entropy)),
         };
-        if access_key == self.documents.root.credential.access_key.as_str() {
+        if access_key == self.documents.root_key.as_str() {
             return Err(Error::exists("Access key", &access_key));
         }
         let created = self.documents.now();

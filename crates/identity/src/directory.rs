@@ -94,7 +94,12 @@ impl Directory {
 
     /// The root user of the cluster's own account.
     pub fn root(&self) -> Arc<Known> {
-        self.documents.root.clone()
+        self.documents.root()
+    }
+
+    /// The access key of [`Directory::root`].
+    pub fn root_key(&self) -> &AccessKey {
+        &self.documents.root_key
     }
 
     /// Whose access key it is, with everything that decides what it may. A temporary one counts only with its token.
@@ -105,8 +110,8 @@ impl Directory {
     ///
     /// [`LookUpError`] says what the client can do.
     pub async fn find(&self, access_key: &str, token: Option<&str>) -> std::result::Result<Found, LookUpError> {
-        if access_key == self.documents.root.credential.access_key.as_str() {
-            let found = Found { known: self.documents.root.clone(), found_at: None };
+        if access_key == self.documents.root_key.as_str() {
+            let found = Found { known: self.documents.root(), found_at: None };
             return if token.is_none() { Ok(found) } else { Err(LookUpError::BadToken) };
         }
         let reading = self.documents.consensus.read().await?;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
-use iam::{Credential, SecretKey};
+use iam::{AccessKey, Credential, SecretKey};
 use meta::command::{DocumentState, SetDocument};
 use meta::{Command, Consensus, Refusal, View};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
 use crate::error::{Error, Result};
 use crate::known::Known;
@@ -34,7 +34,9 @@ pub(crate) struct Documents {
     pub(crate) env: Env,
     pub(crate) consensus: Arc<dyn Consensus>,
     /// The root user of the cluster's own account, whose secret seals what seals all others.
-    pub(crate) root: Arc<Known>,
+    root: RwLock<Arc<Known>>,
+    /// The access key of `root`. A rotation does not change it.
+    pub(crate) root_key: AccessKey,
     seals: Mutex<Option<Arc<Seals>>>,
     /// Changes of this node queue here: of those made at once all but one would be refused.
     turn: tokio::sync::Mutex<()>,
@@ -52,13 +54,33 @@ impl Documents {
         root: Credential,
         previous: Option<&SecretKey>,
     ) -> Result<Self> {
-        let root = Arc::new(Known::root(root));
-        let documents = Self { env, consensus, root, seals: Mutex::default(), turn: tokio::sync::Mutex::default() };
+        let (root_key, root) = (root.access_key.clone(), RwLock::new(Arc::new(Known::root(root))));
+        let documents =
+            Self { env, consensus, root, root_key, seals: Mutex::default(), turn: tokio::sync::Mutex::default() };
         match documents.load_seals().await {
-            Err(Error::OtherRootSecret) => documents.rewrap(previous.ok_or(Error::OtherRootSecret)?).await?,
+            Err(Error::OtherRootSecret) => {
+                documents
+                    .rewrap(previous.ok_or(Error::OtherRootSecret)?, &documents.root().credential.secret_key)
+                    .await?;
+                documents.load_seals().await?;
+            }
             loaded => drop(loaded?),
         }
         Ok(documents)
+    }
+
+    pub(crate) fn root(&self) -> Arc<Known> {
+        self.root.read().clone()
+    }
+
+    /// Makes `secret` the root secret of this node, if it opens the seal. Returns whether the node had another one.
+    pub(crate) async fn adopt_root_secret(&self, secret: &SecretKey) -> Result<bool> {
+        let seals = Seals::unwrap(&self.seal_record().await?.0, secret)?;
+        *self.seals.lock() = Some(Arc::new(seals));
+        let mut root = self.root.write();
+        let is_new = root.credential.secret_key != *secret;
+        *root = Arc::new(Known::root(Credential { secret_key: secret.clone(), ..root.credential.clone() }));
+        Ok(is_new)
     }
 
     /// What seals secrets, if anything was sealed yet.
@@ -75,7 +97,7 @@ impl Documents {
         let found = self.env.blocking(move || meta::query::document(view.as_ref(), SEAL)).await?;
         let Some(found) = found else { return Ok(None) };
         let record: SealRecord = decode(SEAL, &found.value)?;
-        let seals = Arc::new(Seals::unwrap(&record, &self.root.credential.secret_key)?);
+        let seals = Arc::new(Seals::unwrap(&record, &self.root().credential.secret_key)?);
         *self.seals.lock() = Some(seals.clone());
         Ok(Some(seals))
     }
@@ -87,24 +109,35 @@ impl Documents {
                 return Ok(seals);
             }
             let record = Seals::generate(self.env.entropy.as_ref())
-                .wrap(&self.root.credential.secret_key, self.env.entropy.as_ref());
+                .wrap(&self.root().credential.secret_key, self.env.entropy.as_ref());
             self.set_seal(DocumentState::Absent, &record).await?;
         }
         Err(Error::Contended)
     }
 
-    /// Seals under the root secret what was sealed under the previous one.
-    async fn rewrap(&self, previous: &SecretKey) -> Result<()> {
-        let reading = self.consensus.read().await?;
-        let found = meta::query::document(reading.view.as_ref(), SEAL)?;
+    /// Wraps the sealing key under `new` in place of `previous`, unless that was already done.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::OtherRootSecret`] if neither secret opens the seal, for example after a concurrent rotation.
+    pub(crate) async fn rewrap(&self, previous: &SecretKey, new: &SecretKey) -> Result<()> {
+        for _ in 0..SEAL_ATTEMPTS_MAX {
+            let (record, state) = self.seal_record().await?;
+            if Seals::unwrap(&record, new).is_ok() {
+                return Ok(());
+            }
+            let record = Seals::unwrap(&record, previous)?.wrap(new, self.env.entropy.as_ref());
+            self.set_seal(state, &record).await?;
+            tracing::info!("secrets of users are sealed under the new root secret");
+        }
+        Err(Error::Contended)
+    }
+
+    async fn seal_record(&self) -> Result<(SealRecord, DocumentState)> {
+        let view = self.consensus.read().await?.view;
+        let found = self.env.blocking(move || meta::query::document(view.as_ref(), SEAL)).await?;
         let found = found.ok_or_else(|| Error::Damaged { name: SEAL.to_owned() })?;
-        let seals = Seals::unwrap(&decode(SEAL, &found.value)?, previous)?;
-        let record = seals.wrap(&self.root.credential.secret_key, self.env.entropy.as_ref());
-        self.set_seal(DocumentState::Version(found.version), &record).await?;
-        // Another node may have been faster, under the same new secret.
-        self.load_seals().await?;
-        tracing::info!("secrets of users are sealed under the new root secret");
-        Ok(())
+        Ok((decode(SEAL, &found.value)?, DocumentState::Version(found.version)))
     }
 
     async fn set_seal(&self, expected: DocumentState, record: &SealRecord) -> Result<()> {

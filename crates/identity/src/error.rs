@@ -49,8 +49,8 @@ pub enum Error {
     Unmodifiable(String),
     /// Start the server with the former root secret once.
     #[error(
-        "secrets of users are sealed under another root secret key: start once with the former one in \
-         STONECROP_PREVIOUS_SECRET_KEY, which seals them anew"
+        "secrets of users are sealed under another root secret key: set the current one. To change the secret, start \
+         once with the former one in STONECROP_PREVIOUS_SECRET_KEY, which seals them anew"
     )]
     OtherRootSecret,
     /// Restore the document, or delete what it describes.

@@ -320,7 +320,7 @@ impl Frontend {
     /// Notes that a lasting key was used; the one that the server was started with is always in use.
     pub(crate) fn note_use(&self, known: &Known, service: Service, region: &str) {
         let access_key = known.credential.access_key.as_str();
-        if !known.is_temporary() && access_key != self.directory.root().credential.access_key.as_str() {
+        if !known.is_temporary() && access_key != self.directory.root_key().as_str() {
             self.directory.note_use(access_key, service.name(), region);
         }
     }

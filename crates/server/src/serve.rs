@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::Router;
 use cluster::{Cluster, Entry, Grade};
-use console::{AdminState, Local, Metrics};
+use console::{AdminState, Local, Metrics, RootRotator};
 use env::{Clock, CountedFiles, Env};
 use futures_util::FutureExt;
 use http::Extensions;
@@ -33,7 +33,7 @@ use crate::config::{Config, KeyPair, MinioVariables, UnknownVariable};
 use crate::credentials;
 use crate::descriptors::Descriptors;
 use crate::exit;
-use crate::keyring::{Keyring, Origin};
+use crate::keyring::{self, Keyring, Origin};
 use crate::keys;
 use crate::logging;
 use crate::memory::{Memory, System};
@@ -139,7 +139,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
             return Ok(End::Asked);
         }
     };
-    let Opened { env, stack, directories, pair, origin, token, directory } = opened;
+    let Opened { env, stack, directories, pair, origin, token, directory, keyring } = opened;
     let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
     let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities);
@@ -152,7 +152,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     );
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
     warn_of_public_buckets(&config.plan, &frontend).await;
-    let services = (directory.clone(), old_stores, notifier);
+    let services = (directory.clone(), old_stores, notifier, keyring::rotator(keyring, directory.clone(), origin));
     let state = admin_state(&stack, services, &frontend, address, &metrics, certificates.as_ref());
     let commands = operator_routes(&frontend, state.clone());
     let console = console.filter(|_| !config.minio.disable_console);
@@ -238,7 +238,12 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
 
 fn admin_state(
     stack: &Stack,
-    (directory, old_stores, notifier): (Arc<Directory>, Arc<OldStores>, Arc<notify::Notifier>),
+    (directory, old_stores, notifier, rotate_root): (
+        Arc<Directory>,
+        Arc<OldStores>,
+        Arc<notify::Notifier>,
+        RootRotator,
+    ),
     frontend: &Arc<Frontend>,
     s3_address: SocketAddr,
     metrics: &Metrics,
@@ -264,6 +269,7 @@ fn admin_state(
         history,
         certificates,
         is_public,
+        rotate_root,
         s3_address,
     }
 }
@@ -293,13 +299,14 @@ struct Opened {
     /// Admits other nodes; made by the first start of a cluster.
     token: Option<String>,
     directory: Arc<Directory>,
+    keyring: Keyring,
 }
 
 async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resources) -> anyhow::Result<Opened> {
     let stack = Stack::open(env.clone(), stack_config(config, resources)).await?;
     let _patience = stack.cluster.be_patient();
     let env = Env { clock: stack.cluster.clock(), ..env.clone() };
-    let keyring = Keyring::new(&env, &stack.cluster, &config.cluster);
+    let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
     let master = keyring.master_key(&config.keys).await?;
     keyring.check_named_keys(&config.keys).await?;
     stack.store.keys().unlock(keys::envelopes(&env, master, &config.keys, authorities)?);
@@ -311,7 +318,7 @@ async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resourc
     };
     carry_out(&config.plan, &env, &stack, &directory).await;
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
-    Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory) })
+    Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory), keyring })
 }
 
 /// How long a start waits for the disks of other machines.

@@ -67,11 +67,13 @@ pub(crate) enum Method {
     ShardDelete,
     /// Measure a disk or a link. Release 0.1 does not know it.
     Measure,
+    /// Prepare or finish a rotation of the root secret. Releases up to 0.6.1 do not know it.
+    RootSecret,
 }
 
 impl Method {
     /// All of them.
-    pub(crate) const ALL: [Self; 22] = [
+    pub(crate) const ALL: [Self; 23] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -94,6 +96,7 @@ impl Method {
         Self::ShardLookup,
         Self::ShardDelete,
         Self::Measure,
+        Self::RootSecret,
     ];
 
     /// Its name in the path.
@@ -121,6 +124,7 @@ impl Method {
             Self::ShardLookup => "shard/lookup",
             Self::ShardDelete => "shard/delete",
             Self::Measure => "node/measure",
+            Self::RootSecret => "node/root-secret",
         }
     }
 
@@ -148,7 +152,7 @@ impl Method {
             Self::Join | Self::RaftVote | Self::Gossip | Self::EffectsMarks | Self::OldestReader => Class::Control,
             Self::Introduce | Self::Addresses | Self::ReadClock => Class::Control,
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
-            Self::AddDisk | Self::DiskRooms | Self::Work => Class::Metadata,
+            Self::AddDisk | Self::DiskRooms | Self::Work | Self::RootSecret => Class::Metadata,
             Self::Measure => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk

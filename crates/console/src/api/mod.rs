@@ -10,6 +10,7 @@ pub(crate) mod cluster;
 pub(crate) mod disks;
 mod imports;
 pub(crate) mod nodes;
+pub(crate) mod root;
 mod sent;
 mod shadows;
 mod speed;
@@ -60,6 +61,8 @@ pub struct AdminState {
     pub certificates: Arc<dyn Fn() -> Vec<admin_api::activity::Certificate> + Send + Sync>,
     /// Tells whether a bucket is public.
     pub is_public: buckets::PublicReader,
+    /// Rotates the root secret.
+    pub rotate_root: root::RootRotator,
     /// Where this node serves S3.
     pub s3_address: SocketAddr,
 }
@@ -108,6 +111,7 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(disks::take_disk_online))
         .routes(routes!(accounts::list_accounts, accounts::create_account))
         .routes(routes!(accounts::remove_account))
+        .routes(routes!(root::rotate_root_secret))
         .routes(routes!(buckets::list_buckets))
         .routes(routes!(buckets::bucket_quota, buckets::set_bucket_quota))
         .routes(routes!(shadows::shadow_status, shadows::begin_shadow, shadows::pace_shadow, shadows::abandon_shadow))

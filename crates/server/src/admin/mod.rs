@@ -12,6 +12,7 @@ mod overview;
 mod parity;
 mod quantity;
 mod request;
+mod root_secret;
 mod session;
 mod shadow;
 mod speedtest;
@@ -60,6 +61,9 @@ pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
         }
         if let AdminCommand::Bucket(BucketAction::Shadow(wanted)) = &arguments.command {
             return shadow::run(&session, arguments, wanted).await;
+        }
+        if let AdminCommand::RotateRootSecret { file } = &arguments.command {
+            return root_secret::rotate(&session, arguments, file).await;
         }
         if let AdminCommand::Notify(action) = &arguments.command {
             return targets::run(&session, arguments, action).await;

@@ -78,7 +78,10 @@ impl Request {
             AdminCommand::Upgrade(UpgradeAction::Status) => Self::get("upgrade"),
             AdminCommand::Upgrade(UpgradeAction::Finish) => Self::post("upgrade/finish"),
             AdminCommand::Trace(_) => Self::get("trace"),
-            AdminCommand::Speedtest(_) | AdminCommand::Notify(_) | AdminCommand::Identity(_) => {
+            AdminCommand::Speedtest(_)
+            | AdminCommand::Notify(_)
+            | AdminCommand::Identity(_)
+            | AdminCommand::RotateRootSecret { .. } => {
                 unreachable!("they ask for themselves")
             }
             AdminCommand::SafeToStop { node: None } => Self::get("node"),

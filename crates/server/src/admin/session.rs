@@ -35,7 +35,8 @@ pub(super) struct Session {
     /// As it was given.
     pub(super) url: String,
     pub(super) endpoint: Endpoint,
-    keys: (String, String),
+    /// The access key and the secret key.
+    pub(super) keys: (String, String),
 }
 
 impl Session {

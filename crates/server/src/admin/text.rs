@@ -25,6 +25,7 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         | AdminCommand::Speedtest(_)
         | AdminCommand::Notify(_)
         | AdminCommand::Identity(_)
+        | AdminCommand::RotateRootSecret { .. }
         | AdminCommand::Bucket(BucketAction::Shadow(_)) => {
             unreachable!("they print for themselves")
         }

@@ -25,7 +25,10 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),
         AdminCommand::Trace(_) => (Method::GET, "trace".to_owned()),
         AdminCommand::SafeToStop { node: None } => (Method::GET, "node".to_owned()),
-        AdminCommand::Speedtest(_) | AdminCommand::Notify(_) | AdminCommand::Identity(_) => {
+        AdminCommand::Speedtest(_)
+        | AdminCommand::Notify(_)
+        | AdminCommand::Identity(_)
+        | AdminCommand::RotateRootSecret { .. } => {
             unreachable!("they ask for themselves")
         }
         AdminCommand::Account(action) => account(action),

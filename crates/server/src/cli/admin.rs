@@ -133,6 +133,11 @@ pub(crate) enum AdminCommand {
     /// Make and remove accounts: each owns buckets, and has a root user and users of its own.
     #[command(subcommand)]
     Account(AccountAction),
+    /// Replace the root secret on all nodes, without a restart.
+    RotateRootSecret {
+        /// The file with the new secret. If it does not exist, a secret is generated and written to it first.
+        file: PathBuf,
+    },
     #[command(flatten)]
     Identity(IdentityCommand),
     /// Change which disks there are, and what they are used for.

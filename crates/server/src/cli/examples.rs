@@ -22,6 +22,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin info", &["admin info", "admin info --watch"]),
     ("admin token", &["admin token"]),
     ("admin metrics-token", &["admin metrics-token"]),
+    ("admin rotate-root-secret", &["admin rotate-root-secret new-root.secret"]),
     ("admin account", &["admin account list"]),
     ("admin account create", &["admin account create lab --email lab@example.com"]),
     ("admin account list", &["admin account list"]),

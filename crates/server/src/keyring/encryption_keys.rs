@@ -10,7 +10,7 @@ use crate::keys::{MASTER, local_keys};
 /// Stands for the fingerprint of a master key that was lost before any release had recorded it.
 const UNRECORDED: &str = "unrecorded";
 
-impl Keyring<'_> {
+impl Keyring {
     /// Returns the store's master key. A new store gets a new one.
     ///
     /// # Errors
@@ -28,22 +28,18 @@ impl Keyring<'_> {
             };
         }
         if stored.is_blank() && buckets.buckets.is_empty() {
-            return self.adopt(&MASTER, (MASTER.generate)(self.env)).await;
+            return self.adopt(&MASTER, (MASTER.generate)(&self.env)).await;
         }
         let missing = stored.fingerprint.as_deref().unwrap_or(UNRECORDED);
         if !config.lost_keys.iter().any(|lost| lost == missing) {
-            let cause = match &stored.unreadable {
-                Some(error) => error.to_string(),
-                None if stored.copies.is_empty() => format!("no storage directory has {}", MASTER.file_name),
-                None => format!("{} holds a different key", MASTER.file_name),
-            };
+            let cause = stored.absence(&MASTER, "a different key");
             bail!(
                 "the master key of this store (fingerprint {missing}) is missing: {cause}. Copy the saved file into a \
                  storage directory. If no copy exists, start once with `--replace-lost-key {missing}`; objects that \
                  the lost key encrypts stay unreadable"
             );
         }
-        let key = stored.copies.first().cloned().unwrap_or_else(|| (MASTER.generate)(self.env));
+        let key = stored.copies.first().cloned().unwrap_or_else(|| (MASTER.generate)(&self.env));
         self.replace(&MASTER, &key).await?;
         tracing::warn!(
             lost = missing,
@@ -59,7 +55,7 @@ impl Keyring<'_> {
     /// Fails if the store knows another key by the same name, and `config` does not declare that key lost.
     pub(crate) async fn check_named_keys(&self, config: &KeysConfig) -> anyhow::Result<()> {
         let mut unrecorded = Vec::new();
-        for (name, key) in local_keys(self.env, config.service.as_ref())? {
+        for (name, key) in local_keys(&self.env, config.service.as_ref())? {
             let (document, given) = (format!("key/{name}"), fingerprint(key.expose()));
             let recorded = self.cluster.agree(&fingerprint_document(&document), None).await?.map(text);
             if recorded.as_ref() != Some(&given) {

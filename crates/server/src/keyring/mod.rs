@@ -5,7 +5,9 @@
 
 mod encryption_keys;
 mod root;
+mod rotation;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,18 +19,19 @@ use parking_lot::Mutex;
 
 use crate::secret_file::{self, SecretFile};
 pub(crate) use root::Origin;
+pub(crate) use rotation::rotator;
 
 /// Writes one secret to a storage directory.
 type Installer = Arc<dyn Fn(&Path) -> Result<(), secret_file::Error> + Send + Sync>;
 
-/// The secrets of one node during its start.
-pub(crate) struct Keyring<'a> {
-    env: &'a Env,
-    cluster: &'a Cluster,
+/// The secrets of one node.
+pub(crate) struct Keyring {
+    env: Env,
+    cluster: Arc<Cluster>,
     /// Whether other nodes can join. They read the secrets from the metadata.
     is_shared: bool,
-    /// One for each secret in use.
-    installers: Arc<Mutex<Vec<Installer>>>,
+    /// One for each secret in use, by the name of its file.
+    installers: Arc<Mutex<BTreeMap<&'static str, Installer>>>,
 }
 
 /// The recorded fingerprint and the stored copies of one secret.
@@ -47,21 +50,30 @@ impl<T> Stored<T> {
         self.copies.iter().find(is_current)
     }
 
+    /// Explains why there is no current copy. `other` describes what a file holds instead.
+    fn absence(&self, kind: &SecretFile<T>, other: &str) -> String {
+        match &self.unreadable {
+            Some(error) => error.to_string(),
+            None if self.copies.is_empty() => format!("no storage directory has {}", kind.file_name),
+            None => format!("{} holds {other}", kind.file_name),
+        }
+    }
+
     /// Whether there is no trace of the secret.
     fn is_blank(&self) -> bool {
         self.fingerprint.is_none() && self.copies.is_empty() && self.unreadable.is_none()
     }
 }
 
-impl<'a> Keyring<'a> {
+impl Keyring {
     /// From now on, each disk that enters service receives the secrets that this keyring has found.
-    pub(crate) fn new(env: &'a Env, cluster: &'a Cluster, config: &cluster::ClusterConfig) -> Self {
-        let installers: Arc<Mutex<Vec<Installer>>> = Arc::default();
+    pub(crate) fn new(env: Env, cluster: Arc<Cluster>, config: &cluster::ClusterConfig) -> Self {
+        let installers: Arc<Mutex<BTreeMap<&'static str, Installer>>> = Arc::default();
         let all = installers.clone();
         let install = move |directory: &Path| {
             // A disk that hangs must not hold the lock.
             let installers = all.lock().clone();
-            installers.iter().try_for_each(|install| install(directory))
+            installers.values().try_for_each(|install| install(directory))
         };
         cluster.on_disk_entering_service(Arc::new(move |directory| install(directory).map_err(io::Error::other)));
         Self { env, cluster, is_shared: config.node.is_some(), installers }
@@ -81,7 +93,7 @@ impl<'a> Keyring<'a> {
             stored.copies.push(decode(kind, &shared)?);
         }
         for directory in self.directories() {
-            match kind.read(self.env, &directory) {
+            match kind.read(&self.env, &directory) {
                 Ok(copy) => stored.copies.extend(copy),
                 Err(error) => stored.unreadable = Some(error),
             }
@@ -100,7 +112,7 @@ impl<'a> Keyring<'a> {
             Some(shared) => decode(kind, &shared)?,
             None => secret,
         };
-        self.install(kind, secret.clone())?;
+        self.install(kind, secret.clone()).await?;
         let fingerprint = fingerprint_of(kind, &secret).into_bytes();
         self.cluster.agree(&fingerprint_document(kind.document), Some(fingerprint)).await?;
         Ok(secret)
@@ -112,7 +124,7 @@ impl<'a> Keyring<'a> {
         kind: &'static SecretFile<T>,
         secret: &T,
     ) -> anyhow::Result<()> {
-        self.install(kind, secret.clone())?;
+        self.install(kind, secret.clone()).await?;
         if self.is_shared || self.cluster.agree(kind.document, None).await?.is_some() {
             self.cluster.set_agreed(kind.document, (kind.encode)(secret).into_bytes()).await?;
         }
@@ -125,18 +137,20 @@ impl<'a> Keyring<'a> {
 
     /// Writes `secret` to all directories in service, and later to each one that enters service. One failing disk does
     /// not stop a start, so a single copy is enough.
-    fn install<T: Send + Sync + 'static>(&self, kind: &'static SecretFile<T>, secret: T) -> anyhow::Result<()> {
+    async fn install<T: Send + Sync + 'static>(&self, kind: &'static SecretFile<T>, secret: T) -> anyhow::Result<()> {
         let env = self.env.clone();
         let install: Installer = Arc::new(move |directory| kind.install(&env, directory, &secret));
         // A disk that enters service is listed before its hook reads the installers, so no disk is missed.
-        self.installers.lock().push(install.clone());
+        self.installers.lock().insert(kind.file_name, install.clone());
         let directories = self.directories();
-        let errors: Vec<_> = directories.iter().filter_map(|directory| install(directory).err()).collect();
+        let count = directories.len();
+        let write_all = move || directories.iter().filter_map(|directory| install(directory).err()).collect();
+        let errors: Vec<_> = self.env.blocking(write_all).await;
         for error in &errors {
             tracing::warn!(%error, "one copy of the {} is missing", kind.what);
         }
         // A node of a cluster whose disks are all full still has the copy in the metadata.
-        anyhow::ensure!(self.is_shared || errors.len() < directories.len(), "no disk holds the {}", kind.what);
+        anyhow::ensure!(self.is_shared || errors.len() < count, "no disk holds the {}", kind.what);
         Ok(())
     }
 }

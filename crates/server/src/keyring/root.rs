@@ -4,7 +4,7 @@ use anyhow::bail;
 use iam::{Account, Credential};
 use identity::Directory;
 
-use super::{Keyring, Stored, fingerprint_of};
+use super::{Keyring, Stored, fingerprint_document, fingerprint_of};
 use crate::config::{self, Config, KeyPair};
 use crate::credentials::ROOT;
 
@@ -22,7 +22,7 @@ pub(crate) enum Origin {
     Kept,
 }
 
-impl Keyring<'_> {
+impl Keyring {
     /// Returns the root credentials, and the directory of identities that they unlock.
     ///
     /// # Errors
@@ -30,7 +30,7 @@ impl Keyring<'_> {
     /// Fails if the store's credentials are missing or superseded and none are configured, and as [`Directory::open`].
     pub(crate) async fn root(&self, config: &Config) -> anyhow::Result<(KeyPair, Origin, Directory)> {
         // Read before the credentials: a node that seals a secret has stored them earlier.
-        let is_sealed = Directory::is_sealed(self.env, self.cluster.consensus().as_ref()).await?;
+        let is_sealed = Directory::is_sealed(&self.env, self.cluster.consensus().as_ref()).await?;
         let stored = self.load(&ROOT).await?;
         let previous = config.root.previous_secret.as_ref();
         let is_rotated = |copy: &KeyPair| previous.is_some_and(|it| it.expose() == copy.secret_key.expose());
@@ -47,7 +47,7 @@ impl Keyring<'_> {
                 (self.adopt(&ROOT, pair.clone()).await?, Origin::Kept)
             }
             (None, Some(pair)) => {
-                self.install(&ROOT, pair.clone())?;
+                self.install(&ROOT, pair.clone()).await?;
                 (self.share(pair).await?, Origin::Kept)
             }
             (None, None) if !stored.is_blank() => bail!("{}", explain_missing(&stored)),
@@ -70,6 +70,14 @@ impl Keyring<'_> {
         Ok((pair, origin, directory))
     }
 
+    /// Stores `pair` in place of the stored root credentials, if those are in force. Configured ones are never stored.
+    pub(super) async fn update_root(&self, pair: &KeyPair) -> anyhow::Result<()> {
+        match self.cluster.agree(&fingerprint_document(ROOT.document), None).await? {
+            Some(fingerprint) if fingerprint != SUPERSEDED.as_bytes() => self.replace(&ROOT, pair).await,
+            _ => Ok(()),
+        }
+    }
+
     /// Offers `pair` to joining nodes. It never overwrites a rotation that another node has made meanwhile.
     async fn share(&self, pair: &KeyPair) -> anyhow::Result<KeyPair> {
         self.cluster.agree(ROOT.document, self.is_shared.then(|| (ROOT.encode)(pair).into_bytes())).await?;
@@ -77,7 +85,7 @@ impl Keyring<'_> {
     }
 
     async fn generate(&self) -> anyhow::Result<(KeyPair, Origin)> {
-        let own = (ROOT.generate)(self.env);
+        let own = (ROOT.generate)(&self.env);
         let pair = self.adopt(&ROOT, own.clone()).await?;
         let origin = if is_same(&pair, &own) { Origin::Generated } else { Origin::Kept };
         Ok((pair, origin))
@@ -113,11 +121,7 @@ fn explain_missing(stored: &Stored<KeyPair>) -> String {
     if stored.fingerprint.as_deref() == Some(SUPERSEDED) {
         return format!("configured root credentials have replaced those in {file}: set {variables} at every start");
     }
-    let cause = match &stored.unreadable {
-        Some(error) => error.to_string(),
-        None if stored.copies.is_empty() => format!("no storage directory has {file}"),
-        None => format!("{file} holds former or foreign credentials"),
-    };
+    let cause = stored.absence(&ROOT, "former or foreign credentials");
     format!(
         "the root credentials of this store are missing: {cause}. Copy the saved file into a storage directory, or set \
          {variables}"

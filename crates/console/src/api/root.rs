@@ -1,0 +1,40 @@
+//! The rotation of the root secret.
+
+use std::sync::Arc;
+
+use admin_api::refusal::Code;
+use admin_api::root::{NewRootSecret, Rotation};
+use axum::Json;
+use axum::extract::State;
+use futures_util::future::BoxFuture;
+use http::StatusCode;
+use iam::SecretKey;
+
+use super::{AdminState, Answer, Sent};
+use crate::refused::Refused;
+
+/// Rotates the root secret on all nodes. An error says why the rotation was not committed.
+pub type RootRotator = Arc<dyn Fn(SecretKey) -> BoxFuture<'static, Result<Rotation, String>> + Send + Sync>;
+
+/// Replaces the root secret on all nodes, without a restart.
+///
+/// All nodes must be running. The request can be repeated. Check `error` of each node in the response.
+#[utoipa::path(
+    put,
+    path = "/admin/v2/root-secret",
+    tag = "accounts",
+    request_body = NewRootSecret,
+    responses((status = 200, body = Rotation))
+)]
+pub(crate) async fn rotate_root_secret(
+    State(state): State<AdminState>,
+    Sent(new): Sent<NewRootSecret>,
+) -> Answer<Rotation> {
+    let secret = SecretKey::parse(&new.secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
+    if !state.directory.is_rotation_proof(&new.proof, &secret) {
+        let message = "the request does not prove the current root secret: a session cannot rotate it";
+        return Err(Refused::new(StatusCode::FORBIDDEN, "AccessDenied".to_owned().into(), message));
+    }
+    let unavailable = |message: String| Refused::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message);
+    Ok(Json((state.rotate_root)(secret).await.map_err(unavailable)?))
+}

@@ -1,0 +1,54 @@
+//! The steps by which running nodes change the root secret (decision 0040).
+//!
+//! The seal decides which root secret is valid: a node adopts only a secret that opens it.
+
+use iam::SecretKey;
+use ring::hmac;
+
+use crate::directory::Directory;
+use crate::error::Result;
+
+/// Returns the hexadecimal HMAC-SHA256 of `new` under `current`. It shows that the sender knows the current secret,
+/// which the holder of a session of the root user does not.
+pub fn rotation_proof(current: &str, new: &SecretKey) -> String {
+    hex::encode(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, current.as_bytes()), new.expose().as_bytes()))
+}
+
+impl Directory {
+    /// Returns whether `proof` is the [`rotation_proof`] of this node's root secret. Compares in constant time.
+    pub fn is_rotation_proof(&self, proof: &str, new: &SecretKey) -> bool {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.root().credential.secret_key.expose().as_bytes());
+        hex::decode(proof).is_ok_and(|tag| hmac::verify(&key, new.expose().as_bytes(), &tag).is_ok())
+    }
+
+    /// Loads the sealing key into memory, so that the keys of users keep working during a rotation. Creates the seal
+    /// if there is none.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::OtherRootSecret`](crate::Error::OtherRootSecret) if this node has missed a rotation before it loaded
+    /// the key; [`Error::Meta`](crate::Error::Meta).
+    pub async fn prepare_rotation(&self) -> Result<()> {
+        self.documents.seals().await.map(drop)
+    }
+
+    /// Wraps the sealing key under `new`. From then on, no node starts with the former secret. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::OtherRootSecret`](crate::Error::OtherRootSecret) if this node's secret is no longer valid;
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub async fn commit_rotation(&self, new: &SecretKey) -> Result<()> {
+        self.documents.rewrap(&self.root().credential.secret_key, new).await
+    }
+
+    /// Accepts only `new` as the root secret on this node from now on. Returns whether the node had another secret.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::OtherRootSecret`](crate::Error::OtherRootSecret) unless `new` is the secret of the last committed
+    /// rotation; [`Error::Meta`](crate::Error::Meta).
+    pub async fn adopt_root_secret(&self, new: &SecretKey) -> Result<bool> {
+        self.documents.adopt_root_secret(new).await
+    }
+}

@@ -1,0 +1,68 @@
+//! `stonecrop admin rotate-root-secret`.
+
+use std::io;
+use std::path::Path;
+use std::process::ExitCode;
+
+use admin_api::root::{NewRootSecret, NodeRotation, Rotation};
+use anyhow::{Context, bail, ensure};
+use env::{Env, OpenMode};
+use http::Method;
+use iam::SecretKey;
+
+use super::request::Request;
+use super::session::Session;
+use super::text;
+use crate::cli::AdminArguments;
+use crate::credentials::ROOT;
+use crate::keys::read_text;
+use crate::terminal;
+
+/// Makes the secret in `file` the root secret. Fails unless every node has confirmed it.
+pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: &Path) -> anyhow::Result<ExitCode> {
+    let secret = read_or_generate(&session.env, file)?;
+    let proof = identity::rotation_proof(&session.keys.1, &secret);
+    let new = NewRootSecret { secret_key: secret.expose().to_owned(), proof };
+    let answer = session.request(Request::new(Method::PUT, "root-secret").with(&new)).await;
+    let answer = answer.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
+    let Rotation { nodes } = text::read(&terminal::plain_answer(&answer))?;
+    if arguments.json {
+        terminal::print_json(&answer)?;
+    } else {
+        terminal::print(&nodes.iter().map(|node| describe(node, file)).collect::<String>());
+    }
+    if nodes.iter().any(|node| node.error.is_some()) {
+        bail!(
+            "a node may still accept the former secret: repeat the command with the new secret, or restart that node"
+        );
+    }
+    ensure!(nodes.iter().any(|node| node.changed), "all nodes already use the secret in {file:?}: name a new file");
+    Ok(ExitCode::SUCCESS)
+}
+
+/// A generated secret is durable before any node learns it, so an interrupted command cannot lock the operator out.
+fn read_or_generate(env: &Env, path: &Path) -> anyhow::Result<SecretKey> {
+    let generate = || {
+        let file = env.files.open(path, OpenMode::CreateNew)?;
+        file.write_all_at(&[(ROOT.generate)(env).secret_key.expose().as_bytes(), b"\n"], 0)?;
+        file.sync_data()?;
+        env.files.sync_directory(env.files.canonical(path)?.parent().unwrap_or(path))
+    };
+    match generate() {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+        generated => generated.with_context(|| format!("cannot write {path:?}"))?,
+    }
+    let text = read_text(env.files.as_ref(), path)?;
+    SecretKey::parse(text.trim_start_matches('\u{feff}').trim()).with_context(|| format!("cannot use {path:?}"))
+}
+
+fn describe(NodeRotation { node, configured, error, .. }: &NodeRotation, file: &Path) -> String {
+    match error {
+        Some(error) => format!("node {node} has not confirmed the new secret: {error}\n"),
+        None if *configured => format!(
+            "node {node} uses the secret in {file:?}. Its configuration names a root secret: change that before the node \
+             starts again\n"
+        ),
+        None => format!("node {node} uses the secret in {file:?}, and has stored it\n"),
+    }
+}

@@ -1,0 +1,95 @@
+//! Rotates the root secret on running nodes. Decision 0040 states the rule.
+
+use std::sync::Arc;
+
+use admin_api::root::{NodeRotation, Rotation};
+use anyhow::{Context, bail};
+use console::RootRotator;
+use futures_util::FutureExt;
+use iam::SecretKey;
+use identity::Directory;
+use tokio::sync::{Mutex, oneshot};
+
+use super::{Keyring, Origin};
+use crate::config::KeyPair;
+
+/// The part of one node in a rotation.
+struct Participant {
+    keyring: Keyring,
+    directory: Arc<Directory>,
+    origin: Origin,
+    /// Orders the adoptions of concurrent rotations, so that the last committed secret is stored last.
+    turn: Mutex<()>,
+}
+
+/// Lets this node take part in rotations, as long as the returned coordinator exists.
+pub(crate) fn rotator(keyring: Keyring, directory: Arc<Directory>, origin: Origin) -> RootRotator {
+    let participant = Arc::new(Participant { keyring, directory, origin, turn: Mutex::default() });
+    let weak = Arc::downgrade(&participant);
+    participant.keyring.cluster.respond_to_rotations(Arc::new(move |step: Vec<u8>| {
+        let participant = weak.upgrade();
+        async move {
+            let secret = if step.is_empty() { None } else { Some(SecretKey::parse(str::from_utf8(&step).ok()?).ok()?) };
+            serde_json::to_vec(&participant?.take_step(secret.as_ref()).await).ok()
+        }
+        .boxed()
+    }));
+    Arc::new(move |secret| {
+        let (coordinator, (sender, receiver)) = (participant.clone(), oneshot::channel());
+        // A client that disconnects must not stop the rotation after its commit.
+        let rotate = async move { drop(sender.send(coordinator.rotate(&secret).await)) };
+        drop(participant.keyring.env.spawn.task("rotation", Box::pin(rotate)));
+        async move { receiver.await.map_err(|error| error.to_string())?.map_err(|error| format!("{error:#}")) }.boxed()
+    })
+}
+
+impl Participant {
+    async fn rotate(&self, secret: &SecretKey) -> anyhow::Result<Rotation> {
+        for NodeRotation { node, error, .. } in self.take_step_everywhere(None).await {
+            if let Some(error) = error {
+                bail!("the root secret is unchanged, because node {node} cannot take part: {error}");
+            }
+        }
+        self.directory.commit_rotation(secret).await.context("the rotation may not have been committed")?;
+        Ok(Rotation { nodes: self.take_step_everywhere(Some(secret)).await })
+    }
+
+    /// This node goes first, so that the stored credentials follow the commit without a delay.
+    async fn take_step_everywhere(&self, secret: Option<&SecretKey>) -> Vec<NodeRotation> {
+        let mut nodes = vec![self.take_step(secret).await];
+        for (node, response) in
+            self.keyring.cluster.rotate_on_others(secret.map_or("", SecretKey::expose).as_bytes()).await
+        {
+            let response = response.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string()));
+            let failed = |error| NodeRotation { node: node.0, error: Some(error), ..NodeRotation::default() };
+            nodes.push(response.unwrap_or_else(failed));
+        }
+        nodes.sort_by_key(|it| it.node);
+        nodes
+    }
+
+    /// Prepares a rotation, or adopts its committed `secret`.
+    async fn take_step(&self, secret: Option<&SecretKey>) -> NodeRotation {
+        let result = match secret {
+            Some(secret) => self.adopt(secret).await,
+            None => self.directory.prepare_rotation().await.map(|()| false).map_err(Into::into),
+        };
+        NodeRotation {
+            node: self.keyring.cluster.node().0,
+            changed: matches!(result, Ok(true)),
+            configured: self.origin == Origin::Configured,
+            error: result.err().map(|error| format!("{error:#}")),
+        }
+    }
+
+    async fn adopt(&self, secret: &SecretKey) -> anyhow::Result<bool> {
+        let _turn = self.turn.lock().await;
+        let is_new = self.directory.adopt_root_secret(secret).await?;
+        if is_new {
+            tracing::warn!("the root secret was rotated: this node no longer accepts the former one");
+        }
+        let pair = KeyPair { access_key: self.directory.root_key().clone(), secret_key: secret.clone() };
+        self.keyring.update_root(&pair).await.context("the new secret is in use, but it was not stored")?;
+        Ok(is_new)
+    }
+}

@@ -1,0 +1,94 @@
+"""`stonecrop admin rotate-root-secret` (decision 0040)."""
+
+import hashlib
+import hmac
+import json
+import random
+
+import pytest
+
+from cluster import join_token
+from migration import run
+from stonecrop import ACCESS_KEY, SECRET_KEY, free_port, wait_until
+from test_admin_api import ask
+from test_identities import Identity, allow
+from test_stored_keys import GENERATED, ROOT, accepts, refusal, stored_keys
+
+
+def rotate(server, keys, file, *flags, code=0):
+    signing = dict(zip(["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"], keys))
+    return run(server, "admin", "rotate-root-secret", file, *flags, code=code, **signing)
+
+
+def start_nodes(make_server, count):
+    address = f"127.0.0.1:{free_port()}"
+    first = make_server(flags=["--node-address", address, "--init"], environment=GENERATED).start()
+    joining = ["--join", address, "--token", join_token(first.output_path)]
+    others = [make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", *joining], environment=GENERATED) for _ in range(count - 1)]
+    return [first, *(other.start() for other in others)]
+
+
+def test_a_configured_secret_is_replaced_and_never_stored(make_server, tmp_path):
+    server, file = make_server().start(), tmp_path / "secret"
+    assert "change that before the node starts again" in rotate(server, (ACCESS_KEY, SECRET_KEY), file)
+    new = file.read_text().strip()
+    assert file.stat().st_mode & 0o077 == 0
+    assert accepts(server, ACCESS_KEY, new) and not accepts(server, ACCESS_KEY, SECRET_KEY)
+    assert "already use the secret" in rotate(server, (ACCESS_KEY, new), file, code=1)
+    server.stop()
+    assert not (server.disks[0] / ROOT).exists() and new not in server.log()
+    assert "another root secret key" in refusal(server)
+    server.environment["STONECROP_SECRET_KEY"] = new
+    assert accepts(server.start(), ACCESS_KEY, new)
+
+
+def test_a_bad_file_or_a_missing_proof_changes_nothing(make_server, tmp_path):
+    server, file = make_server().start(), tmp_path / "secret"
+    for content in ("", "short", "two words in it"):
+        file.write_text(content)
+        assert "cannot use" in rotate(server, (ACCESS_KEY, SECRET_KEY), file, code=1)
+    proofs = [hmac.new(key.encode(), b"the-new-secret", hashlib.sha256).hexdigest() for key in ("a-guess", SECRET_KEY)]
+    for proof in ("", "not hexadecimal", proofs[0]):
+        assert ask(server, "PUT", "/admin/v2/root-secret", {"secret_key": "the-new-secret", "proof": proof})[0] == 403
+    assert ask(server, "PUT", "/admin/v2/root-secret", {"secret_key": "the-new-secret", "proof": proofs[1]})[0] == 200
+    file.write_text("saved-by-an-editor\n", encoding="utf-8-sig", newline="\r\n")
+    rotate(server, (ACCESS_KEY, "the-new-secret"), file)
+    assert accepts(server, ACCESS_KEY, "saved-by-an-editor")
+
+
+def test_all_nodes_of_a_cluster_change_the_secret_or_none(make_server, tmp_path):
+    first, second = nodes = start_nodes(make_server, 2)
+    access_key, old = stored_keys(first)
+    ann = Identity(first, access_key, old).user("ann", allow("s3:*"))
+    result = json.loads(rotate(second, (access_key, old), tmp_path / "one", "--json"))
+    assert result["nodes"] == [{"node": node, "changed": True, "configured": False, "error": None} for node in (1, 2)]
+    new = (tmp_path / "one").read_text().strip()
+    for node in nodes:
+        assert accepts(node, access_key, new) and not accepts(node, access_key, old) and stored_keys(node) == (access_key, new)
+        assert accepts(node, ann.access_key, ann.secret_key)
+
+    second.stop()
+    assert "unchanged, because node 2" in rotate(first, (access_key, new), tmp_path / "two", code=1)
+    second.start()
+    assert all(accepts(node, access_key, new) and not accepts(node, access_key, old) for node in nodes)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("seed", range(3))
+def test_after_any_history_of_rotations_and_restarts_only_the_last_secret_is_valid(make_server, tmp_path, seed):
+    dice, nodes = random.Random(seed), start_nodes(make_server, 3)
+    access_key, *secrets = stored_keys(nodes[0])
+    ann = Identity(nodes[0], access_key, secrets[0]).user("ann", allow("s3:*"))
+    for step in range(8):
+        node = dice.choice(nodes)
+        if dice.random() < 0.6:
+            rotate(node, (access_key, secrets[-1]), tmp_path / str(step))
+            secrets.append((tmp_path / str(step)).read_text().strip())
+        else:
+            node.kill()
+            if dice.random() < 0.5:
+                (node.disks[0] / ROOT).write_text(f'access_key = "{access_key}"\nsecret_key = "{dice.choice(secrets)}"\n')
+            node.start()
+        for node in nodes:
+            wait_until(lambda node=node: accepts(node, ann.access_key, ann.secret_key))
+            assert [secret for secret in secrets if accepts(node, access_key, secret)] == secrets[-1:]
