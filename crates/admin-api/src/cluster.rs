@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::words::words;
-use crate::work::Progress;
+use crate::work::{Progress, Unreadable};
 
 /// The cluster at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -38,12 +38,22 @@ pub struct Overview {
     /// How much of the time nothing has confirmed yet, for which what is due waits. Nothing while too few nodes say
     /// what time it is, and from release 0.1.
     pub unproven_seconds: Option<u64>,
+    /// Objects that lack more shards than their parity. Nothing if none are known.
+    pub unreadable: Option<Unreadable>,
     /// What is repaired and rebuilt.
     pub heal: Progress,
     /// What is moved to where it belongs.
     pub rebalance: Progress,
     /// Nodes that did not say how their work stands.
     pub silent_nodes: Vec<u64>,
+}
+
+impl Overview {
+    /// Whether repair has done all that it can, and only lost objects keep it from completing.
+    pub fn is_repair_blocked_by_loss(&self) -> bool {
+        let is_lost = self.unreadable.as_ref().is_some_and(|unreadable| unreadable.lost);
+        is_lost && self.heal.left.is_some_and(|left| left.shards == 0)
+    }
 }
 
 /// How the cluster stands at this moment, as the node that answers sees it.
@@ -74,6 +84,8 @@ words! {
         Unwritable = "unwritable",
         /// Some objects cannot be read.
         Unavailable = "unavailable",
+        /// Some objects cannot be read, and no disk has the shards to repair them.
+        Lost = "lost",
     }
 }
 

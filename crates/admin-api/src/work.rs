@@ -54,7 +54,7 @@ pub struct HealStatus {
     pub slots_rebuilding: u64,
     /// Slots that no disk holds.
     pub slots_vacant: u64,
-    /// Work on the queue; `left` is all of it.
+    /// Work on the queue; `left` is all of it, without the stripes that are lost.
     pub repair: ShardWork,
     /// Work on the slots.
     pub rebuild: ShardWork,
@@ -68,8 +68,47 @@ pub struct HealStatus {
     pub unreadable_stripes: u64,
     /// Some of those objects, as `bucket/key`.
     pub unreadable_objects: Vec<String>,
+    /// Those objects, and whether they are lost. Nothing if none are known.
+    pub unreadable: Option<Unreadable>,
     /// What each node says.
     pub nodes: Vec<NodeWork>,
+}
+
+/// Objects that lack more shards than their parity.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Unreadable {
+    /// The loss is permanent: every disk answers, and the shards are on none of them.
+    pub lost: bool,
+    /// The number of objects.
+    pub count: u64,
+    /// There may be more than `count`.
+    pub truncated: bool,
+    /// Some of the objects, as `bucket/key`.
+    pub objects: Vec<String>,
+    /// Disks that do not answer and may have the shards.
+    pub absent_disks: Vec<String>,
+}
+
+/// One page of the versions that lack more shards than their parity.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LostVersions {
+    /// The versions. A page can be empty although another one follows.
+    pub versions: Vec<LostVersion>,
+    /// The value of `after` for the next page; nothing after the last page.
+    pub next: Option<String>,
+}
+
+/// A version that lacks more shards than its parity.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LostVersion {
+    /// Its bucket.
+    pub bucket: String,
+    /// Its key.
+    pub key: String,
+    /// Its version id; `null` as a string for the null version.
+    pub version: String,
+    /// It is the current version.
+    pub latest: bool,
 }
 
 /// Stripes that can lose equally many shards more.

@@ -81,4 +81,4 @@ pub use shards::RemoteDisk;
 pub use speed::{DiskSpeed, LinkSpeed};
 pub use topology::{NoGroup, Topology};
 pub use upgrade::{NodeReach, Upgrade};
-pub use verdict::{Grade, Verdict, too_few};
+pub use verdict::{Grade, UnreadableObjects, Verdict, too_few};

@@ -3,17 +3,21 @@
 use admin_api::cluster::{Capacity, Disk, Group, Losses, Node, NodeReach, Overview, Slot, Table, Upgrade, Verdict};
 use admin_api::work::{
     Census, DiskScrub, HealStatus, NodeWork, Progress, RebalanceStatus, Scrub, ScrubProgress, ScrubStatus, ShardWork,
-    SilentNode, Tally, WaitingStripes, WorkReport,
+    SilentNode, Tally, Unreadable, WaitingStripes, WorkReport,
 };
-use cluster::{DiskOverview, GroupOverview, NodeOverview, TableOverview};
+use cluster::{DiskOverview, Grade, GroupOverview, NodeOverview, TableOverview, UnreadableObjects};
 use store::{HealReport, RebalanceReport, ScrubReport};
 
 /// The cluster, and how the work that changes it stands. Of repair nothing is known while nobody decides.
 pub(crate) fn overview(seen: cluster::Overview, heal: Option<&HealReport>, rebalance: &RebalanceReport) -> Overview {
-    let waiting = heal.map_or(0, |heal| heal.queue.iter().map(|waiting| waiting.stripes).sum());
+    let objects = heal.map(|heal| heal.unreadable.clone()).unwrap_or_default();
+    let queue = heal.iter().flat_map(|heal| &heal.queue);
+    let repairable = queue.filter(|waiting| 0 <= waiting.spare_shards || !objects.are_lost());
+    let waiting = repairable.map(|waiting| waiting.stripes).sum();
     let unknown = Progress { paused: false, left: None, rate: None, seconds_left: None };
     Overview {
-        verdict: Some(verdict(seen.verdict.with_waiting_stripes(waiting))),
+        verdict: Some(verdict(seen.verdict.with_waiting_stripes(waiting).with_unreadable(&objects))),
+        unreadable: unreadable(objects),
         capacity: Some(Capacity { used: seen.capacity.used, available: seen.capacity.available }),
         cluster: seen.cluster,
         profile: seen.profile,
@@ -42,10 +46,22 @@ fn verdict(verdict: cluster::Verdict) -> Verdict {
     Verdict {
         state: verdict.grade.word().to_owned().into(),
         sentence: verdict.sentence(),
-        reads: verdict.tolerance.reads.map(losses),
+        reads: verdict.tolerance.reads.filter(|_| verdict.grade < Grade::Unavailable).map(losses),
         writes: verdict.tolerance.writes.map(losses),
         missing: verdict.missing,
     }
+}
+
+fn unreadable(objects: UnreadableObjects) -> Option<Unreadable> {
+    let lost = objects.are_lost();
+    let UnreadableObjects { count, is_truncated, names, absent_disks } = objects;
+    (0 < count).then_some(Unreadable {
+        lost,
+        count: count as u64,
+        truncated: is_truncated,
+        objects: names,
+        absent_disks,
+    })
 }
 
 fn node(node: NodeOverview) -> Node {
@@ -106,6 +122,7 @@ pub(crate) fn heal(report: HealReport) -> HealStatus {
         unknown_shards: report.unknown_shards,
         unreadable_stripes: report.unreadable_stripes,
         unreadable_objects: report.unreadable_objects,
+        unreadable: unreadable(report.unreadable),
         nodes: report.nodes.into_iter().map(node_work).collect(),
     }
 }

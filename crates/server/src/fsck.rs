@@ -122,16 +122,30 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
         report.unreadable_stripes,
         report.orphaned_shards + report.stray_shards
     )?;
-    let has_damage = 0 < report.missing_shards + report.corrupt_shards;
-    let verdict = match (report.is_clean(), checked.missing_disks.is_empty()) {
-        (true, _) => Tone::Good.paint("clean"),
-        (false, false) if !has_damage => {
-            format!("{}: what is on the disks that are there is intact", Tone::Fair.paint("INCOMPLETE"))
-        }
-        (false, _) => format!("{}: start the server to repair them", Tone::Bad.paint("PROBLEMS FOUND")),
-    };
-    writeln!(text, "{verdict}")?;
+    for object in &report.lost_objects {
+        writeln!(text, "lost: {}", plain(object))?;
+    }
+    writeln!(text, "{}", verdict(checked))?;
     Ok(text)
+}
+
+/// The last line. It promises a repair only where the server can make one.
+fn verdict(Checked { report, missing_disks, .. }: &Checked) -> String {
+    let has_damage = 0 < report.missing_shards + report.corrupt_shards;
+    let (tone, title, advice) = if report.is_clean() {
+        return Tone::Good.paint("clean");
+    } else if 0 < report.lost_stripes {
+        (Tone::Bad, "LOST", "the objects above cannot be repaired; restore them from a backup or a replica")
+    } else if !missing_disks.is_empty() && !has_damage {
+        (Tone::Fair, "INCOMPLETE", "what is on the disks that are there is intact")
+    } else if 0 < report.unreadable_stripes {
+        (Tone::Bad, "UNAVAILABLE", "some objects cannot be read; start the server with all disks and nodes")
+    } else if has_damage {
+        (Tone::Bad, "PROBLEMS FOUND", "start the server to repair them")
+    } else {
+        (Tone::Bad, "PROBLEMS FOUND", "see the lines above")
+    };
+    format!("{}: {advice}", tone.paint(title))
 }
 
 /// Which disks there should be besides.
@@ -151,9 +165,13 @@ fn missing_disks(checked: &Checked) -> Result<String, std::fmt::Error> {
 
 fn sentence(problem: &Problem) -> String {
     match problem {
-        Problem::Stripe { write_id, stripe, missing, corrupt, unreachable, readable, key } => {
+        Problem::Stripe { write_id, stripe, missing, corrupt, unreachable, readable, lost, key } => {
             let name = key.as_deref().map_or("(an unfinished or retired write)".to_owned(), plain);
-            let fate = if *readable { "readable".to_owned() } else { Tone::Bad.paint("LOST") };
+            let fate = match (readable, lost) {
+                (true, _) => "readable".to_owned(),
+                (false, false) => Tone::Bad.paint("unavailable"),
+                (false, true) => Tone::Bad.paint("LOST"),
+            };
             format!(
                 "{name}: stripe {stripe} of write {write_id} is {fate}: shards missing {missing:?}, corrupt {corrupt:?}, \
                  on disks that do not answer {unreachable:?}"

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use placement::{DiskId, FaultTolerance, LiveDisk, LiveVoter, NodeId, RackId, Slot, Voters};
 
-use super::words::{NAMED_MAX, count, since};
+use super::words::{BEING_REBUILT, NAMED_MAX, count, since};
 use crate::cluster::Cluster;
 use crate::member::Member;
 use crate::sightings::Noted;
@@ -108,7 +108,7 @@ impl Evidence {
         } else if 0 < vacant {
             missing.push(format!("{vacant} slots have no disk"));
         }
-        missing.extend((0 < rebuilt).then(|| format!("{rebuilt} slots are being rebuilt")));
+        missing.extend((0 < rebuilt).then(|| format!("{rebuilt} {BEING_REBUILT}")));
         missing
     }
 

@@ -4,13 +4,15 @@
 //! now. Whoever wants to know it asks here: people, health checks, metrics, and commands that take something away.
 
 mod evidence;
+mod unreadable;
 mod words;
 
 use placement::{FaultTolerance, Losses};
 
 pub(crate) use evidence::Evidence;
 pub use evidence::too_few;
-use words::outlook;
+pub use unreadable::UnreadableObjects;
+use words::{BEING_REBUILT, outlook};
 
 /// How the cluster stands, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +27,8 @@ pub enum Grade {
     Unwritable,
     /// Some objects cannot be read.
     Unavailable,
+    /// Some objects cannot be read, and no disk has the shards to repair them.
+    Lost,
 }
 
 impl Grade {
@@ -36,6 +40,7 @@ impl Grade {
             Self::AtRisk => "at-risk",
             Self::Unwritable => "unwritable",
             Self::Unavailable => "unavailable",
+            Self::Lost => "lost",
         }
     }
 
@@ -47,6 +52,7 @@ impl Grade {
             Self::AtRisk => "AT RISK",
             Self::Unwritable => "WRITES FAIL",
             Self::Unavailable => "UNAVAILABLE",
+            Self::Lost => "LOST",
         }
     }
 }
@@ -64,6 +70,8 @@ pub struct Verdict {
     pub shortfall: Option<String>,
     /// There never were enough disks for large objects.
     pub is_incomplete: bool,
+    /// How many objects lack more shards than their parity, as a phrase.
+    unreadable: String,
     /// What is worth knowing, and is no fault.
     notes: Vec<String>,
     /// What may fail next, as a phrase.
@@ -81,6 +89,7 @@ impl Verdict {
             missing,
             shortfall: evidence.shortfall(),
             is_incomplete: evidence.is_incomplete(),
+            unreadable: String::new(),
             notes: evidence.notes(),
             tolerance,
         }
@@ -96,6 +105,24 @@ impl Verdict {
         self
     }
 
+    /// The same when `objects` lack more shards than their parity. Readiness does not change.
+    #[must_use]
+    pub fn with_unreadable(mut self, objects: &UnreadableObjects) -> Self {
+        if objects.count == 0 {
+            return self;
+        }
+        self.grade = self.grade.max(Grade::Unavailable);
+        if objects.are_lost() {
+            self.grade = Grade::Lost;
+            // A slot with a lost shard stays open, and must not look like a repair in progress.
+            self.missing.retain(|phrase| !phrase.ends_with(BEING_REBUILT));
+        }
+        self.unreadable = objects.phrase();
+        self.shortfall = self.shortfall.filter(|_| self.tolerance.reads.is_some());
+        self.outlook.clear();
+        self
+    }
+
     /// Whether clients can be sent here: objects can be read, and there were disks enough to write them at some time.
     pub fn is_ready(&self) -> bool {
         self.tolerance.reads.is_some() && !self.is_incomplete
@@ -104,7 +131,8 @@ impl Verdict {
     /// The sentence for people, such as `DEGRADED: node 3 is down since 12 s; one more disk may fail, no node`.
     pub fn sentence(&self) -> String {
         let shortfall = self.shortfall.clone().unwrap_or_default();
-        let parts = [self.missing.join(", "), shortfall, self.outlook.clone(), self.notes.join(", ")];
+        let parts =
+            [self.unreadable.clone(), self.missing.join(", "), shortfall, self.outlook.clone(), self.notes.join(", ")];
         let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
         format!("{}: {}", self.grade.title(), parts.join("; "))
     }

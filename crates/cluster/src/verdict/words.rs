@@ -7,6 +7,9 @@ use placement::{FaultTolerance, Losses};
 /// As many are named one by one; of more only the number is told.
 pub(super) const NAMED_MAX: usize = 3;
 
+/// The end of the phrase about slots that wait for their shards.
+pub(super) const BEING_REBUILT: &str = "slots are being rebuilt";
+
 /// `1 disk`, `2 disks`.
 pub(super) fn count(number: usize, what: &str) -> String {
     if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }

@@ -117,6 +117,7 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(shadows::shadow_status, shadows::begin_shadow, shadows::pace_shadow, shadows::abandon_shadow))
         .routes(routes!(imports::import_identity))
         .routes(routes!(work::heal_status))
+        .routes(routes!(work::lost_versions))
         .routes(routes!(work::start_heal))
         .routes(routes!(work::stop_heal))
         .routes(routes!(work::reclaim))

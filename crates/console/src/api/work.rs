@@ -1,17 +1,57 @@
 //! Background work as operators see and order it: repair, moves and scrubs.
 
-use admin_api::work::{Done, HealStatus, Held, HeldSnapshot, Ordered, RebalanceStatus, Reclaimed, ScrubStatus};
+use admin_api::work::{
+    Done, HealStatus, Held, HeldSnapshot, LostVersion, LostVersions, Ordered, RebalanceStatus, Reclaimed, ScrubStatus,
+};
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{Query, State};
 use cluster::Work;
+use serde::Deserialize;
+use store::VersionCursor;
+use utoipa::IntoParams;
 
 use super::{AdminState, Answer};
+use crate::refused::Refused;
 use crate::report;
 
 /// What is missing, and what is done about it.
 #[utoipa::path(get, path = "/admin/v2/heal", tag = "work", responses((status = 200, body = HealStatus)))]
 pub(crate) async fn heal_status(State(state): State<AdminState>) -> Answer<HealStatus> {
     Ok(Json(report::heal(state.maintenance.heal_report().await?)))
+}
+
+/// Where a listing continues.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Continuation {
+    /// The value of `next` in the previous page.
+    after: Option<String>,
+}
+
+/// Lists the versions of all buckets that lack more shards than their parity. Snapshots are not searched.
+#[utoipa::path(
+    get,
+    path = "/admin/v2/heal/lost",
+    tag = "work",
+    params(Continuation),
+    responses((status = 200, body = LostVersions))
+)]
+pub(crate) async fn lost_versions(
+    State(state): State<AdminState>,
+    Query(Continuation { after }): Query<Continuation>,
+) -> Answer<LostVersions> {
+    let decode = |text: String| VersionCursor::decode(&hex::decode(text).ok()?);
+    let after = after.map_or_else(|| Some(VersionCursor::default()), decode);
+    let after = after.ok_or_else(|| Refused::invalid("`after` is not the `next` of a page"))?;
+    let (found, next) = state.maintenance.lost_versions(after).await?;
+    let version = |store::LostVersion { bucket, key, version, is_latest }| LostVersion {
+        bucket,
+        key,
+        version: version.to_string(),
+        latest: is_latest,
+    };
+    let versions = found.into_iter().map(version).collect();
+    Ok(Json(LostVersions { versions, next: next.map(|next| hex::encode(next.encode())) }))
 }
 
 /// Goes on with repair after a stop; all nodes look for what is missing now.

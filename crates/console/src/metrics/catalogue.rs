@@ -31,7 +31,7 @@ const ALL: &[(Kind, &str, &str)] = &[
     (
         Gauge,
         "stonecrop_verdict",
-        "How the cluster stands: 0 healthy, 1 degraded, 2 at risk, 3 writes fail, 4 unavailable",
+        "How the cluster stands: 0 healthy, 1 degraded, 2 at risk, 3 writes fail, 4 unavailable, 5 lost",
     ),
     (
         Gauge,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::{Health, Overview, Verdict};
+use cluster::{Health, Overview, UnreadableObjects, Verdict};
 use env::{Clock, Env, ProcessUsage};
 use store::Status;
 use store::bucket::{Bucket, Usage};
@@ -50,6 +50,7 @@ pub(super) struct DiskSpace {
 pub(super) struct Holdings {
     pub(super) overview: Overview,
     pub(super) buckets: Vec<(Bucket, Usage)>,
+    unreadable: UnreadableObjects,
     /// When that was so, on the monotonic clock.
     pub(super) at: Duration,
 }
@@ -95,10 +96,14 @@ impl Observer {
         let (holdings, disks) = tokio::join!(self.holdings(), self.disks());
         #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
         let now = self.env.clock.now().0 as f64 / 1000.0;
+        let mut verdict = maintenance.verdict();
+        if let Some(holdings) = &holdings {
+            verdict = verdict.with_unreadable(&holdings.unreadable);
+        }
         Observation {
             node: cluster.node().0,
             status: maintenance.status(),
-            verdict: maintenance.verdict(),
+            verdict,
             health: cluster.health(),
             process: self.env.blocking(ProcessUsage::read).await,
             disks,
@@ -144,7 +149,8 @@ impl Observer {
 
     async fn count(&self, at: Duration) -> Option<Holdings> {
         let (overview, buckets) = tokio::join!(self.state.cluster.overview(), buckets::with_usage(&self.state.store));
-        Some(Holdings { overview: overview.ok()?, buckets: buckets.ok()?, at })
+        let unreadable = self.state.maintenance.unreadable_objects().await.ok()?;
+        Some(Holdings { overview: overview.ok()?, buckets: buckets.ok()?, unreadable, at })
     }
 
     async fn disks(&self) -> Vec<DiskSpace> {

@@ -8,6 +8,7 @@ mod buckets;
 mod credentials;
 mod iam;
 mod identities;
+mod lost;
 mod overview;
 mod parity;
 mod quantity;
@@ -67,6 +68,9 @@ pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
         }
         if let AdminCommand::Notify(action) = &arguments.command {
             return targets::run(&session, arguments, action).await;
+        }
+        if let AdminCommand::Heal(HealAction::Lost) = &arguments.command {
+            return lost::run(&session, arguments).await;
         }
         match watch(&arguments.command).and_then(|watch| watch.watch) {
             Some(seconds) => follow(&session, arguments, Duration::from_secs(seconds)).await,

@@ -5,6 +5,7 @@ use std::fmt::Write;
 use admin_api::cluster::{Capacity, DiskState, Node, NodeState, Overview, VerdictState};
 use admin_api::work::Progress;
 
+use super::lost;
 use super::quantity::{bytes, pace, span, tally, time_left};
 use crate::terminal::{Column, Table, Tone};
 
@@ -18,18 +19,21 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
         Some(verdict) => writeln!(out, "{}", judged(&verdict.sentence, &verdict.state))?,
         None => writeln!(out, "survives the loss of {}", seen.survives)?,
     }
+    if let Some(unreadable) = &seen.unreadable {
+        out.push_str(&lost::summary(unreadable)?);
+    }
     let leader = seen.leader.map_or("nobody leads".to_owned(), |node| format!("node {node} leads"));
     writeln!(out, "cluster {}, {}; {leader}", seen.cluster, seen.profile)?;
     if let Some(Capacity { used, available }) = seen.capacity {
         writeln!(out, "objects have {}, and {} still fit", bytes(used), bytes(available))?;
     }
     let groups = seen.groups;
+    let open = if seen.is_repair_blocked_by_loss() { "incomplete" } else { "being rebuilt" };
     match (seen.slots_moving, seen.slots_rebuilding, seen.slots_vacant) {
         (0, 0, 0) => writeln!(out, "{groups} groups, all where they belong")?,
-        (moving, rebuilding, vacant) => writeln!(
-            out,
-            "{groups} groups; slots: {moving} moving, {rebuilding} being rebuilt, {vacant} without a disk"
-        )?,
+        (moving, rebuilding, vacant) => {
+            writeln!(out, "{groups} groups; slots: {moving} moving, {rebuilding} {open}, {vacant} without a disk")?
+        }
     }
     work(&mut out, "healing", "STOPPED by an operator", &seen.heal)?;
     work(&mut out, "moving", "PAUSED by an operator", &seen.rebalance)?;
@@ -51,7 +55,7 @@ fn judged(sentence: &str, state: &VerdictState) -> String {
     let tone = match state {
         VerdictState::Healthy => Tone::Good,
         VerdictState::Degraded => Tone::Fair,
-        VerdictState::AtRisk | VerdictState::Unwritable | VerdictState::Unavailable => Tone::Bad,
+        VerdictState::AtRisk | VerdictState::Unwritable | VerdictState::Unavailable | VerdictState::Lost => Tone::Bad,
         VerdictState::Other(_) => Tone::Plain,
     };
     match sentence.split_once(':') {

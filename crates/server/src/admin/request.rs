@@ -66,6 +66,7 @@ impl Request {
             AdminCommand::Disk(action) => disk(action),
             AdminCommand::Node(action) => node(action),
             AdminCommand::Heal(HealAction::Status(_)) => Self::get("heal"),
+            AdminCommand::Heal(HealAction::Lost) => Self::get("heal/lost"),
             AdminCommand::Heal(HealAction::Start(_)) => Self::post("heal/start"),
             AdminCommand::Heal(HealAction::Stop) => Self::post("heal/stop"),
             AdminCommand::Rebalance(RebalanceAction::Status(_)) => Self::get("rebalance"),

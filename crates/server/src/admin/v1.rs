@@ -88,6 +88,7 @@ fn bucket(action: &BucketAction) -> (Method, String) {
 fn heal(action: &HealAction) -> (Method, String) {
     match action {
         HealAction::Status(_) => (Method::GET, "heal".to_owned()),
+        HealAction::Lost => (Method::GET, "heal/lost".to_owned()),
         HealAction::Start(_) => (Method::POST, "heal/start".to_owned()),
         HealAction::Stop => (Method::POST, "heal/stop".to_owned()),
     }

@@ -58,7 +58,7 @@ impl Goal {
 
     /// Waits until it is reached, and tells on standard error how far it is.
     pub(super) async fn reach(&self, session: &Session) -> anyhow::Result<()> {
-        let (mut calm, mut looks) = (0, 0_u64);
+        let (mut calm, mut blocked, mut looks) = (0, 0, 0_u64);
         let status = StatusLine::with_bar();
         loop {
             let seen: Overview = read(&session.request(Request::get("cluster")).await?)?;
@@ -69,6 +69,10 @@ impl Goal {
             calm = if is_reached { calm + 1 } else { 0 };
             if calm == self.looks() {
                 return Ok(());
+            }
+            blocked = if !is_reached && self.is_blocked(&seen) { blocked + 1 } else { 0 };
+            if blocked == CALM_LOOKS {
+                anyhow::bail!("the repair cannot complete, because objects are lost: see `stonecrop admin heal lost`");
             }
             if let Some(left) = if *self == Self::Healed { seen.heal.left } else { seen.rebalance.left } {
                 status.set_left(left.bytes);
@@ -85,6 +89,12 @@ impl Goal {
     /// How often it must be seen.
     fn looks(&self) -> u64 {
         if *self == Self::Settled { CALM_LOOKS } else { 1 }
+    }
+
+    /// Whether nothing is left to do, and lost objects keep the goal from being reached.
+    fn is_blocked(&self, seen: &Overview) -> bool {
+        let is_moved = seen.rebalance.left.is_some_and(|left| left.shards == 0);
+        matches!(self, Self::Settled | Self::Healed) && is_moved && seen.is_repair_blocked_by_loss()
     }
 
     fn is_seen(&self, seen: &Overview) -> bool {

@@ -9,6 +9,7 @@ use admin_api::work::{
 use env::Env;
 use serde_json::Value;
 
+use super::lost;
 use super::quantity::{bytes, day, pace, span, tally, time_left};
 use super::text::read;
 use crate::cli::{HealAction, RebalanceAction, ScrubAction};
@@ -20,6 +21,7 @@ pub(super) fn heal(action: &HealAction, answer: &Value) -> anyhow::Result<String
         HealAction::Stop => {
             "nothing is repaired or rebuilt in the background until `stonecrop admin heal start`\n".to_owned()
         }
+        HealAction::Lost => unreachable!("it prints for itself"),
         HealAction::Status(_) => heal_status(&read(answer)?)?,
     })
 }
@@ -87,8 +89,10 @@ fn heal_status(status: &HealStatus) -> Result<String, Error> {
     if status.complete {
         writeln!(out, "{}: every shard is in its place, as all nodes have counted", Tone::Good.paint("complete"))?;
     }
+    let is_lost = status.unreadable.as_ref().is_some_and(|unreadable| unreadable.lost);
     for waiting in &status.queue {
         let spare = match waiting.spare_shards {
+            ..0 if is_lost => "cannot be repaired".to_owned(),
             ..0 => "cannot be read now".to_owned(),
             spare => format!("can lose {spare} more"),
         };
@@ -97,8 +101,13 @@ fn heal_status(status: &HealStatus) -> Result<String, Error> {
     if status.queue_truncated {
         writeln!(out, "and more stripes than are counted here")?;
     }
-    for key in &status.unreadable_objects {
-        writeln!(out, "  cannot be read now: {key}")?;
+    if let Some(unreadable) = &status.unreadable {
+        out.push_str(&lost::summary(unreadable)?);
+    } else {
+        // Releases up to 0.6.1 report only the names.
+        for key in &status.unreadable_objects {
+            writeln!(out, "  cannot be read now: {key}")?;
+        }
     }
     if !status.queue.is_empty() {
         work_line(&mut out, "waiting stripes", &status.repair)?;
@@ -111,7 +120,9 @@ fn heal_status(status: &HealStatus) -> Result<String, Error> {
         writeln!(out, "{vacant} slots have no disk: add disks")?;
     }
     if !status.complete {
-        writeln!(out, "time left: {}", time_left(status.seconds_left))?;
+        if !is_lost || status.seconds_left != Some(0) {
+            writeln!(out, "time left: {}", time_left(status.seconds_left))?;
+        }
         let (lost, unknown) = (status.lost_shards, status.unknown_shards);
         writeln!(out, "the last censuses missed {lost} shards, and did not reach {unknown}")?;
     }

@@ -285,6 +285,8 @@ pub(crate) enum NodeAction {
 pub(crate) enum HealAction {
     /// What waits, how fast it goes, when it will be done, and what is lost.
     Status(Watch),
+    /// List the objects that have lost more shards than their parity. The exit code is 1 if there are any.
+    Lost,
     /// Go on after a stop; all nodes look for what is missing now.
     Start(Wait),
     /// Repair and rebuild nothing in the background until told to go on, not even after a restart.

@@ -66,6 +66,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin node remove", &["admin node remove 3 --wait"]),
     ("admin heal", &["admin heal status --watch", "admin heal start --wait"]),
     ("admin heal status", &["admin heal status", "admin heal status --watch=10"]),
+    ("admin heal lost", &["admin heal lost", "admin heal lost --json"]),
     ("admin heal start", &["admin heal start --wait"]),
     ("admin heal stop", &["admin heal stop"]),
     ("admin rebalance", &["admin rebalance status --watch"]),

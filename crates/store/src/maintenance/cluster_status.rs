@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cluster::{Safety, Work};
+use cluster::{Safety, UnreadableObjects, Work};
 use futures_util::FutureExt;
+use meta::View;
 use meta::query::{self, Manifests, RepairEntry};
 use meta::record::Segment;
-use meta::{View, query::bucket_by_id};
 use placement::Slot;
 use serde::Serialize;
 
@@ -23,9 +23,6 @@ const QUEUE_MAX: usize = 100_000;
 
 /// Entries read at a time.
 const PAGE_SIZE: usize = 1024;
-
-/// Objects that cannot be read that a report names.
-const NAMES_MAX: usize = 20;
 
 /// What one node says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -55,7 +52,7 @@ pub struct HealReport {
     pub slots_rebuilding: usize,
     /// See `slots_rebuilding`.
     pub slots_vacant: usize,
-    /// Work on the queue; `left` is all of it.
+    /// Work on the queue; `left` is all of it, without the stripes that are lost.
     pub repair: ShardWork,
     /// Work on the slots.
     pub rebuild: ShardWork,
@@ -69,6 +66,8 @@ pub struct HealReport {
     pub unreadable_stripes: u64,
     /// Some of those objects, as `bucket/key`.
     pub unreadable_objects: Vec<String>,
+    /// Those objects, and whether they are lost.
+    pub unreadable: UnreadableObjects,
     /// What each node says.
     pub nodes: Vec<NodeWork>,
 }
@@ -105,7 +104,6 @@ pub struct RebalanceReport {
 struct Queue {
     waiting: BTreeMap<i16, Waiting>,
     truncated: bool,
-    unreadable_objects: BTreeSet<String>,
 }
 
 impl Queue {
@@ -117,7 +115,7 @@ impl Queue {
             let page = query::repair_queue(view, after.as_ref(), PAGE_SIZE)?;
             for entry in &page {
                 if let Some(segment) = manifests.find(entry.write_id)? {
-                    queue.add(view, entry, segment)?;
+                    queue.add(entry, segment);
                 }
             }
             match page.last() {
@@ -129,25 +127,18 @@ impl Queue {
         Ok(queue)
     }
 
-    fn add(&mut self, view: &dyn View, entry: &RepairEntry, segment: &Segment) -> meta::Result<()> {
+    fn add(&mut self, entry: &RepairEntry, segment: &Segment) {
         let empty = Waiting { spare_shards: entry.spare_shards, ..Waiting::default() };
         let waiting = self.waiting.entry(entry.spare_shards).or_insert(empty);
         waiting.stripes += 1;
         let shard_size = Layout::of(segment).shard_size(entry.stripe);
         entry.missing.iter().for_each(|_| waiting.missing.count(shard_size));
-        if entry.spare_shards < 0 && self.unreadable_objects.len() < NAMES_MAX {
-            let named = query::object_of(view, entry.write_id)?;
-            let bucket = named.as_ref().map(|(bucket, _)| bucket_by_id(view, *bucket)).transpose()?.flatten();
-            if let (Some((_, key)), Some(bucket)) = (named, bucket) {
-                self.unreadable_objects.insert(format!("{}/{key}", bucket.name));
-            }
-        }
-        Ok(())
     }
 
-    fn missing(&self) -> Tally {
+    /// The shards that are missing from stripes with at least `spare_min` spare shards.
+    fn missing(&self, spare_min: i16) -> Tally {
         let mut missing = Tally::default();
-        self.waiting.values().for_each(|waiting| missing.add(waiting.missing));
+        self.waiting.range(spare_min..).for_each(|(_, waiting)| missing.add(waiting.missing));
         missing
     }
 }
@@ -205,9 +196,10 @@ impl Maintenance {
     /// `Unavailable` when the metadata cannot be read.
     pub async fn heal_report(&self) -> Result<HealReport> {
         let queue = self.shared.store.metadata().query(|view| Queue::read(view)).await?;
-        let nodes = self.ask_all(Question::Report).await;
+        let (objects, nodes) = tokio::join!(self.unreadable_objects(), self.ask_all(Question::Report));
+        let objects = objects?;
         let (mut repair, rebuild) = (sum(&nodes, |report| report.repair), sum(&nodes, |report| report.rebuild));
-        repair.left = (!queue.truncated).then(|| queue.missing());
+        repair.left = (!queue.truncated).then(|| queue.missing(if objects.are_lost() { 0 } else { i16::MIN }));
         let slots = |is_counted: fn(&Slot) -> bool| self.count_slots(is_counted);
         let censuses = || nodes.iter().filter_map(|node| node.report.as_ref()?.census);
         let lost_shards = censuses().map(|census| census.lost).sum();
@@ -230,7 +222,8 @@ impl Maintenance {
             unknown_shards,
             unreadable_stripes: unreadable.sum(),
             queue: queue.waiting.into_values().collect(),
-            unreadable_objects: queue.unreadable_objects.into_iter().collect(),
+            unreadable_objects: objects.names.clone(),
+            unreadable: objects,
             nodes,
         })
     }

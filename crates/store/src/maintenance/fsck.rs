@@ -16,6 +16,7 @@ use serde::Serialize;
 use crate::error::{Error, Result};
 use crate::layout::Layout;
 use crate::maintenance::census::SegmentWalk;
+use crate::maintenance::lost_versions::{VersionCursor, describe_write, walk_page};
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
 
@@ -64,6 +65,10 @@ pub struct FsckReport {
     pub degraded_stripes: u64,
     /// Stripes with too few shards to be read.
     pub unreadable_stripes: u64,
+    /// Those of them whose missing shards are on no disk, although all disks answer.
+    pub lost_stripes: u64,
+    /// The objects that have lost stripes, as `bucket/key`, as far as there is space.
+    pub lost_objects: Vec<String>,
     /// Manifests that an object, an annotation or the index of writes tells differently.
     pub inconsistent_manifests: u64,
     /// Versions that are listed but not found by their name, or found differently, or with other annotations than they
@@ -97,6 +102,8 @@ pub enum Problem {
         unreachable: Vec<u8>,
         /// Whether the stripe can still be read.
         readable: bool,
+        /// Whether no disk has the shards to repair it, although all disks answer.
+        lost: bool,
         /// The key of the object that it belongs to, when known.
         key: Option<String>,
     },
@@ -145,11 +152,15 @@ struct StripeFaults {
 pub(crate) struct Fsck {
     store: Store,
     report: FsckReport,
+    /// Whether every disk of the cluster answers. Otherwise nothing counts as lost.
+    has_all_disks: bool,
+    /// The first writes that have a lost stripe.
+    lost_writes: BTreeSet<WriteId>,
 }
 
 impl Fsck {
     pub(crate) fn new(store: Store) -> Self {
-        Self { store, report: FsckReport::default() }
+        Self { store, report: FsckReport::default(), has_all_disks: false, lost_writes: BTreeSet::new() }
     }
 
     /// Reads and verifies every shard that a manifest names, and looks for shards that none names.
@@ -158,9 +169,15 @@ impl Fsck {
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub(crate) async fn run(mut self) -> Result<FsckReport> {
+        let topology = self.store.cluster().topology();
+        let absent = self.store.cluster().absent_disks(&topology).await.map_err(|error| Error::metadata(&error))?;
+        // The check of a stopped node cannot search the disks of other nodes.
+        self.has_all_disks = absent.is_empty() && topology.members().values().all(|member| member.local().is_some());
         self.check_objects().await?;
         self.check_names().await?;
         self.check_shards().await?;
+        let writes = std::mem::take(&mut self.lost_writes);
+        self.report.lost_objects = self.store.metadata().query(move |view| lost_objects(view, &writes)).await?;
         for disk in self.store.local_disks() {
             self.check_inventory(&disk).await?;
         }
@@ -270,6 +287,11 @@ impl Fsck {
                 self.report.unreadable_stripes += 1;
             }
             let write_id = segment.write_id;
+            let is_lost = !readable && self.has_all_disks && self.is_lost(&segment, number, &faults).await;
+            self.report.lost_stripes += u64::from(is_lost);
+            if is_lost && self.lost_writes.len() < PROBLEMS_MAX {
+                self.lost_writes.insert(write_id);
+            }
             let object = self.store.metadata().query(move |view| query::object_of(view, write_id)).await?;
             let problem = Problem::Stripe {
                 write_id: hex(segment.write_id),
@@ -278,11 +300,22 @@ impl Fsck {
                 corrupt: faults.corrupt,
                 unreachable: faults.unreachable,
                 readable,
+                lost: is_lost,
                 key: object.map(|(_, key)| key),
             };
             self.report.add_problem(problem);
         }
         Ok(())
+    }
+
+    /// Whether a stripe has too few shards even with those that lie on unexpected disks, where repair finds them.
+    async fn is_lost(&self, segment: &Segment, number: u32, faults: &StripeFaults) -> bool {
+        let (stripe, size) = (Stripe::of(segment, number), Layout::of(segment).shard_size(number));
+        let mut nowhere = 0;
+        for index in [faults.missing.as_slice(), faults.corrupt.as_slice()].concat() {
+            nowhere += usize::from(self.store.shards().read_anywhere(&stripe, index, size).await.is_none());
+        }
+        usize::from(segment.parity) < nowhere
     }
 
     /// Looks for shards of one disk that no manifest names, or that it expects elsewhere.
@@ -321,6 +354,20 @@ impl Fsck {
             }
         }
     }
+}
+
+/// Names the versions that have one of these writes, and then the writes that no version of a bucket has.
+fn lost_objects(view: &dyn View, writes: &BTreeSet<WriteId>) -> meta::Result<Vec<String>> {
+    let (mut names, mut cursor) = (BTreeSet::new(), (!writes.is_empty()).then(VersionCursor::default));
+    while let Some(after) = cursor.take().filter(|_| names.len() < PROBLEMS_MAX) {
+        let (found, next) = walk_page(view, after, &mut |write_id| Ok(writes.contains(&write_id)))?;
+        names.extend(found.iter().map(ToString::to_string));
+        cursor = next;
+    }
+    for write_id in writes {
+        names.insert(describe_write(view, *write_id)?);
+    }
+    Ok(names.into_iter().collect())
 }
 
 /// Reads all shards of one stripe.

@@ -11,6 +11,7 @@
 //!   committed. [`reclaim`] finds what nothing names any more. [`expiration`] deletes objects as the lifecycle rules of
 //!   their buckets say. [`snapshots`] takes and deletes snapshots when their time has come.
 //! * [`fsck`] checks everything against everything, for a store that serves nobody.
+//! * [`loss`] decides whether objects that cannot be read are lost, and [`lost_versions`] lists them.
 //! * [`work_progress`] notes how far all this is, measured in [`shard_work`]; [`status`] tells it to this process,
 //!   [`work_report`] to other nodes, and [`cluster_status`] sums up what all nodes say.
 //!
@@ -32,6 +33,8 @@ mod reclaim;
 mod snapshots;
 
 mod fsck;
+mod loss;
+mod lost_versions;
 
 mod cluster_status;
 mod shard_work;
@@ -62,6 +65,7 @@ pub use background::Background;
 pub use census::Census;
 pub use cluster_status::{HealReport, NodeWork, RebalanceReport, Waiting};
 pub use fsck::{FsckReport, Problem};
+pub use lost_versions::{LostVersion, VersionCursor};
 pub use queues::Queues;
 pub use repair::RepairProgress;
 pub use scrub::ScrubProgress;

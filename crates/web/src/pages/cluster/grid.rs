@@ -64,8 +64,9 @@ fn name<'a>(disk: &'a Disk, all: &[&Disk]) -> &'a str {
 /// Repair and moves.
 pub(super) fn work(cluster: &Overview) -> Markup {
     let slots = cluster.disks.iter().map(|disk| disk.slots).sum();
+    let rebuilding = if cluster.is_repair_blocked_by_loss() { 0 } else { cluster.slots_rebuilding };
     let lines = [
-        line("Repair", &cluster.heal, [cluster.slots_rebuilding, slots]),
+        line("Repair", &cluster.heal, [rebuilding, slots]),
         line("Moving data", &cluster.rebalance, [cluster.slots_moving, slots]),
     ];
     html! {

@@ -13,7 +13,9 @@ pub(crate) fn banner(visit: &Visit, cluster: &Overview) -> Markup {
     let (tone, icon) = match verdict.state {
         VerdictState::Healthy => (Tone::Good, Icon::SHIELD),
         VerdictState::Degraded | VerdictState::Other(_) => (Tone::Fair, Icon::WARNING),
-        VerdictState::AtRisk | VerdictState::Unwritable | VerdictState::Unavailable => (Tone::Bad, Icon::WARNING),
+        VerdictState::AtRisk | VerdictState::Unwritable | VerdictState::Unavailable | VerdictState::Lost => {
+            (Tone::Bad, Icon::WARNING)
+        }
     };
     let (word, rest) = verdict.sentence.split_once(": ").unwrap_or((verdict.state.as_str(), &verdict.sentence));
     html! {
@@ -36,7 +38,9 @@ fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup 
     let link = |label: &str, to: &str| html! { a.button href=(to) { (label) } };
     let disk_in = |states: &[DiskState]| cluster.disks.iter().find(|disk| states.contains(&disk.state));
     let is_repairing = 0 < cluster.slots_rebuilding || cluster.heal.left.is_some_and(|left| 0 < left.shards);
-    if let Some(node) = cluster.nodes.iter().find(|node| node.state == NodeState::Down) {
+    if *state == VerdictState::Lost {
+        link("See the lost objects", "/console/work")
+    } else if let Some(node) = cluster.nodes.iter().find(|node| node.state == NodeState::Down) {
         link(&format!("Check node {}", node.id), &nodes::link(node.id))
     } else if cluster.heal.paused {
         work::button(visit, "heal/start", "Resume repair")

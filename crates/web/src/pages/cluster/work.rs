@@ -1,6 +1,6 @@
 //! What background work does: repair, moves, scrubs, and freeing space.
 
-use admin_api::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork};
+use admin_api::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
@@ -62,6 +62,7 @@ fn progress(title: &str, ShardWork { done, rate, left }: ShardWork, seconds_left
 fn repair(visit: &Visit, heal: &HealStatus) -> Markup {
     let state = match (heal.stopped, heal.complete) {
         (true, _) => Tone::Bad.badge("Stopped"),
+        _ if heal.unreadable.as_ref().is_some_and(|objects| objects.lost) => Tone::Bad.badge("Objects are lost"),
         (false, true) => Tone::Good.badge("Nothing is missing"),
         (false, false) => Tone::Fair.badge("Checking and repairing"),
     };
@@ -73,16 +74,27 @@ fn repair(visit: &Visit, heal: &HealStatus) -> Markup {
             (progress("Whole disks", heal.rebuild, heal.seconds_left))
             @if 0 < heal.slots_vacant { dt { "Without a disk" } dd { (count(heal.slots_vacant, "slot")) } }
         }
-        @if 0 < heal.unreadable_stripes {
-            p.notice.bad {
-                (count(heal.unreadable_stripes, "stripe")) " cannot be read, in these objects among others:"
-            }
-            ul { @for object in &heal.unreadable_objects { li { (short(object, 200)) } } }
-        }
+        @if let Some(objects) = &heal.unreadable { (unreadable(objects)) }
         .tools {
             (button(visit, "heal/start", if heal.stopped { "Resume repair" } else { "Check now" }))
             @if !heal.stopped { (button(visit, "heal/stop", "Stop repair")) }
         }
+    }
+}
+
+fn unreadable(Unreadable { lost, count: total, truncated, objects, absent_disks }: &Unreadable) -> Markup {
+    html! {
+        p.notice.bad {
+            @if *truncated { "At least " }
+            (count(*total, "object"))
+            @if *lost {
+                " cannot be read or repaired. Restore from a backup or a replica, or delete what is lost."
+            } @else {
+                " cannot be read without " (short(&absent_disks.join(", "), 1000)) "."
+            }
+        }
+        ul { @for object in objects { li { (short(object, 200)) } } }
+        p.hint { code { "stonecrop admin heal lost" } " lists all of them." }
     }
 }
 

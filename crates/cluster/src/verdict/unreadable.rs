@@ -1,0 +1,64 @@
+//! [`UnreadableObjects`]: objects that lack more shards than their parity, and whether they are lost.
+
+use std::collections::BTreeMap;
+
+use meta::Consensus;
+use placement::{DiskId, NodeId};
+use serde::Serialize;
+
+use super::words::{NAMED_MAX, count};
+use crate::cluster::Cluster;
+use crate::disks::Entry;
+use crate::error::Result;
+use crate::fleet::Fleet;
+use crate::topology::Topology;
+
+/// Objects that lack more shards than their parity.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct UnreadableObjects {
+    /// The number of objects.
+    pub count: usize,
+    /// There may be more than `count`.
+    pub is_truncated: bool,
+    /// The names of some of them.
+    pub names: Vec<String>,
+    /// Disks that were not searched for the missing shards.
+    pub absent_disks: Vec<String>,
+}
+
+impl UnreadableObjects {
+    /// Whether the loss is permanent: every disk was searched.
+    pub fn are_lost(&self) -> bool {
+        0 < self.count && self.absent_disks.is_empty()
+    }
+
+    /// The clauses of the verdict.
+    pub(super) fn phrase(&self) -> String {
+        let objects = format!("{}{}", if self.is_truncated { "at least " } else { "" }, count(self.count, "object"));
+        match self.absent_disks.len() {
+            0 => format!("{objects} cannot be read or repaired; restore from a backup or a replica"),
+            1..=NAMED_MAX => format!("{objects} cannot be read without {}", self.absent_disks.join(", ")),
+            disks => format!("{objects} cannot be read without {disks} absent disks"),
+        }
+    }
+}
+
+impl Cluster {
+    /// Returns a description of each disk that does not answer in `topology` and has not been removed or replaced. A
+    /// disk that was declared lost is among them: it can return with its shards.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub async fn absent_disks(&self, topology: &Topology) -> Result<BTreeMap<DiskId, String>> {
+        let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
+        let is_absent = |(_, id, entry): &(NodeId, DiskId, &Entry)| {
+            let answers = topology.members().get(id).is_some_and(|member| member.answers());
+            !answers && !entry.state.is_removed()
+        };
+        let describe = |(node, id, entry): (NodeId, DiskId, &Entry)| {
+            (id, format!("disk {} of node {}", entry.path.display(), node.0))
+        };
+        Ok(fleet.all_disks().filter(is_absent).map(describe).collect())
+    }
+}

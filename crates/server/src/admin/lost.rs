@@ -1,0 +1,58 @@
+//! Objects that lack more shards than their parity: `stonecrop admin heal lost`, and the advice that goes with them.
+
+use std::fmt::Write;
+use std::process::ExitCode;
+
+use admin_api::work::{HealStatus, LostVersion, LostVersions, Unreadable};
+
+use super::request::Request;
+use super::session::Session;
+use super::text::read;
+use crate::cli::AdminArguments;
+use crate::exit;
+use crate::terminal::{self, plain};
+
+/// Prints one line for each version. The advice goes to standard error.
+pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
+    let (mut request, mut count) = (Some(Request::of(&arguments.command)), 0);
+    while let Some(asked) = request.take() {
+        let LostVersions { versions, next } = read(&session.request(asked).await?)?;
+        for version in &versions {
+            if arguments.json { terminal::print_json_line(version)? } else { terminal::print(&line(version)) }
+        }
+        count += versions.len();
+        request = next.map(|next| Request::of(&arguments.command).with_query(&format!("after={next}")));
+    }
+    let status: HealStatus = read(&terminal::plain_answer(&session.request(Request::get("heal")).await?))?;
+    if let Some(unreadable) = &status.unreadable {
+        // Otherwise only snapshots or unfinished uploads have the data, and the summary names them.
+        eprint!("{}", if 0 < count { advice(unreadable) } else { summary(unreadable)? });
+    }
+    Ok(exit::answer(count == 0 && status.unreadable.is_none()))
+}
+
+fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {
+    let version = if *latest { String::new() } else { format!(" (version {version})") };
+    plain(&format!("{bucket}/{key}{version}")) + "\n"
+}
+
+/// The first objects, and what to do about them.
+pub(super) fn summary(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
+    let mut out = String::new();
+    for object in &unreadable.objects {
+        writeln!(out, "  {}: {object}", if unreadable.lost { "lost" } else { "cannot be read now" })?;
+    }
+    Ok(out + &advice(unreadable))
+}
+
+fn advice(unreadable: &Unreadable) -> String {
+    if unreadable.lost {
+        return "No disk has the shards to repair these objects. `stonecrop admin heal lost` lists all of them.\n\
+                Restore them from a backup (`stonecrop backup restore`) or a replica, or delete them.\n"
+            .to_owned();
+    }
+    format!(
+        "The missing shards may be on: {}.\nBring these disks back, or remove those that will not return.\n",
+        unreadable.absent_disks.join(", ")
+    )
+}

@@ -1,0 +1,158 @@
+//! Finds the versions that name unreadable writes.
+//!
+//! The index by write knows only one name of a write, and that name can be outdated: the key may have been overwritten
+//! while a snapshot keeps the write. A complete list, with copies and forks, needs a walk over all versions.
+
+use std::fmt;
+
+use meta::query::{self, Annotations, ListVersions, Manifests, VersionEntry};
+use meta::record::{Segment, VersionName, VersionRecord, WriteId};
+use meta::{BucketId, View};
+use serde::{Deserialize, Serialize};
+
+use crate::error::Result;
+use crate::maintenance::Maintenance;
+
+/// Versions and buckets that one page of the walk reads.
+const PAGE_SIZE: usize = 4096;
+
+/// The newest versions of a key that are searched for a write.
+const VERSIONS_MAX: usize = 100;
+
+/// A version whose data, or that of one of its annotations, cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LostVersion {
+    /// The name of its bucket.
+    pub bucket: String,
+    /// Its key.
+    pub key: String,
+    /// Its version id.
+    pub version: VersionName,
+    /// Whether it is the current version.
+    pub is_latest: bool,
+}
+
+impl fmt::Display for LostVersion {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}/{}", self.bucket, self.key)?;
+        if self.is_latest { Ok(()) } else { write!(formatter, " (version {})", self.version) }
+    }
+}
+
+/// A position in the walk over all versions. The default is its beginning.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VersionCursor {
+    /// The last bucket that the walk has entered.
+    bucket: String,
+    /// The last version that was read there; `None` after the end of the bucket.
+    marker: Option<(String, Option<VersionName>)>,
+}
+
+impl VersionCursor {
+    /// Returns the bytes that a client sends back to continue.
+    pub fn encode(&self) -> Vec<u8> {
+        postcard::to_stdvec(self).expect("plain values always encode")
+    }
+
+    /// Returns `None` for bytes that [`VersionCursor::encode`] does not produce.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        postcard::from_bytes(bytes).ok()
+    }
+}
+
+/// The versions that one page has found, and the position of the next page.
+type Page = (Vec<LostVersion>, Option<VersionCursor>);
+
+impl Maintenance {
+    /// Reads one page of the versions of all buckets, and returns those that lack more shards than their parity. A page
+    /// can be empty although another one follows. Snapshots are not searched.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn lost_versions(&self, after: VersionCursor) -> Result<Page> {
+        let read = move |view: &dyn View| {
+            if query::repair_queue(view, None, 1)?.first().is_none_or(|worst| 0 <= worst.spare_shards) {
+                return Ok((Vec::new(), None));
+            }
+            let mut manifests = Manifests::of(view);
+            walk_page(view, after, &mut |write_id| Ok(manifests.find(write_id)?.is_some_and(is_unreadable)))
+        };
+        self.shared.store.metadata().query(read).await
+    }
+}
+
+fn is_unreadable(manifest: &Segment) -> bool {
+    manifest.exceptions.keys().any(|stripe| manifest.spare_shards(*stripe) < 0)
+}
+
+/// Tells whether a write is one of those that are searched for.
+type IsWanted<'a> = &'a mut dyn FnMut(WriteId) -> meta::Result<bool>;
+
+/// Reads one page of versions after `cursor`, and returns those that name a wanted write.
+pub(super) fn walk_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
+    let (mut found, mut left) = (Vec::new(), PAGE_SIZE);
+    while 0 < left {
+        let unfinished = if cursor.marker.is_some() { query::bucket(view, &cursor.bucket)? } else { None };
+        let (bucket, (key_marker, version_marker)) = match unfinished.zip(cursor.marker) {
+            Some(unfinished) => unfinished,
+            None => match query::list_buckets(view, "", &cursor.bucket, 1)?.buckets.pop() {
+                Some(next) => (next, (String::new(), None)),
+                None => return Ok((found, None)),
+            },
+        };
+        let request = ListVersions { key_marker: &key_marker, version_marker, limit: left, ..ListVersions::default() };
+        let page = query::list_versions(view, bucket.id, &request)?;
+        left = left.saturating_sub(page.entries.len() + 1);
+        found.extend(select(view, &bucket, page.entries, is_wanted)?);
+        cursor = VersionCursor { bucket: bucket.record.name, marker: page.next };
+    }
+    Ok((found, Some(cursor)))
+}
+
+/// Describes what a write belongs to, without a walk.
+pub(super) fn describe_write(view: &dyn View, write_id: WriteId) -> meta::Result<String> {
+    let Some((id, key)) = query::object_of(view, write_id)? else {
+        return Ok("(a part of an unfinished upload)".to_owned());
+    };
+    let Some(record) = query::bucket_by_id(view, id)? else { return Ok(format!("{key} (from a deleted bucket)")) };
+    let bucket = query::Bucket { id, record };
+    let request = ListVersions { prefix: &key, limit: VERSIONS_MAX, ..ListVersions::default() };
+    let mut entries = query::list_versions(view, id, &request)?.entries;
+    entries.retain(|entry| entry.marker().0 == key);
+    Ok(match select(view, &bucket, entries, &mut |named| Ok(named == write_id))?.first() {
+        Some(version) => version.to_string(),
+        None => format!("{}/{key} (earlier data, in a snapshot, a fork or a copy)", bucket.record.name),
+    })
+}
+
+/// Returns those of the listed versions that name a wanted write.
+fn select(
+    view: &dyn View,
+    bucket: &query::Bucket,
+    entries: Vec<VersionEntry>,
+    is_wanted: IsWanted<'_>,
+) -> meta::Result<Vec<LostVersion>> {
+    let mut found = Vec::new();
+    for entry in entries {
+        let VersionEntry::Version { key, name, is_latest, .. } = entry else { continue };
+        for write_id in writes_of(view, bucket.id, &key, name)? {
+            if is_wanted(write_id)? {
+                found.push(LostVersion { bucket: bucket.record.name.clone(), key, version: name, is_latest });
+                break;
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the writes of a version and of its annotations.
+fn writes_of(view: &dyn View, bucket: BucketId, key: &str, version: VersionName) -> meta::Result<Vec<WriteId>> {
+    let Some(object) = query::version_without_body(view, bucket, key, version)?.and_then(VersionRecord::object) else {
+        return Ok(Vec::new());
+    };
+    let all = Annotations { key, version, prefix: "", after: None, limit: usize::MAX };
+    let annotations = if object.annotations == 0 { Vec::new() } else { query::list_annotations(view, bucket, &all)? };
+    let records = std::iter::once(&object).chain(annotations.iter().map(|(_, annotation)| annotation));
+    Ok(records.flat_map(|record| record.segments()).map(|segment| segment.write_id).collect())
+}

@@ -1,0 +1,126 @@
+"""The status says what is lost, what fails in the background, and how much is stored."""
+
+import json
+
+from botocore.exceptions import ClientError
+
+from stonecrop import admin, body, wait_until
+from test_admin_api import ask
+
+SIZE = 30_000
+
+
+def text(server, *words, code=0):
+    done = admin(server.admin_port, *map(str, words))
+    assert done.returncode == code, done
+    return done.stdout.decode()
+
+
+def info(server):
+    return json.loads(text(server, "info", "--json"))
+
+
+def state(server):
+    return info(server)["verdict"]["state"]
+
+
+def fill(server, count=24, size=SIZE):
+    s3 = server.client()
+    s3.create_bucket(Bucket="photos")
+    for number in range(count):
+        s3.put_object(Bucket="photos", Key=str(number), Body=body(size, number))
+    return s3
+
+
+def unreadable(s3):
+    """The keys that a client cannot read."""
+    keys = set()
+    for listed in s3.list_objects_v2(Bucket="photos")["Contents"]:
+        try:
+            s3.get_object(Bucket="photos", Key=listed["Key"])["Body"].read()
+        except ClientError:
+            keys.add(listed["Key"])
+    return keys
+
+
+def start_unready(server):
+    server.spawn()
+    wait_until(lambda: admin(server.admin_port, "info").returncode == 0)
+
+
+def lose_objects(server, disks):
+    """Empties disks of a store, and returns the keys that are lost once the status has counted all of them."""
+    server.stop()
+    for disk in disks:
+        server.blank_disk(disk)
+    start_unready(server)
+    keys = unreadable(server.client())
+    assert keys
+    wait_until(lambda: (info(server)["unreadable"] or {}).get("count") == len(keys), what="all lost objects to be counted")
+    return keys
+
+
+def test_lost_objects_are_called_lost_until_they_are_restored(make_server):
+    server = make_server(disks=3, flags=["--erasure", "1+0"]).start()
+    s3 = fill(server)
+    assert text(server, "heal", "lost") == ""
+    keys = lose_objects(server, [2])
+    names = {f"photos/{key}" for key in keys}
+    said = text(server, "info")
+    assert said.startswith(f"LOST: {len(keys)} object") and "backup" in said and "replica" in said, said
+    assert "being rebuilt" not in said.splitlines()[0] and "wait for repair" not in said and f"lost: {min(names)}" in said, said
+    assert set(text(server, "heal", "lost", code=1).splitlines()) == names
+    assert ask(server, "GET", "/admin/v2/heal/lost?after=zz")[0] == 400
+    wait_until(lambda: server.metrics()["stonecrop_verdict"] == 5)
+    waited = admin(server.admin_port, "heal", "start", "--wait")
+    assert waited.returncode == 1 and b"objects are lost" in waited.stderr, waited
+
+    server.stop()
+    checked = server.fsck()
+    assert checked.returncode == 1 and checked.stdout.splitlines()[-1].startswith("LOST: "), checked.stdout
+    assert "backup" in checked.stdout and "start the server" not in checked.stdout
+    assert set(json.loads(server.fsck("--json").stdout)["lost_objects"]) == names
+
+    # A noncurrent version keeps the lost data.
+    start_unready(server)
+    kept = min(keys)
+    for key in keys - {kept}:
+        s3.put_object(Bucket="photos", Key=key, Body=body(SIZE, int(key)))
+    s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
+    s3.put_object(Bucket="photos", Key=kept, Body=body(SIZE, int(kept)))
+    assert not unreadable(s3)
+    assert info(server)["unreadable"]["objects"] == [f"photos/{kept} (version null)"]
+    assert json.loads(text(server, "heal", "lost", "--json", code=1)) == {"bucket": "photos", "key": kept, "version": "null", "latest": False}
+    s3.delete_object(Bucket="photos", Key=kept, VersionId="null")
+    text(server, "heal", "start", "--wait")
+    assert state(server) == "at-risk" and server.health("ready") == 200 and text(server, "heal", "lost") == ""
+
+
+def test_objects_are_not_lost_while_an_absent_disk_may_have_their_shards(make_server):
+    server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
+    s3 = fill(server, count=4)
+    server.stop()
+    away = server.disks[0].rename(server.root / "away")
+    server.blank_disk(1)
+    start_unready(server)
+    assert len(unreadable(s3)) == 4
+    said = text(server, "info")
+    assert said.startswith("UNAVAILABLE") and "lost" not in said.lower().replace(str(server.root).lower(), ""), said
+    server.stop()
+    assert "LOST" not in server.fsck().stdout
+    away.rename(server.disks[0])
+    server.start()
+    assert not unreadable(s3)
+
+
+def test_the_console_names_lost_objects_and_shows_no_progress(make_server, open_tab):
+    server = make_server(disks=6).start()
+    fill(server, count=3)
+    lose_objects(server, [3, 4, 5])
+    wait_until(lambda: (info(server)["heal"]["left"] or {}).get("shards") == 0)
+    tab = open_tab(server).log_in()
+    tab.sees("3 objects cannot be read or repaired")
+    assert "of all slots are in place" not in tab.main.inner_text()
+    tab.follow("See the lost objects")
+    tab.sees("photos/2")
+    tab.sees("Restore from a backup or a replica")
