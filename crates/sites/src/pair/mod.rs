@@ -111,7 +111,7 @@ impl Progress {
         (here.sum.readable() == there.sum.readable()).then_some(BySide::new(here, there))
     }
 
-    fn failed(&self) -> impl Iterator<Item = &Undelivered> {
+    pub(crate) fn failed(&self) -> impl Iterator<Item = &Undelivered> {
         Side::BOTH.into_iter().flat_map(|side| &self.last[side]).flat_map(|ended| &ended.failed)
     }
 }
