@@ -11,6 +11,7 @@
 //! address is connected to, no redirection is followed, and secrets are stored sealed only.
 
 mod error;
+mod failures;
 #[cfg(test)]
 mod golden_tests;
 mod limit;
@@ -25,6 +26,7 @@ mod status;
 mod stored;
 
 pub use error::{Error, Result};
+pub use failures::FailingReplication;
 pub use link::Existing;
 pub use pair::Overwrites;
 pub use site::{RecordCheck, Sites};

@@ -1,0 +1,38 @@
+//! The replications whose last round has failed, as the metadata records them. No site is asked.
+
+use crate::error::Result;
+use crate::link::Link;
+use crate::pair::Pair;
+use crate::site::Sites;
+use crate::stored::Stored;
+
+/// A replication whose last round has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailingReplication {
+    /// The bucket here.
+    pub bucket: String,
+    /// The site.
+    pub site: String,
+    /// The error of the round, or the number of versions that have failed.
+    pub reason: String,
+}
+
+impl Sites {
+    /// Returns the links and pairs whose last round has failed.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`](crate::Error::Store).
+    pub async fn failures(&self) -> Result<Vec<FailingReplication>> {
+        let links = Stored::<Link>::list(&self.store, Link::PREFIX).await?.into_iter().map(|link| link.value);
+        let links = links.filter(|link| link.configuration.is_some());
+        let links = links.map(|link| (link.failures.count, link.error, link.bucket, link.site));
+        let pairs = Stored::<Pair>::list(&self.store, Pair::PREFIX).await?.into_iter().map(|pair| pair.value);
+        let pairs = pairs.map(|pair| (pair.progress.failed().count() as u64, pair.error, pair.bucket, pair.site));
+        let failures = links.chain(pairs).filter_map(|(failed, error, bucket, site)| {
+            let reason = error.or_else(|| (0 < failed).then(|| format!("versions that have failed: {failed}")))?;
+            Some(FailingReplication { bucket, site, reason })
+        });
+        Ok(failures.collect())
+    }
+}
