@@ -63,6 +63,8 @@ pub struct StoreConfig {
     pub repair_rate: u64,
     /// The schedule of snapshots for buckets that have none of their own, forks excepted.
     pub snapshots: Option<Schedule>,
+    /// The age at which a backup is overdue, if the operator has set one.
+    pub backup_age_max: Option<Duration>,
     /// Records that the walk over all names reads in one step.
     pub walk_step_size: usize,
     /// How long it rests after each step, at least.
@@ -86,6 +88,7 @@ impl Default for StoreConfig {
             lifecycle_day: DAY,
             repair_rate: 200 << 20,
             snapshots: None,
+            backup_age_max: None,
             walk_step_size: 4096,
             walk_rest_min: Duration::ZERO,
         }

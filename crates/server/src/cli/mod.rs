@@ -31,6 +31,7 @@ pub(crate) use key::{KeyAction, KeyArguments};
 pub(crate) use login::LoginArguments;
 pub(crate) use server::ServerArguments;
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
+pub(crate) use shell::read_span;
 pub(crate) use shell::{
     AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, MirrorArguments,
     Openness, PastCommand, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,

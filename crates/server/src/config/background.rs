@@ -8,6 +8,7 @@ use store::StoreConfig;
 use store::past::Schedule;
 
 use super::{Error, whole_number};
+use crate::cli::read_span;
 
 const DAY_SECONDS: u32 = 86_400;
 
@@ -23,6 +24,10 @@ pub(super) struct BackgroundSettings {
     #[arg(long, value_name = "RULES", env = "STONECROP_SNAPSHOTS")]
     snapshots: Option<String>,
 
+    /// Age at which the status calls a backup overdue, such as 26h, or off [default: 8d].
+    #[arg(long, value_name = "TIME", env = "STONECROP_BACKUP_MAX_AGE")]
+    backup_max_age: Option<String>,
+
     /// Seconds that rules of lifecycles take for a day, to try them out [default: 86400].
     #[arg(long, value_name = "SECONDS", env = "STONECROP_LIFECYCLE_DAY", value_parser = whole_number)]
     lifecycle_day: Option<u32>,
@@ -36,6 +41,7 @@ impl BackgroundSettings {
     pub(super) fn check(self, store: &mut StoreConfig, s3: &mut s3::Config) -> Result<(), Error> {
         store.scrub_period = check_scrub_days(self.scrub_days.unwrap_or(14))?;
         store.snapshots = check_schedule(self.snapshots.as_deref().unwrap_or_default())?;
+        store.backup_age_max = self.backup_max_age.as_deref().map(check_backup_age).transpose()?;
         let takes = "--lifecycle-day takes 1 to 86400 seconds";
         store.lifecycle_day = check_part_of_day(takes, self.lifecycle_day.unwrap_or(DAY_SECONDS))?;
         s3.lifecycle_day = store.lifecycle_day;
@@ -51,6 +57,16 @@ fn check_schedule(rules: &str) -> Result<Option<Schedule>, Error> {
         "" | "off" => Ok(None),
         _ => Schedule::parse(&rules.replace(',', " ")).map(Some).map_err(|_| Error::value(TAKES, rules)),
     }
+}
+
+fn check_backup_age(text: &str) -> Result<Duration, Error> {
+    const TAKES: &str = "--backup-max-age takes off, or a time from 1s to 35d such as 26h";
+    // The snapshot that is the evidence of a backup expires after 35 days.
+    let is_valid = |age: &Duration| (1..=35 * u64::from(DAY_SECONDS)).contains(&age.as_secs());
+    if text == "off" {
+        return Ok(Duration::MAX);
+    }
+    read_span(text).ok().filter(is_valid).ok_or_else(|| Error::value(TAKES, text))
 }
 
 fn check_scrub_days(days: u32) -> Result<Duration, Error> {

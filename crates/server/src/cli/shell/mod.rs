@@ -22,6 +22,7 @@ pub(crate) use objects::{
 };
 pub(crate) use past::{PastCommand, SnapshotCommand};
 pub(crate) use sites::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand};
+pub(crate) use span::read_span;
 
 /// What is done with buckets, objects and files. `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY` and paths name them.
 #[derive(Debug, Subcommand)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Reads whole numbers with `d`, `h`, `m` and `s`.
-pub(super) fn read_span(text: &str) -> Result<Duration, String> {
+pub(crate) fn read_span(text: &str) -> Result<Duration, String> {
     let wrong = || "a time is a number with d, h, m or s, such as 7d, 12h or 1h30m".to_owned();
     let (mut seconds, mut rest) = (0_u64, text);
     while !rest.is_empty() {
