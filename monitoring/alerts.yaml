@@ -28,7 +28,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: Something has been missing for half an hour
+          summary: Something has been missing or failing for half an hour
           description: "`stonecrop admin info` names it."
       - alert: StonecropNodeDown
         expr: max by (job) (stonecrop_nodes_out_of_service) > 0

@@ -1,11 +1,15 @@
 """The status says what is lost, what fails in the background, and how much is stored."""
 
+import http.server
 import json
+import threading
 
+import pytest
 from botocore.exceptions import ClientError
 
 from stonecrop import admin, body, wait_until
 from test_admin_api import ask
+from two_sites import add_site, commands
 
 SIZE = 30_000
 
@@ -124,3 +128,70 @@ def test_the_console_names_lost_objects_and_shows_no_progress(make_server, open_
     tab.follow("See the lost objects")
     tab.sees("photos/2")
     tab.sees("Restore from a backup or a replica")
+
+
+def warnings(server):
+    return info(server)["verdict"]["warnings"]
+
+
+def wait_for_warning(server, *words):
+    (warning,) = wait_until(lambda: warnings(server), what="a warning")
+    assert all(word in warning for word in words), warning
+    assert all(word in text(server, "info").splitlines()[0] for word in words)
+    assert [server.health(kind) for kind in ("live", "ready", "cluster")] == [200] * 3
+
+
+@pytest.mark.parametrize("flags", [[], ["--two-way"]])
+def test_failing_replication_is_a_warning(make_server, tmp_path, flags):
+    server, site = make_server().start(), make_server().start()
+    s3, run = fill(server, count=1), commands(tmp_path / "user", server.endpoint)
+    s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
+    add_site(run, "tokyo", site.endpoint)
+    run("replicate", "photos", "tokyo", *flags)
+    run("replicate", "status", "photos", "--wait", "2m")
+    assert warnings(server) == []
+    site.stop()
+    wait_for_warning(server, "photos", "tokyo")
+    site.start()
+    wait_until(lambda: not warnings(server), what="the end of the warning")
+
+
+class Webhook(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(self.server.status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+def test_a_failing_notification_target_is_a_warning(make_server):
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as hook:
+        hook.status = 200
+        threading.Thread(target=hook.serve_forever, args=[0.05], daemon=True).start()
+        server = make_server(flags=["--notify", f"hook=http://127.0.0.1:{hook.server_port}"]).start()
+        s3 = fill(server, count=0)
+        rule = {"QueueArn": "arn:stonecrop:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*"]}
+        s3.put_bucket_notification_configuration(Bucket="photos", NotificationConfiguration={"QueueConfigurations": [rule]})
+        assert warnings(server) == []
+        hook.status = 500
+        s3.put_object(Bucket="photos", Key="new", Body=b"")
+        wait_for_warning(server, "hook:webhook")
+        hook.status = 200
+        wait_until(lambda: not warnings(server), what="the end of the warning")
+        hook.shutdown()
+
+
+def test_an_overdue_backup_is_a_warning(make_server, tmp_path):
+    server = make_server(flags=["--backup-max-age", "1s"]).start()
+    fill(server, count=1)
+    wait_for_warning(server, "no bucket has one")
+    run = commands(tmp_path / "user", server.endpoint)
+    run.environment["STONECROP_BACKUP_KEY_FILE"] = "vault.key"
+    run("backup", "init", "vault")
+    run("backup", "run", "vault", "photos")
+    wait_for_warning(server, "the backup of photos is overdue")
+    for server.flags in ([], ["--backup-max-age", "1h"], ["--backup-max-age", "off"]):
+        assert warnings(server.restart()) == [], server.flags

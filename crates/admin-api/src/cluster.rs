@@ -65,6 +65,9 @@ pub struct Verdict {
     pub sentence: String,
     /// What is missing, as phrases.
     pub missing: Vec<String>,
+    /// Replication and notification targets that fail, and backups that are overdue, as phrases.
+    #[serde(default)]
+    pub warnings: Vec<String>,
     /// What may be lost while all objects can be read. Nothing when some cannot be.
     pub reads: Option<Losses>,
     /// What may be lost while new objects are taken, at least. Nothing when those over 16 KiB are not.
@@ -76,7 +79,7 @@ words! {
     VerdictState {
         /// Everything is there.
         Healthy = "healthy",
-        /// Something is missing, and more may be lost.
+        /// Something is missing or fails, and more may be lost.
         Degraded = "degraded",
         /// Everything is served, and the next disk that fails takes objects along.
         AtRisk = "at-risk",

@@ -49,6 +49,7 @@ fn verdict(verdict: cluster::Verdict) -> Verdict {
         reads: verdict.tolerance.reads.filter(|_| verdict.grade < Grade::Unavailable).map(losses),
         writes: verdict.tolerance.writes.map(losses),
         missing: verdict.missing,
+        warnings: verdict.warnings,
     }
 }
 

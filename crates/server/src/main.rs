@@ -41,6 +41,7 @@ mod static_glibc;
 mod supervisor;
 mod terminal;
 mod trace;
+mod warnings;
 
 use std::process::ExitCode;
 

@@ -43,6 +43,7 @@ use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
 use crate::supervisor;
 use crate::trace;
+use crate::warnings::Warnings;
 
 /// How long the token that the first start prints admits nodes.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -153,7 +154,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
     warn_of_public_buckets(&config.plan, &frontend).await;
     let services = (directory.clone(), old_stores, notifier, keyring::rotator(keyring, directory.clone(), origin));
-    let state = admin_state(&stack, services, &frontend, address, &metrics, certificates.as_ref());
+    let state = admin_state(&stack, services, &frontend, (address, &config), &metrics, certificates.as_ref());
     let commands = operator_routes(&frontend, state.clone());
     let console = console.filter(|_| !config.minio.disable_console);
     let commands = match console {
@@ -245,13 +246,15 @@ fn admin_state(
         RootRotator,
     ),
     frontend: &Arc<Frontend>,
-    s3_address: SocketAddr,
+    (s3_address, config): (SocketAddr, &Config),
     metrics: &Metrics,
     certificates: Option<&KeptCertificates>,
 ) -> AdminState {
     let (cluster, store) = (stack.cluster.clone(), stack.store.clone());
     let trace = trace::reader(cluster.node().0, frontend.trace());
-    let frontend = frontend.clone();
+    let (frontend, maintenance) = (frontend.clone(), stack.maintenance.clone());
+    let backup_age_max = config.store.backup_age_max;
+    let warnings = Warnings { frontend: frontend.clone(), notifier: notifier.clone(), maintenance, backup_age_max };
     let is_public = Arc::new(move |bucket: String| {
         let frontend = frontend.clone();
         async move { frontend.is_public(&bucket).await }.boxed()
@@ -270,6 +273,7 @@ fn admin_state(
         certificates,
         is_public,
         rotate_root,
+        warnings: Arc::new(move || warnings.clone().find().boxed()),
         s3_address,
     }
 }

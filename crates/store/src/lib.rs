@@ -88,9 +88,9 @@ pub use etag_hasher::{EtagHasher, EtagStream};
 pub use get::{ByteRange, GetRequest, ObjectReader, Selection};
 pub use keys::{ObjectEncryption, ObjectKeys};
 pub use maintenance::{
-    Background, Census, CensusReport, FsckReport, HealReport, LostVersion, Maintenance, NodeWork, Problem, Queues,
-    RebalanceReport, RepairProgress, ScrubProgress, ScrubReport, ShardWork, Status, Tally, VersionCursor, Waiting,
-    WorkReport,
+    Background, BackupAges, Census, CensusReport, FsckReport, HealReport, LostVersion, Maintenance, NodeWork, Problem,
+    Queues, RebalanceReport, RepairProgress, ScrubProgress, ScrubReport, ShardWork, Status, Tally, VersionCursor,
+    Waiting, WorkReport,
 };
 pub use object::{Attributes, Object, PartSummary};
 pub use put::{PutRequest, PutResult};

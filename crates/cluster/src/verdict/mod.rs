@@ -12,14 +12,14 @@ use placement::{FaultTolerance, Losses};
 pub(crate) use evidence::Evidence;
 pub use evidence::too_few;
 pub use unreadable::UnreadableObjects;
-use words::{BEING_REBUILT, outlook};
+use words::{BEING_REBUILT, first_of, outlook};
 
 /// How the cluster stands, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grade {
     /// Everything is there.
     Healthy,
-    /// Something is missing, and more may be lost.
+    /// Something is missing or fails, and more may be lost.
     Degraded,
     /// Everything is served, and the next disk that fails takes objects along.
     AtRisk,
@@ -66,6 +66,8 @@ pub struct Verdict {
     pub tolerance: FaultTolerance,
     /// What is missing, as phrases.
     pub missing: Vec<String>,
+    /// Background work that fails while objects are served, as phrases.
+    pub warnings: Vec<String>,
     /// What cannot be served, as a phrase that says nothing of nodes and disks but their number.
     pub shortfall: Option<String>,
     /// There never were enough disks for large objects.
@@ -87,6 +89,7 @@ impl Verdict {
             grade: grade(evidence, tolerance, missing.is_empty()),
             outlook: outlook(tolerance, !missing.is_empty(), evidence.node_count(), evidence.rack_count()),
             missing,
+            warnings: Vec::new(),
             shortfall: evidence.shortfall(),
             is_incomplete: evidence.is_incomplete(),
             unreadable: String::new(),
@@ -123,6 +126,16 @@ impl Verdict {
         self
     }
 
+    /// The same when replication, notifications or backups fail. Readiness does not change.
+    #[must_use]
+    pub fn with_warnings(mut self, warnings: Vec<String>) -> Self {
+        if !warnings.is_empty() {
+            self.grade = self.grade.max(Grade::Degraded);
+        }
+        self.warnings = warnings;
+        self
+    }
+
     /// Whether clients can be sent here: objects can be read, and there were disks enough to write them at some time.
     pub fn is_ready(&self) -> bool {
         self.tolerance.reads.is_some() && !self.is_incomplete
@@ -131,8 +144,9 @@ impl Verdict {
     /// The sentence for people, such as `DEGRADED: node 3 is down since 12 s; one more disk may fail, no node`.
     pub fn sentence(&self) -> String {
         let shortfall = self.shortfall.clone().unwrap_or_default();
+        let (missing, warnings) = (self.missing.join(", "), first_of(&self.warnings));
         let parts =
-            [self.unreadable.clone(), self.missing.join(", "), shortfall, self.outlook.clone(), self.notes.join(", ")];
+            [self.unreadable.clone(), missing, shortfall, warnings, self.outlook.clone(), self.notes.join(", ")];
         let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
         format!("{}: {}", self.grade.title(), parts.join("; "))
     }

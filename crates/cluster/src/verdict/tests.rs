@@ -138,3 +138,12 @@ fn a_node_that_is_needed_is_missed_before_it_stops() {
     assert_eq!(evidence(&[]).without_disks(disks(4)).shortfall(), None);
     assert!(evidence(&[]).without_disks(disks(6)).shortfall().is_some());
 }
+
+#[test]
+fn warnings_end_health_but_not_readiness() {
+    let verdict = Verdict::of(&Scene::new((8, 4), 16, 4).evidence());
+    assert_eq!(verdict.clone().with_warnings(Vec::new()), verdict);
+    let warned = verdict.with_warnings(vec!["a site fails".to_owned(), "a target fails".to_owned()]);
+    assert_eq!(warned.sentence(), "DEGRADED: a site fails, and 1 more warning; any 4 disks or any node may fail");
+    assert!(warned.is_ready());
+}

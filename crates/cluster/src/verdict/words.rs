@@ -15,6 +15,15 @@ pub(super) fn count(number: usize, what: &str) -> String {
     if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }
 }
 
+/// The first warning, and the number of the others.
+pub(super) fn first_of(warnings: &[String]) -> String {
+    match warnings {
+        [] => String::new(),
+        [only] => only.clone(),
+        [first, others @ ..] => format!("{first}, and {}", count(others.len(), "more warning")),
+    }
+}
+
 /// `since 12 s`.
 pub(super) fn since(span: Duration) -> String {
     let seconds = span.as_secs();

@@ -15,12 +15,17 @@ const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 /// Nodes, disks, health and moves under way.
 #[utoipa::path(get, path = "/admin/v2/cluster", tag = "cluster", responses((status = 200, body = Overview)))]
 pub(crate) async fn overview(State(state): State<AdminState>) -> Answer<Overview> {
-    let overview = state.cluster.overview().await?;
-    let heal = async {
-        // Without a majority the question would only take its time.
-        if state.cluster.health().deciding { state.maintenance.heal_report().await.ok() } else { None }
+    let mut overview = state.cluster.overview().await?;
+    let metadata = async {
+        // Without a majority the questions would only take their time.
+        if !state.cluster.health().deciding {
+            return (None, Vec::new());
+        }
+        let (heal, warnings) = tokio::join!(state.maintenance.heal_report(), (state.warnings)());
+        (heal.ok(), warnings)
     };
-    let (heal, rebalance) = tokio::join!(heal, state.maintenance.rebalance_report());
+    let ((heal, warnings), rebalance) = tokio::join!(metadata, state.maintenance.rebalance_report());
+    overview.verdict = overview.verdict.with_warnings(warnings);
     Ok(Json(report::overview(overview, heal.as_ref(), &rebalance)))
 }
 

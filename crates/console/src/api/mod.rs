@@ -27,6 +27,7 @@ use admin_api::refusal::Code;
 use axum::middleware::{map_response, map_response_with_state};
 use axum::routing::any;
 use axum::{Json, Router};
+use futures_util::future::BoxFuture;
 use http::StatusCode;
 use identity::Directory;
 use store::{Maintenance, Store};
@@ -63,6 +64,8 @@ pub struct AdminState {
     pub is_public: buckets::PublicReader,
     /// Rotates the root secret.
     pub rotate_root: root::RootRotator,
+    /// Tells which replication, notification targets and backups fail.
+    pub warnings: Arc<dyn Fn() -> BoxFuture<'static, Vec<String>> + Send + Sync>,
     /// Where this node serves S3.
     pub s3_address: SocketAddr,
 }

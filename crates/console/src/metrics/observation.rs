@@ -51,6 +51,7 @@ pub(super) struct Holdings {
     pub(super) overview: Overview,
     pub(super) buckets: Vec<(Bucket, Usage)>,
     unreadable: UnreadableObjects,
+    warnings: Vec<String>,
     /// When that was so, on the monotonic clock.
     pub(super) at: Duration,
 }
@@ -98,7 +99,7 @@ impl Observer {
         let now = self.env.clock.now().0 as f64 / 1000.0;
         let mut verdict = maintenance.verdict();
         if let Some(holdings) = &holdings {
-            verdict = verdict.with_unreadable(&holdings.unreadable);
+            verdict = verdict.with_unreadable(&holdings.unreadable).with_warnings(holdings.warnings.clone());
         }
         Observation {
             node: cluster.node().0,
@@ -150,7 +151,8 @@ impl Observer {
     async fn count(&self, at: Duration) -> Option<Holdings> {
         let (overview, buckets) = tokio::join!(self.state.cluster.overview(), buckets::with_usage(&self.state.store));
         let unreadable = self.state.maintenance.unreadable_objects().await.ok()?;
-        Some(Holdings { overview: overview.ok()?, buckets: buckets.ok()?, unreadable, at })
+        let warnings = (self.state.warnings)().await;
+        Some(Holdings { overview: overview.ok()?, buckets: buckets.ok()?, unreadable, warnings, at })
     }
 
     async fn disks(&self) -> Vec<DiskSpace> {

@@ -38,6 +38,7 @@ use crate::cli::{
     AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, RebalanceAction, ScrubAction, Watch,
 };
 use crate::{exit, terminal};
+pub(crate) use quantity::span;
 use session::Session;
 
 /// Moves to the upper left corner; clears what is right of the cursor and below it.

@@ -22,6 +22,10 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     if let Some(unreadable) = &seen.unreadable {
         out.push_str(&lost::summary(unreadable)?);
     }
+    // The sentence has the first one.
+    for warning in seen.verdict.iter().flat_map(|verdict| verdict.warnings.iter().skip(1)) {
+        writeln!(out, "{}: {warning}", Tone::Fair.paint("warning"))?;
+    }
     let leader = seen.leader.map_or("nobody leads".to_owned(), |node| format!("node {node} leads"));
     writeln!(out, "cluster {}, {}; {leader}", seen.cluster, seen.profile)?;
     if let Some(Capacity { used, available }) = seen.capacity {

@@ -13,7 +13,8 @@
 //! * [`fsck`] checks everything against everything, for a store that serves nobody.
 //! * [`loss`] decides whether objects that cannot be read are lost, and [`lost_versions`] lists them.
 //! * [`work_progress`] notes how far all this is, measured in [`shard_work`]; [`status`] tells it to this process,
-//!   [`work_report`] to other nodes, and [`cluster_status`] sums up what all nodes say.
+//!   [`work_report`] to other nodes, and [`cluster_status`] sums up what all nodes say. [`backups`] finds the last
+//!   backup of each bucket.
 //!
 //! Every node works on what belongs on its own disks; only the leader does what is done once for all.
 
@@ -36,6 +37,7 @@ mod fsck;
 mod loss;
 mod lost_versions;
 
+mod backups;
 mod cluster_status;
 mod shard_work;
 mod status;
@@ -62,6 +64,7 @@ use scrub::Scrubber;
 use work_progress::WorkProgress;
 
 pub use background::Background;
+pub use backups::BackupAges;
 pub use census::Census;
 pub use cluster_status::{HealReport, NodeWork, RebalanceReport, Waiting};
 pub use fsck::{FsckReport, Problem};

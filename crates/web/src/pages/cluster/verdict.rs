@@ -21,7 +21,12 @@ pub(crate) fn banner(visit: &Visit, cluster: &Overview) -> Markup {
     html! {
         section.verdict.(tone.class()) {
             (icon)
-            div { h2 { (word.to_lowercase()) } @for clause in rest.split("; ") { p { (short(clause, 1000)) } } }
+            div {
+                h2 { (word.to_lowercase()) }
+                @for clause in rest.split("; ") { p { (short(clause, 1000)) } }
+                // The sentence has the first one.
+                @for warning in verdict.warnings.iter().skip(1) { p { (short(warning, 1000)) } }
+            }
             (next_step(visit, cluster, &verdict.state))
         }
     }
@@ -37,6 +42,9 @@ pub(crate) fn is_available(cluster: &Overview) -> bool {
 fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup {
     let link = |label: &str, to: &str| html! { a.button href=(to) { (label) } };
     let disk_in = |states: &[DiskState]| cluster.disks.iter().find(|disk| states.contains(&disk.state));
+    // Another disk does not help against a warning.
+    let has_only_warnings =
+        *state == VerdictState::Degraded && cluster.verdict.as_ref().is_some_and(|verdict| verdict.missing.is_empty());
     let is_repairing = 0 < cluster.slots_rebuilding || cluster.heal.left.is_some_and(|left| 0 < left.shards);
     if *state == VerdictState::Lost {
         link("See the lost objects", "/console/work")
@@ -57,7 +65,7 @@ fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup 
     } else if cluster.profile.ends_with("+0") {
         // Further disks would add no parity.
         link("See the disks", "/console/nodes")
-    } else if *state != VerdictState::Healthy || cluster.disks.iter().any(|disk| disk.full) {
+    } else if (*state != VerdictState::Healthy && !has_only_warnings) || cluster.disks.iter().any(|disk| disk.full) {
         link("Add a disk", &nodes::link(cluster.answered_by))
     } else {
         link("Browse buckets", "/console/buckets")

@@ -1,0 +1,91 @@
+//! Finds the failures of replication, notifications and backups for the status of the cluster.
+//!
+//! All of them are read from the metadata, so every node reports the same, and no other server is asked.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use s3::Frontend;
+use store::Maintenance;
+
+/// The age at which a backup is overdue without `--backup-max-age`. Weekly backups stay below it.
+const BACKUP_AGE_DEFAULT: Duration = Duration::from_secs(8 * 24 * 3600);
+
+/// Most warnings of one kind, and most characters of the reason in one.
+const WARNINGS_MAX: usize = 20;
+const REASON_LENGTH_MAX: usize = 200;
+
+/// The sources of warnings.
+#[derive(Clone)]
+pub(crate) struct Warnings {
+    pub(crate) frontend: Arc<Frontend>,
+    pub(crate) notifier: Arc<notify::Notifier>,
+    pub(crate) maintenance: Maintenance,
+    /// The value of `--backup-max-age`.
+    pub(crate) backup_age_max: Option<Duration>,
+}
+
+impl Warnings {
+    /// Returns one phrase for each failure. A source that cannot be read is a warning too.
+    pub(crate) async fn find(self) -> Vec<String> {
+        let (replication, targets, backups) = tokio::join!(self.replication(), self.targets(), self.backups());
+        let mut all = Vec::new();
+        for (kind, found) in [("replication", replication), ("notifications", targets), ("backups", backups)] {
+            let mut found = found.unwrap_or_else(|error| vec![format!("the state of {kind} is unknown ({error})")]);
+            let omitted = found.len().saturating_sub(WARNINGS_MAX);
+            found.truncate(WARNINGS_MAX);
+            found.extend((0 < omitted).then(|| format!("{omitted} further warnings about {kind} are not shown")));
+            all.extend(found);
+        }
+        all
+    }
+
+    async fn replication(&self) -> anyhow::Result<Vec<String>> {
+        let failures = self.frontend.sites.failures().await?.into_iter().map(|failure| {
+            let reason = shortened(&failure.reason);
+            format!("replication of {} to the site {} fails ({reason})", failure.bucket, failure.site)
+        });
+        Ok(failures.collect())
+    }
+
+    async fn targets(&self) -> anyhow::Result<Vec<String>> {
+        let failures = self.notifier.status().await?.into_iter().filter_map(|(name, status)| {
+            let (reason, waiting) = (shortened(&status.backlog.error?), status.backlog.count);
+            (0 < waiting).then(|| format!("the notification target {name} fails ({reason})"))
+        });
+        Ok(failures.collect())
+    }
+
+    async fn backups(&self) -> anyhow::Result<Vec<String>> {
+        let limit = self.backup_age_max.unwrap_or(BACKUP_AGE_DEFAULT);
+        let ages = self.maintenance.backup_ages().await?;
+        let (mut overdue, mut has_backup) = (Vec::new(), false);
+        for (bucket, holders) in ages.buckets {
+            let mut newest: Option<Duration> = None;
+            let has_several = 1 < holders.len();
+            for (holder, age) in holders {
+                // A site can be told to keep its snapshots as long as a backup does. The usual case skips the check.
+                let is_site = (has_several || limit < age) && self.frontend.sites.is_holder(&bucket, holder).await?;
+                if !is_site && newest.is_none_or(|newest| age < newest) {
+                    newest = Some(age);
+                }
+            }
+            has_backup |= newest.is_some();
+            if let Some(age) = newest.filter(|age| limit < *age) {
+                overdue.push(format!("the backup of {} is overdue (the last is {} old)", bucket.name, span(age)));
+            }
+        }
+        if self.backup_age_max.is_some() && !has_backup && limit < ages.oldest_bucket {
+            overdue.push("a backup is overdue (no bucket has one)".to_owned());
+        }
+        Ok(overdue)
+    }
+}
+
+fn span(age: Duration) -> String {
+    crate::admin::span(age.as_secs())
+}
+
+fn shortened(reason: &str) -> String {
+    reason.chars().take(REASON_LENGTH_MAX).collect()
+}
