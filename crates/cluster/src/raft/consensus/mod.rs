@@ -292,6 +292,9 @@ impl RaftConsensus {
 
     /// Whether commands can be decided: the consensus runs, and somebody leads whom a majority follows.
     pub(crate) fn is_deciding(&self) -> bool {
+        if self.has_panicked() {
+            return false;
+        }
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
         let is_sound = !self.condemned.load(Ordering::Acquire) && metrics.running_state.is_ok();

@@ -261,6 +261,21 @@ async fn a_node_whose_disks_take_no_metadata_says_that_it_has_failed() {
 }
 
 #[tokio::test]
+async fn a_node_whose_raft_task_has_panicked_does_not_decide_and_says_that_it_has_failed() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    follower.consensus.raft.external_request(|_| panic!("planted by the test"));
+    while follower.consensus.metrics().has_changed().is_ok() {
+        tokio::task::yield_now().await;
+    }
+    assert!(!follower.consensus.is_deciding());
+    let reason = follower.consensus.failed().now_or_never();
+    assert!(reason.as_ref().is_some_and(|reason| reason.contains("panicked")), "{reason:?}");
+    leader.kill().await;
+    follower.listening.stop().await;
+}
+
+#[tokio::test]
 async fn a_start_waits_for_a_majority_that_is_lost_meanwhile() {
     let Two { leader, follower, loses_entries, .. } = Two::start().await;
     leader.set(0, 1).await;
