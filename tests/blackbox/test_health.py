@@ -195,3 +195,32 @@ def test_an_overdue_backup_is_a_warning(make_server, tmp_path):
     wait_for_warning(server, "the backup of photos is overdue")
     for server.flags in ([], ["--backup-max-age", "1h"], ["--backup-max-age", "off"]):
         assert warnings(server.restart()) == [], server.flags
+
+
+def used(server):
+    return info(server)["capacity"]["used"]
+
+
+def test_the_used_size_does_not_depend_on_where_shards_are(make_server):
+    server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
+    s3 = fill(server)
+    s3.put_object(Bucket="photos", Key="inline", Body=body(100))
+    stored = 24 * SIZE + 100
+    text(server, "disk", "add", 1, server.root / "added", "--wait")
+    assert used(server) == stored
+    server.lose_disk(0)
+    wait_until(lambda: "absent" in text(server, "info"))
+    assert used(server) == stored
+
+
+def test_the_used_size_counts_what_snapshots_and_forks_share_once(make_server, tmp_path):
+    server = make_server().start()
+    s3, run = fill(server, count=4), commands(tmp_path / "user", server.endpoint)
+    run("snapshot", "create", "photos", "monday")
+    run("fork", "photos", "trial")
+    assert used(server) == 4 * SIZE
+    s3.put_object(Bucket="trial", Key="0", Body=body(SIZE, 10))
+    assert used(server) == 5 * SIZE
+    s3.put_object(Bucket="photos", Key="1", Body=body(SIZE, 11))
+    run("restore", "photos", "monday", "--yes")
+    assert used(server) == 6 * SIZE, "the undo snapshot keeps the overwrite"

@@ -103,10 +103,11 @@ pub struct Losses {
     pub racks: u64,
 }
 
-/// How much the cluster holds, as far as its nodes answer. A file system that several directories are on counts once.
+/// How much the cluster holds, and how much fits on the disks that answer. A file system that several directories
+/// are on counts once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Capacity {
-    /// What is stored, in bytes.
+    /// What is stored, in bytes: all versions, uploaded parts, and what only snapshots keep.
     pub used: u64,
     /// What still fits, in bytes.
     pub available: u64,

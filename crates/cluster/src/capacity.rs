@@ -27,7 +27,7 @@ pub(crate) struct DiskCapacity {
     pub(crate) file_system: u64,
 }
 
-/// Bytes of objects that a cluster holds, and that still fit: without parity, and as far as its nodes answer.
+/// Bytes of objects that a cluster holds, and that still fit on the disks that answer, without parity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Capacity {
     /// What is stored.
@@ -106,6 +106,14 @@ impl Handler for CapacityHandler {
 impl Cluster {
     /// How much the cluster holds, and how much more it takes.
     pub async fn capacity(&self) -> Capacity {
+        let shards = self.shard_capacity().await;
+        let stored = self.stored_bytes.count(&self.env, self.consensus.engine().view()).await;
+        let used = if stored.is_complete { stored.bytes } else { stored.bytes.max(shards.used) };
+        Capacity { used, ..shards }
+    }
+
+    /// As [`Cluster::capacity`], but `used` is what the shards on the disks that answer take, garbage included.
+    pub async fn shard_capacity(&self) -> Capacity {
         let capacities = self.capacities().await;
         let topology = self.topology();
         let open = topology.members().iter().filter(|(_, member)| member.state().is_open());

@@ -27,6 +27,7 @@ use crate::read_watermark::ReadWatermarks;
 use crate::sightings::Sightings;
 use crate::speed::SpeedMeter;
 use crate::start;
+use crate::stored_bytes::StoredBytesCounter;
 use crate::tables::TableKeeper;
 use crate::timekeeping::MovedClock;
 use crate::topology::{Publisher, Topology};
@@ -59,6 +60,7 @@ pub struct Cluster {
     pub(crate) speed_meter: Arc<SpeedMeter>,
     pub(crate) paused: watch::Sender<PausedWork>,
     pub(crate) sightings: Sightings,
+    pub(crate) stored_bytes: StoredBytesCounter,
     pub(crate) leaving: watch::Sender<bool>,
     pub(crate) env: Env,
     pub(crate) mirror_count: usize,

@@ -51,6 +51,7 @@ mod sightings;
 mod small_file;
 mod speed;
 mod start;
+mod stored_bytes;
 mod substitutes;
 mod tables;
 #[cfg(test)]

@@ -237,6 +237,7 @@ impl Parts {
             speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
             sightings: Sightings::default(),
+            stored_bytes: Default::default(),
             leaving: watch::Sender::new(false),
             cluster_id: self.identity.cluster_id,
             consensus: self.consensus.clone(),

@@ -120,7 +120,7 @@ impl Reclaimer {
     }
 
     async fn is_short_of_space(&self) -> bool {
-        let Capacity { used, available } = self.store.cluster().capacity().await;
+        let Capacity { used, available } = self.store.cluster().shard_capacity().await;
         available <= used.saturating_add(available) / SHORT_SHARE
     }
 

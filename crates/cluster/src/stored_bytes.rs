@@ -1,0 +1,105 @@
+//! Counts the bytes of objects in the metadata.
+//!
+//! The disks cannot tell that number. A shard that has moved stays on its former disk until garbage collection runs, a
+//! node that is down reports nothing, and small objects have no shards.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::Env;
+use meta::record::SnapshotKind;
+use meta::{BucketId, View, query};
+use parking_lot::Mutex;
+
+/// Buckets that are listed at a time.
+const PAGE_SIZE: usize = 1000;
+
+/// Most bodies that one count compares between snapshots, forks and their buckets.
+const COMPARED_MAX: usize = 200_000;
+
+/// A count that takes longer than this is reused, for `REUSE_FACTOR` times as long as it took.
+const SLOW: Duration = Duration::from_millis(250);
+const REUSE_FACTOR: u32 = 20;
+
+/// The bytes of all versions, annotations and uploaded parts, without parity.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StoredBytes {
+    pub(crate) bytes: u64,
+    /// Whether all snapshots and forks were counted. Otherwise `bytes` is a lower bound.
+    pub(crate) is_complete: bool,
+}
+
+/// Counts, and remembers a slow count together with the end of its use on the monotonic clock.
+#[derive(Default)]
+pub(crate) struct StoredBytesCounter(Mutex<(StoredBytes, Duration)>);
+
+impl StoredBytesCounter {
+    /// Returns the bytes in `view`, or in a recent state. Metadata that cannot be read gives an incomplete count.
+    pub(crate) async fn count(&self, env: &Env, view: Arc<dyn View>) -> StoredBytes {
+        let (begun, (last, until)) = (env.clock.monotonic(), *self.0.lock());
+        if begun < until {
+            return last;
+        }
+        let counted = env.blocking(move || count(view.as_ref())).await.unwrap_or_default();
+        let took = env.clock.monotonic().saturating_sub(begun);
+        if SLOW < took {
+            *self.0.lock() = (counted, begun + took * REUSE_FACTOR);
+        }
+        counted
+    }
+}
+
+/// Counts the oldest bucket of each origin in full. Its forks and all snapshots add the bodies that only they have.
+fn count(view: &dyn View) -> meta::Result<StoredBytes> {
+    let mut tally = Tally { view, budget: COMPARED_MAX, stored: StoredBytes { bytes: 0, is_complete: true } };
+    let mut oldest_of = BTreeMap::new();
+    for (bucket, origin) in buckets_with_origins(view)? {
+        let oldest = Some(*oldest_of.entry(origin).or_insert(bucket)).filter(|oldest| *oldest != bucket);
+        let usage = query::bucket_usage(view, bucket)?;
+        tally.stored.bytes += usage.other_bytes;
+        match oldest {
+            None => tally.stored.bytes += usage.bytes,
+            Some(oldest) => tally.add_exclusive(bucket, &[oldest])?,
+        }
+        let (mut next, mut restored) = (bucket, None);
+        for snapshot in query::snapshots_by_age(view, bucket)?.into_iter().rev() {
+            let counted: Vec<BucketId> = [Some(next), restored, oldest].into_iter().flatten().collect();
+            tally.add_exclusive(snapshot.bucket.id, &counted)?;
+            // The state after a restore has the bodies of an older snapshot again.
+            restored = if snapshot.record.kind == SnapshotKind::Undo { Some(next) } else { restored };
+            next = snapshot.bucket.id;
+        }
+    }
+    Ok(tally.stored)
+}
+
+struct Tally<'a> {
+    view: &'a dyn View,
+    budget: usize,
+    stored: StoredBytes,
+}
+
+impl Tally<'_> {
+    /// Adds the bodies of `state` that none of the `counted` states has.
+    fn add_exclusive(&mut self, state: BucketId, counted: &[BucketId]) -> meta::Result<()> {
+        if self.stored.is_complete {
+            match query::exclusive_bytes(self.view, state, counted, &mut self.budget)? {
+                Some(bytes) => self.stored.bytes += bytes,
+                None => self.stored.is_complete = false,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns each bucket with its origin, the oldest first. Deleted buckets that still have snapshots are included.
+fn buckets_with_origins(view: &dyn View) -> meta::Result<BTreeMap<BucketId, BucketId>> {
+    let (mut origins, mut after) = (BTreeMap::new(), Some(String::new()));
+    while let Some(from) = after {
+        let page = query::list_buckets_and_deleted(view, &from, PAGE_SIZE)?;
+        after = page.buckets.last().filter(|_| page.truncated).map(|last| last.record.name.clone());
+        origins.extend(page.buckets.iter().map(|bucket| (bucket.id, bucket.record.origin.unwrap_or(bucket.id))));
+    }
+    Ok(origins)
+}
