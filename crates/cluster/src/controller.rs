@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use env::Env;
 use meta::{Consensus, View};
-use placement::{DiskId, DiskSpec, DiskState, NodeId, RackId, Table};
+use placement::{DiskId, DiskState, NodeId, RackId, Table};
 use tokio::sync::watch;
 
 use crate::disk_state::ObservedState;
@@ -21,7 +21,7 @@ use crate::fleet::Fleet;
 use crate::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::rebuild_priority::early_replacements;
-use crate::substitutes::substitutes_on;
+use crate::substitutes::{Use, find_use};
 use crate::tables::TableKeeper;
 use crate::voters::{Candidate, choose_voters};
 
@@ -97,12 +97,8 @@ impl Controller {
         self.note_silence(&fleet, &down);
         self.admit(&fleet).await?;
         self.choose_voters(&fleet).await?;
-        let any_lost = self.declare_lost(&fleet).await?;
-        let fleet = match any_lost {
-            true => Fleet::read(self.consensus.read().await?.view.as_ref())?,
-            false => fleet,
-        };
-        self.plan(&fleet, &down).await?;
+        self.declare_lost(&fleet).await?;
+        self.plan(&down).await?;
         self.dismiss(&fleet, &down).await
     }
 
@@ -179,14 +175,13 @@ impl Controller {
     }
 
     /// Declares disks lost that stay away, when there are enough others to take over.
-    async fn declare_lost(&mut self, fleet: &Fleet) -> Result<bool> {
+    async fn declare_lost(&mut self, fleet: &Fleet) -> Result<()> {
         let now = self.env.clock.monotonic();
         let shards = self.tables.profile().shards();
         let working = fleet.disks().filter(|(_, id, _)| !self.silent_disks.contains_key(id)).count();
         if working < shards {
-            return Ok(false);
+            return Ok(());
         }
-        let mut any_lost = false;
         for (node, id, _) in fleet.disks() {
             let expired =
                 self.silent_disks.get(&id).is_some_and(|since| self.absence_max <= now.saturating_sub(*since));
@@ -194,10 +189,9 @@ impl Controller {
                 tracing::error!(disk = %id, node = node.0, "disk is declared lost: others take over what it held");
                 self.change_entry(node, id, |entry| entry.state = entry.state.seen(ObservedState::Lost)).await?;
                 self.silent_disks.remove(&id);
-                any_lost = true;
             }
         }
-        Ok(any_lost)
+        Ok(())
     }
 
     async fn change_entry(&self, node: NodeId, disk: DiskId, change: impl Fn(&mut Entry) + Send + Sync) -> Result<()> {
@@ -212,14 +206,15 @@ impl Controller {
     }
 
     /// Lets the planner adapt the table to the disks.
-    async fn plan(&self, fleet: &Fleet, down: &BTreeSet<NodeId>) -> Result<()> {
-        let specs = fleet.specs(down);
+    async fn plan(&self, down: &BTreeSet<NodeId>) -> Result<()> {
         let now = self.env.clock.monotonic();
         let silent = self.silent_disks.iter().map(|(disk, since)| (*disk, now.saturating_sub(*since))).collect();
         let absence_max = self.absence_max;
-        let input: Arc<(Vec<DiskSpec>, BTreeMap<DiskId, Duration>)> = Arc::new((specs, silent));
-        let planned = move |_: &dyn View, table: &Table| {
-            let (specs, silent) = input.as_ref();
+        let input: Arc<(BTreeSet<NodeId>, BTreeMap<DiskId, Duration>)> = Arc::new((down.clone(), silent));
+        let planned = move |view: &dyn View, table: &Table| {
+            let (down, silent) = input.as_ref();
+            // From the same state as the table: an older list could give slots to a disk that is being removed.
+            let specs = &Fleet::read(view)?.specs(down);
             let is_there = |disk| specs.iter().any(|spec| spec.id == disk);
             let leaves = |disk| specs.iter().any(|spec| spec.id == disk && spec.state == DiskState::Draining);
             let wanted = early_replacements(table, silent, is_there, leaves, absence_max);
@@ -246,34 +241,34 @@ impl Controller {
         if there.is_empty() || self.needed_at.get(&node).is_some_and(is_recent) {
             return Ok(!there.is_empty());
         }
-        let view = self.consensus.read().await?.view;
-        let shards = self.env.blocking(move || substitutes_on(view.as_ref(), &there)).await?;
-        if 0 < shards {
+        let found = find_use(&self.env, self.consensus.as_ref(), &self.tables, &there).await?;
+        if let Some(Use::Substitutes(shards)) = found {
             tracing::info!(node = node.0, shards, "a node that leaves still has shards in place of others");
             self.needed_at.insert(node, now);
         }
-        Ok(0 < shards)
+        Ok(found.is_some())
     }
 
     /// Lets nodes go that were told to leave, once nothing lies on their disks.
     async fn dismiss(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>) -> Result<()> {
         for (&id, _) in fleet.nodes.members.iter().filter(|(_, node)| node.leaving) {
-            if self.is_needed(fleet, down, NodeId(id)).await? {
-                continue;
-            }
+            // `fleet` is as old as this round, so the removal may have been cancelled.
+            let view = self.consensus.read().await?.view;
+            let (version, mut nodes) = documents::read_versioned::<Nodes>(view.as_ref(), NODES)?;
+            let current = Fleet::read(view.as_ref())?;
             let membership = self.consensus.metrics().borrow().membership_config.clone();
-            if membership.voter_ids().any(|voter| voter == id) {
+            let votes = membership.voter_ids().any(|voter| voter == id);
+            if votes || !nodes.remove_if_leaving(NodeId(id)) || self.is_needed(&current, down, NodeId(id)).await? {
                 continue;
             }
             if membership.membership().get_node(&id).is_some() {
                 self.consensus.remove_learner(NodeId(id)).await?;
             }
             self.needed_at.remove(&NodeId(id));
-            // `fleet` is as old as this round, so the removal may have been cancelled. The next round then adds the
-            // learner again.
+            // Any change during the checks refuses this, even one that was undone. The next round then checks again, or
+            // adds the learner again.
             let consensus: Arc<dyn Consensus> = self.consensus.clone();
-            if documents::change(&consensus, NODES, |nodes: &mut Nodes| Ok(nodes.remove_if_leaving(NodeId(id)))).await?
-            {
+            if documents::replace(&consensus, NODES, version, &nodes).await?.is_some() {
                 tracing::info!(node = id, "a node has left");
             }
         }

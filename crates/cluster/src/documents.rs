@@ -79,15 +79,33 @@ pub(crate) async fn change_versioned<T: Document, R: Send>(
         if next == before {
             return Ok((version, result));
         }
-        let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
-        let command = SetDocument { name: name.to_owned(), expected, value: Some(next.encode()) };
-        match consensus.propose(Command::SetDocument(command)).await? {
-            Ok(Reply::Version(version)) => return Ok((version, result)),
-            Ok(_) => return Err(Error::Meta(meta::Error::Inconsistent("a document was set and has no version"))),
-            // Also when a proposal of ours, taken for lost, took effect after all.
-            Err(Refusal::VersionChanged { .. }) => {}
-            Err(refusal) => return Err(Error::Refused { what: T::WHAT, refusal }),
+        if let Some(version) = replace(consensus, name, version, &next).await? {
+            return Ok((version, result));
         }
     }
     Err(Error::Contended { what: T::WHAT })
+}
+
+/// Sets the document `name` if it still has `version`, and returns its new version. Durable on return.
+///
+/// Returns `None` if the document has changed. The change may be this call's own: a proposal that was taken for lost can
+/// take effect.
+///
+/// # Errors
+///
+/// [`Error::Meta`], [`Error::Refused`].
+pub(crate) async fn replace<T: Document>(
+    consensus: &Arc<dyn Consensus>,
+    name: &str,
+    version: u64,
+    value: &T,
+) -> Result<Option<u64>> {
+    let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
+    let command = SetDocument { name: name.to_owned(), expected, value: Some(value.encode()) };
+    match consensus.propose(Command::SetDocument(command)).await? {
+        Ok(Reply::Version(version)) => Ok(Some(version)),
+        Ok(_) => Err(Error::Meta(meta::Error::Inconsistent("a document was set and has no version"))),
+        Err(Refusal::VersionChanged { .. }) => Ok(None),
+        Err(refusal) => Err(Error::Refused { what: T::WHAT, refusal }),
+    }
 }

@@ -208,6 +208,12 @@ pub enum Error {
         /// Slots that name it.
         slots: usize,
     },
+    /// Drain the disk first.
+    #[error("disk {disk} is in service and can get slots: drain it, and wait until `admin info` calls it empty")]
+    NotDrained {
+        /// The disk.
+        disk: placement::DiskId,
+    },
     /// Check the state of the disk, and repeat the command if it still applies.
     #[error("another command changed the state of disk {disk} during the checks: see `admin info`, and try again")]
     DiskChanged {

@@ -2,13 +2,59 @@
 
 use std::collections::BTreeSet;
 
-use meta::{View, query};
+use env::Env;
+use meta::{Consensus, View, query};
 use placement::DiskId;
 
 use crate::error::Result;
+use crate::tables::TableKeeper;
 
 /// Manifests read at a time.
 const PAGE_SIZE: usize = 1024;
+
+/// What still depends on some disks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Use {
+    /// So many slots name them.
+    Slots(usize),
+    /// So many shards lie there in place of others.
+    Substitutes(usize),
+}
+
+/// Returns what depends on `disks`, which are draining. After `None` no commit can name them for as long as they stay
+/// draining (decision 0039).
+///
+/// # Errors
+///
+/// [`crate::Error::Meta`], and as [`TableKeeper::fence_all`].
+pub(crate) async fn find_use(
+    env: &Env,
+    consensus: &dyn Consensus,
+    tables: &TableKeeper,
+    disks: &BTreeSet<DiskId>,
+) -> Result<Option<Use>> {
+    // A fence makes running rebuilds count again, so it is raised only when the removal is likely to succeed.
+    if let Some(found) = current_use(env, consensus, tables, disks).await? {
+        return Ok(Some(found));
+    }
+    tables.fence_all().await?;
+    current_use(env, consensus, tables, disks).await
+}
+
+async fn current_use(
+    env: &Env,
+    consensus: &dyn Consensus,
+    tables: &TableKeeper,
+    disks: &BTreeSet<DiskId>,
+) -> Result<Option<Use>> {
+    let slots = tables.slots_of(disks).await?;
+    if 0 < slots {
+        return Ok(Some(Use::Slots(slots)));
+    }
+    let (view, disks) = (consensus.read().await?.view, disks.clone());
+    let shards = env.blocking(move || substitutes_on(view.as_ref(), &disks)).await?;
+    Ok((0 < shards).then_some(Use::Substitutes(shards)))
+}
 
 /// How many shards the manifests expect on `disks` in place of others. Walks over all manifests: blocks, and not
 /// briefly.
@@ -16,7 +62,7 @@ const PAGE_SIZE: usize = 1024;
 /// # Errors
 ///
 /// [`crate::Error::Meta`].
-pub(crate) fn substitutes_on(view: &dyn View, disks: &BTreeSet<DiskId>) -> Result<usize> {
+fn substitutes_on(view: &dyn View, disks: &BTreeSet<DiskId>) -> Result<usize> {
     let mut count = 0;
     let mut after = None;
     loop {

@@ -97,6 +97,33 @@ impl TableKeeper {
         Err(Error::Refused { what: "placement table", refusal: Refusal::VersionChanged { version: kept.version } })
     }
 
+    /// Makes the metadata refuse every commit that was prepared under an earlier table. Its writer then prepares the
+    /// commit again. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`], [`Error::Placement`], [`Error::Refused`].
+    pub(crate) async fn fence_all(&self) -> Result<()> {
+        let mut kept = self.kept.lock().await;
+        for _ in 0..ATTEMPTS_MAX {
+            self.refresh(&mut kept, self.consensus.read().await?.view.as_ref())?;
+            let mut next = kept.table.as_ref().clone();
+            next.raise_epochs();
+            let epoch = next.version();
+            let fences = next.groups().map(|(group, _)| GroupFence { group, epoch, accepted_from: epoch }).collect();
+            match self.propose(SetTable { based_on: kept.version, table: next.encode(), fences }).await? {
+                Ok(version) => {
+                    *kept = Kept { table: Arc::new(next), version };
+                    self.publisher.set_table(kept.table.clone());
+                    return Ok(());
+                }
+                Err(Refusal::VersionChanged { .. }) => {}
+                Err(refusal) => return Err(Error::Refused { what: "placement table", refusal }),
+            }
+        }
+        Err(Error::Contended { what: "placement table" })
+    }
+
     /// Takes over the table of `view`, which other nodes may have changed.
     fn refresh(&self, kept: &mut Kept, view: &dyn View) -> Result<()> {
         if let Some(document) = query::placement_table(view)?.filter(|document| kept.version < document.version) {

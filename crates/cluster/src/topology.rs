@@ -25,13 +25,17 @@ pub enum NoGroup {
 pub struct Topology {
     table: Arc<Table>,
     writable: WritableGroups,
+    /// The disks that some slot names.
+    holders: BTreeSet<DiskId>,
     members: BTreeMap<DiskId, Member>,
 }
 
 impl Topology {
     fn new(table: Arc<Table>, members: BTreeMap<DiskId, Member>) -> Self {
         let writable = groups_that_take(&table, &members, takes_shards);
-        Self { table, writable, members }
+        let mut holders = BTreeSet::new();
+        holders.extend(table.groups().flat_map(|(_, group)| &group.slots).flat_map(|slot| slot.read_sources()));
+        Self { table, writable, holders, members }
     }
 
     /// The placement table.
@@ -80,14 +84,13 @@ impl Topology {
     pub fn emptied(&self) -> BTreeSet<DiskId> {
         let draining =
             self.members.iter().filter(|(_, member)| member.state().is_draining() && member.disk().is_some());
-        let mut emptied: BTreeSet<DiskId> = draining.map(|(id, _)| *id).collect();
-        if !emptied.is_empty() {
-            let slots = self.table.groups().flat_map(|(_, group)| &group.slots);
-            for disk in slots.flat_map(|slot| slot.read_sources()) {
-                emptied.remove(&disk);
-            }
-        }
-        emptied
+        draining.map(|(id, _)| *id).filter(|id| !self.has_slot(*id)).collect()
+    }
+
+    /// Whether some slot names `disk`. A disk without a slot can be removed, so it takes no shards in place of others
+    /// (decision 0039).
+    pub fn has_slot(&self, disk: DiskId) -> bool {
+        self.holders.contains(&disk)
     }
 
     /// Whether `disk` is open and takes new shards.

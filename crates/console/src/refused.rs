@@ -49,6 +49,7 @@ impl From<cluster::Error> for Refused {
             | Error::NoRoom { .. }
             | Error::Shortfall { .. }
             | Error::DiskInUse { .. }
+            | Error::NotDrained { .. }
             | Error::DiskChanged { .. }
             | Error::SubstitutesLeft { .. }
             | Error::LastDisk { .. }

@@ -41,8 +41,10 @@ impl BodyStore {
             let Some(mut command) = written.clone() else { break };
             let moved_on = |row: &Group| epoch < row.epoch;
             self.shards.wait_for_topology(|topology| topology.table().group(group).is_some_and(moved_on)).await;
+            let topology = self.shards.cluster().topology();
             for segment in segments_mut(&mut command) {
-                retarget(segment, targets, &self.shards.cluster().topology());
+                retarget(segment, targets, &topology);
+                self.shards.relocate(segment, &topology, self.metadata.writes().epoch()).await;
             }
             committed = self.metadata.propose(command).await;
         }

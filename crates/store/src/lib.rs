@@ -64,6 +64,7 @@ mod layout;
 mod metadata;
 mod part;
 mod presence;
+mod relocate;
 mod retarget;
 mod shard_cache;
 mod shard_targets;

@@ -84,7 +84,8 @@ impl Substitutes {
         // A disk that a slot moves away from has no part in new stripes.
         let in_group: BTreeSet<DiskId> = slots.iter().filter_map(|slot| slot.write_target()).collect();
         let outside = topology.members().iter().filter(|(disk, _)| !in_group.contains(disk));
-        let writable = outside.filter(|(disk, _)| topology.is_writable(**disk));
+        // A disk without a slot may be removed before the write is committed.
+        let writable = outside.filter(|(disk, _)| topology.is_writable(**disk) && topology.has_slot(**disk));
         let mut candidates: Vec<(DiskId, NodeId)> = writable.map(|(disk, member)| (*disk, member.node)).collect();
         if !candidates.is_empty() {
             let turn = stripe.hash() % candidates.len() as u64;

@@ -13,7 +13,10 @@ use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::fleet::Fleet;
-use crate::substitutes::substitutes_on;
+use crate::substitutes::{Use, find_use};
+
+/// How often a command is checked again because the list of disks has changed during its checks.
+const ATTEMPTS_MAX: usize = 4;
 
 /// What to do with a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,36 +54,46 @@ impl Cluster {
     /// # Errors
     ///
     /// [`Error::NoSuchDisk`]; [`Error::TooFewLeft`], [`Error::NoRoom`], [`Error::Shortfall`], [`Error::DiskInUse`],
-    /// [`Error::SubstitutesLeft`], [`Error::LastDisk`] for what would lose data; [`Error::DiskChanged`];
-    /// [`Error::Meta`].
+    /// [`Error::NotDrained`], [`Error::SubstitutesLeft`], [`Error::LastDisk`] for what would lose data;
+    /// [`Error::DiskChanged`]; [`Error::Meta`].
     pub async fn command_disk(&self, disk: &str, command: DiskCommand) -> Result<String> {
-        let view = self.consensus.read().await?.view;
-        let fleet = Fleet::read(view.as_ref())?;
-        let (node, id) = find(&fleet, disk)?;
-        let taken = Taken::Disk(id);
+        let (node, id) = self.find_disk(disk).await?;
+        let (consensus, name): (Arc<dyn Consensus>, _) = (self.consensus.clone(), roster_name(node));
+        for attempt in 0..ATTEMPTS_MAX {
+            let view = self.consensus.read().await?.view;
+            let fleet = Fleet::read(view.as_ref())?;
+            let (version, before) = documents::read_versioned::<Roster>(view.as_ref(), &name)?;
+            let mut roster = before.clone();
+            let entry = roster.disks.get_mut(&id).filter(|_| fleet.rosters.contains_key(&node));
+            command.change(entry.ok_or(Error::DiskChanged { disk: id })?);
+            // The earlier attempt may have succeeded although its proposal was taken for lost.
+            let is_done = roster == before;
+            if attempt == 0 || !is_done {
+                self.refuse_command(&fleet, node, id, command).await?;
+            }
+            // The version also reveals a change that was undone during the checks.
+            if is_done || documents::replace(&consensus, &name, version, &roster).await?.is_some() {
+                return Ok(id.to_string());
+            }
+        }
+        Err(Error::DiskChanged { disk: id })
+    }
+
+    async fn refuse_command(&self, fleet: &Fleet, node: NodeId, disk: DiskId, command: DiskCommand) -> Result<()> {
+        let taken = Taken::Disk(disk);
         match command {
             DiskCommand::Drain => {
-                self.refuse_too_few(&fleet, taken)?;
-                self.refuse_no_space(&fleet, taken).await?;
+                self.refuse_too_few(fleet, taken)?;
+                self.refuse_no_space(fleet, taken).await
             }
             DiskCommand::Offline => {
-                refuse_last(&fleet, node, id)?;
-                self.refuse_too_few(&fleet, taken)?;
-                self.refuse_shortfall(&fleet, taken)?;
+                refuse_last(fleet, node, disk)?;
+                self.refuse_too_few(fleet, taken)?;
+                self.refuse_shortfall(fleet, taken)
             }
-            DiskCommand::Remove => self.refuse_removal(&fleet, node, id).await?,
-            DiskCommand::Undrain | DiskCommand::Online => {}
+            DiskCommand::Remove => self.refuse_removal(fleet, node, disk).await,
+            DiskCommand::Undrain | DiskCommand::Online => Ok(()),
         }
-        let checked = fleet.rosters[&node].disks[&id].state.desired();
-        let consensus: Arc<dyn Consensus> = self.consensus.clone();
-        documents::change(&consensus, &roster_name(node), |roster: &mut Roster| {
-            // The second state is this command's own result: a proposal that was taken for lost may have succeeded.
-            let is_as_checked = |entry: &&mut Entry| [checked, checked.after(command)].contains(&entry.state.desired());
-            command.change(roster.disks.get_mut(&id).filter(is_as_checked).ok_or(Error::DiskChanged { disk: id })?);
-            Ok(())
-        })
-        .await?;
-        Ok(id.to_string())
     }
 
     /// Refuses to remove a disk that something still depends on.
@@ -94,13 +107,15 @@ impl Cluster {
             // What lies on a disk that does not answer is lost, and is rebuilt from the other shards.
             return Ok(());
         }
-        let view = self.consensus.read().await?.view;
-        let shards = self.env.blocking(move || substitutes_on(view.as_ref(), &BTreeSet::from([disk]))).await?;
-        if 0 < shards {
-            return Err(Error::SubstitutesLeft { disk, shards });
+        // Any other disk can get slots at any moment.
+        if !fleet.rosters[&node].disks[&disk].state.is_draining() {
+            return Err(Error::NotDrained { disk });
         }
-        // The scan of all manifests can take minutes. A node whose removal is cancelled meanwhile gets slots again.
-        self.refuse_slots(disk).await
+        match find_use(&self.env, self.consensus.as_ref(), &self.tables, &BTreeSet::from([disk])).await? {
+            Some(Use::Slots(slots)) => Err(Error::DiskInUse { disk, slots }),
+            Some(Use::Substitutes(shards)) => Err(Error::SubstitutesLeft { disk, shards }),
+            None => Ok(()),
+        }
     }
 
     /// Refuses unless the disk hook succeeds for another disk of this node. A single node has its keys only in the

@@ -74,7 +74,8 @@ impl Evidence {
             let file_system = self.noted.file_systems.get(&id).copied().ok_or(id);
             let next = devices.len() as u64;
             let device = *devices.entry((member.node, file_system)).or_insert(next);
-            let (node, takes_shards) = (member.node, member.state().takes_shards());
+            let is_emptied = member.state().is_draining() && !self.topology.has_slot(id);
+            let (node, takes_shards) = (member.node, member.state().takes_shards() && !is_emptied);
             (id, LiveDisk { node, rack: self.rack(node), device, takes_shards })
         });
         live.collect()

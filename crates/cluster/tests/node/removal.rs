@@ -50,14 +50,18 @@ async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
     assert_eq!(held(&node.topology()), 0);
 
     let (sender, mut deferred) = mpsc::channel(1);
-    let removal = DEFERRED.scope(sender, node.command_disk(&name, DiskCommand::Remove));
+    // The block drops the sender when the command ends.
+    let removal = async { DEFERRED.scope(sender, node.command_disk(&name, DiskCommand::Remove)).await };
     let (removed, ()) = tokio::join!(removal, async {
         let scan_of_manifests = deferred.recv().await.unwrap();
         node.command_disk(&name, DiskCommand::Undrain).await.unwrap();
         scan_of_manifests();
+        while let Some(job) = deferred.recv().await {
+            job();
+        }
     });
     // The controller may or may not have given the disk slots again.
-    assert!(matches!(removed, Err(Error::DiskChanged { .. } | Error::DiskInUse { .. })), "{removed:?}");
+    assert!(matches!(removed, Err(Error::NotDrained { .. } | Error::DiskInUse { .. })), "{removed:?}");
     world.wait_for(&node, |topology| 0 < held(topology)).await;
     node.close().await.unwrap();
 }

@@ -217,6 +217,14 @@ impl Table {
         Ok(())
     }
 
+    /// Raises the version, and the epoch of every group. No slot changes.
+    pub fn raise_epochs(&mut self) {
+        self.version = Epoch(self.version.0 + 1);
+        for group in &mut self.groups {
+            group.epoch = self.version;
+        }
+    }
+
     /// Doubles the number of groups: group `g + count` starts as a copy of group `g`, so no shard moves.
     pub(crate) fn double(&mut self) {
         for group in &mut self.groups {

@@ -21,6 +21,7 @@ mod memory;
 mod multipart;
 mod node;
 mod nodes;
+mod removal;
 mod repair;
 mod rot;
 mod round_trip;

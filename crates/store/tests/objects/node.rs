@@ -46,7 +46,18 @@ impl Node {
 
     /// As [`Node::open`], with other settings of the store.
     pub async fn open_with(files: SimFiles, disk_count: usize, profile: &str, store_config: StoreConfig) -> Self {
-        let env = Env { files: Arc::new(files.clone()), ..Env::real() };
+        Self::open_in(Env::real(), files, disk_count, profile, store_config).await
+    }
+
+    /// As [`Node::open_with`], with the clock and the tasks of `env`.
+    pub async fn open_in(
+        env: Env,
+        files: SimFiles,
+        disk_count: usize,
+        profile: &str,
+        store_config: StoreConfig,
+    ) -> Self {
+        let env = Env { files: Arc::new(files.clone()), ..env };
         let disks: Vec<PathBuf> = (0..disk_count).map(disk_path).collect();
         for disk in &disks {
             files.create_directories(disk).unwrap();

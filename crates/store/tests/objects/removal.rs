@@ -1,0 +1,250 @@
+//! The removal of a disk loses no acknowledged object, whatever happens during its checks (decision 0039).
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cluster::{DiskCommand, Topology};
+use env::{Env, RealSpawn, SimFiles, Spawn, Task, Work, Worker};
+use futures_util::stream;
+use placement::{DiskId, Slot};
+use store::bucket::NewBucket;
+use store::{PutRequest, StreamBody};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+
+use crate::node::{Node, bytes, disk_path, held_by};
+
+/// Enough stripes that every disk gets some.
+const STRIPES: usize = 24;
+const STRIPE_SIZE: usize = 4 << 10;
+
+type Job = Box<dyn FnOnce() + Send>;
+
+tokio::task_local! {
+    static DEFERRED: mpsc::Sender<Job>;
+}
+
+/// Sends the blocking work of a future in the scope of [`DEFERRED`] to the test. For a removal, those are its scans.
+struct Deferring;
+
+impl Spawn for Deferring {
+    fn task(&self, name: &'static str, future: Pin<Box<dyn Future<Output = ()> + Send>>) -> Task {
+        RealSpawn.task(name, future)
+    }
+
+    fn worker(&self, name: String, work: Work) -> Worker {
+        RealSpawn.worker(name, work)
+    }
+
+    fn blocking(&self, work: Job) {
+        match DEFERRED.try_with(Clone::clone) {
+            Ok(deferred) => assert!(deferred.try_send(work).is_ok()),
+            Err(_) => RealSpawn.blocking(work),
+        }
+    }
+}
+
+/// An upload that has sent its body, and commits when `end` is dropped.
+struct Upload {
+    number: u64,
+    end: mpsc::Sender<Bytes>,
+    task: JoinHandle<bool>,
+}
+
+/// A removal that waits for a scan. The scan has taken its view of the metadata already.
+struct Removal {
+    scan: Job,
+    scans: mpsc::Receiver<Job>,
+}
+
+/// A store without parity, and the disk that leaves it.
+struct History {
+    node: Node,
+    disk: DiskId,
+    begun: u64,
+    uploads: Vec<Upload>,
+    acknowledged: Vec<u64>,
+    removal: Option<(Removal, JoinHandle<bool>)>,
+    is_removed: bool,
+}
+
+fn disk_at(node: &Node, number: usize) -> DiskId {
+    *node.cluster.topology().members().iter().find(|(_, member)| member.path == disk_path(number)).unwrap().0
+}
+
+fn has_slot(topology: &Topology, wish: impl Fn(&Slot) -> bool) -> bool {
+    topology.table().groups().flat_map(|(_, group)| &group.slots).any(wish)
+}
+
+async fn wait_for(node: &Node, wish: impl Fn(&Topology) -> bool) {
+    node.cluster.subscribe().wait_for(|topology| wish(topology)).await.unwrap();
+}
+
+/// Drains a disk, and moves its shards until it has no slot.
+async fn drain(node: &Node, disk: DiskId) {
+    node.cluster.command_disk(&disk.to_string(), DiskCommand::Drain).await.unwrap();
+    while has_slot(&node.cluster.topology(), |slot| slot.read_sources().any(|source| source == disk)) {
+        node.maintenance.rebuilder().run().await.unwrap();
+        tokio::task::yield_now().await;
+    }
+}
+
+impl History {
+    async fn start() -> Self {
+        let env = Env { spawn: Arc::new(Deferring), ..Env::real() };
+        let config = store::StoreConfig { shard_unit: STRIPE_SIZE, inline_size_max: 1 << 10, ..Node::config() };
+        let node = Node::open_in(env, SimFiles::new(1), 2, "1+0", config).await;
+        node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+        let disk = disk_at(&node, 1);
+        Self { node, disk, begun: 0, uploads: Vec::new(), acknowledged: Vec::new(), removal: None, is_removed: false }
+    }
+
+    async fn begin_upload(&mut self) {
+        let (number, (end, mut chunks)) = (self.begun, mpsc::channel(1));
+        self.begun += 1;
+        let (store, bucket, before) = (self.node.store.clone(), self.node.bucket().await, self.node.shard_count());
+        let body = StreamBody(stream::poll_fn(move |context| chunks.poll_recv(context).map(|chunk| chunk.map(Ok))));
+        let task = tokio::spawn(async move {
+            store.put_object(&bucket, &number.to_string(), PutRequest::default(), Box::new(body)).await.is_ok()
+        });
+        end.send(Bytes::from(bytes(number, STRIPES * STRIPE_SIZE))).await.unwrap();
+        // The last stripes may wait for the end of the body.
+        while self.node.shard_count() < before + STRIPES - 4 {
+            tokio::task::yield_now().await;
+        }
+        self.uploads.push(Upload { number, end, task });
+    }
+
+    async fn end_upload(&mut self) {
+        let Some(Upload { number, end, task }) = self.uploads.pop() else { return };
+        drop(end);
+        let is_acknowledged = task.await.unwrap();
+        assert!(is_acknowledged || self.is_removed, "upload {number} has failed although all disks are there");
+        self.acknowledged.extend(is_acknowledged.then_some(number));
+    }
+
+    async fn undrain(&self) {
+        self.node.cluster.command_disk(&self.disk.to_string(), DiskCommand::Undrain).await.unwrap();
+        // The planner leaves groups alone while their slots move.
+        while !has_slot(&self.node.cluster.topology(), |slot| slot.write_target() == Some(self.disk)) {
+            self.node.maintenance.rebuilder().run().await.unwrap();
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Begins a removal, or lets it continue until its next scan or its end.
+    async fn step_removal(&mut self) {
+        let (mut scans, task) = match self.removal.take() {
+            Some((Removal { scan, scans }, task)) => {
+                scan();
+                (scans, task)
+            }
+            None => {
+                let ((sender, scans), cluster) = (mpsc::channel(1), self.node.cluster.clone());
+                let name = self.disk.to_string();
+                let remove = async move { cluster.command_disk(&name, DiskCommand::Remove).await.is_ok() };
+                (scans, tokio::spawn(DEFERRED.scope(sender, remove)))
+            }
+        };
+        match scans.recv().await {
+            Some(scan) => self.removal = Some((Removal { scan, scans }, task)),
+            None => self.is_removed = task.await.unwrap(),
+        }
+    }
+
+    /// Ends what is under way, and reads every acknowledged object. Returns whether the disk was removed.
+    async fn check(mut self, what: &str) -> bool {
+        while self.removal.is_some() {
+            self.step_removal().await;
+        }
+        while !self.uploads.is_empty() {
+            self.end_upload().await;
+        }
+        if self.is_removed {
+            wait_for(&self.node, |topology| topology.disk(self.disk).is_none()).await;
+        }
+        for &number in &self.acknowledged {
+            let read = self.node.get(&number.to_string()).await;
+            assert!(read.is_ok_and(|read| read == bytes(number, STRIPES * STRIPE_SIZE)), "{what}: {number} is lost");
+        }
+        self.node.stop().await;
+        self.is_removed
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upload_that_commits_during_a_scan_survives_the_removal() {
+    for scans in 1..=2 {
+        let mut history = History::start().await;
+        history.begin_upload().await;
+        drain(&history.node, history.disk).await;
+        for _ in 0..scans {
+            history.step_removal().await;
+        }
+        history.end_upload().await;
+        assert!(history.check(&format!("during scan {scans}")).await, "nothing is left on the disk");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_undrain_and_a_drain_during_a_scan_lose_nothing() {
+    for scans in 1..=2 {
+        let mut history = History::start().await;
+        drain(&history.node, history.disk).await;
+        for _ in 0..scans {
+            history.step_removal().await;
+        }
+        history.undrain().await;
+        history.begin_upload().await;
+        // The slots begin to leave, and the commit names the disk. Then the last slot goes.
+        history.node.cluster.command_disk(&history.disk.to_string(), DiskCommand::Drain).await.unwrap();
+        wait_for(&history.node, |topology| !has_slot(topology, |slot| slot.write_target() == Some(history.disk))).await;
+        history.end_upload().await;
+        drain(&history.node, history.disk).await;
+        history.check(&format!("during scan {scans}")).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn random_histories_of_uploads_drains_and_removals_lose_nothing() {
+    let mut removed = 0;
+    for seed in 0..8 {
+        let mut history = History::start().await;
+        for dice in bytes(seed, 16) {
+            match dice % 8 {
+                _ if history.is_removed => break,
+                0 | 1 => history.begin_upload().await,
+                2 => history.end_upload().await,
+                3 | 4 => drain(&history.node, history.disk).await,
+                5 => history.undrain().await,
+                _ => history.step_removal().await,
+            }
+        }
+        removed += usize::from(history.check(&format!("seed {seed}")).await);
+    }
+    assert!(0 < removed, "no history has removed the disk");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_empty_disk_takes_no_shard_in_place_of_another() {
+    let node = Node::start(7, "4+2").await;
+    let disk = disk_at(&node, 6);
+    drain(&node, disk).await;
+    node.lose(&[0]).await;
+    node.put("key", bytes(1, 100_000)).await.unwrap();
+    assert!(held_by(node.cluster.topology().disk(disk).unwrap().local().unwrap()).is_empty());
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn of_two_concurrent_drains_that_leave_too_few_disks_one_is_refused() {
+    let node = Node::start(3, "1+1").await;
+    let [first, second] = [0, 1].map(|number| disk_at(&node, number).to_string());
+    let (first, second) = tokio::join!(
+        node.cluster.command_disk(&first, DiskCommand::Drain),
+        node.cluster.command_disk(&second, DiskCommand::Drain)
+    );
+    assert!(first.is_ok() != second.is_ok(), "{first:?} {second:?}");
+    node.stop().await;
+}
