@@ -224,3 +224,17 @@ def test_the_used_size_counts_what_snapshots_and_forks_share_once(make_server, t
     s3.put_object(Bucket="photos", Key="1", Body=body(SIZE, 11))
     run("restore", "photos", "monday", "--yes")
     assert used(server) == 6 * SIZE, "the undo snapshot keeps the overwrite"
+
+
+def test_the_console_asks_before_a_store_without_parity_takes_a_disk(make_server, open_tab):
+    server = make_server().start()
+    tab = open_tab(server).log_in()
+    tab.go("node", node=1)
+    tab.press("Add a disk")
+    dialog = tab.page.get_by_role("dialog", name="Add a disk")
+    tab.fill({"Directory": str(server.root / "second")}, dialog)
+    tab.press("Add", dialog)
+    tab.page.get_by_text("This store has no parity").wait_for()
+    assert len(info(server)["disks"]) == 1
+    tab.press("Confirm")
+    wait_until(lambda: len(info(server)["disks"]) == 2)

@@ -88,19 +88,32 @@ fn steps(visit: &Visit, disk: &Disk) -> Markup {
     }
 }
 
-async fn add_to(visit: &Visit, node: &str) -> Result<()> {
+/// Asks for confirmation before a store without parity takes more disks.
+pub(super) fn confirm_more_disks(visit: &Visit, cluster: &Overview, question: &str) -> Result<()> {
+    if !cluster.profile.ends_with("+0") {
+        return Ok(());
+    }
+    visit.confirm(format!(
+        "This store has no parity, and another disk does not add any. Objects are spread over all disks, so the loss \
+         of any one disk loses objects. {question}"
+    ))
+}
+
+async fn add_to(visit: &Visit, cluster: &Overview, node: &str) -> Result<()> {
     let new = NewDisk { directory: Directory::from_bytes(visit.required("directory")?.into()) };
+    confirm_more_disks(visit, cluster, "Add the disk?")?;
     visit.api().admin(Method::POST, &["nodes", node, "disks"]).body(json!(new).to_string()).run().await.map(drop)
 }
 
 pub(crate) async fn add(visit: &Visit) -> Result<Response> {
-    add_to(visit, visit.required("node")?).await?;
+    let cluster: Overview = visit.api().status("cluster").await?;
+    add_to(visit, &cluster, visit.required("node")?).await?;
     visit.done("The disk is added, and is being given its share.")
 }
 
 pub(crate) async fn replace(visit: &Visit) -> Result<Response> {
     let cluster: Overview = visit.api().status("cluster").await?;
-    add_to(visit, &find(visit, &cluster)?.node.to_string()).await?;
+    add_to(visit, &cluster, &find(visit, &cluster)?.node.to_string()).await?;
     let drained = visit.api().admin(Method::POST, &["disks", visit.required("disk")?, "drain"]).run().await;
     let explain = |failure: Failure| Failure {
         message: format!("The new disk is added, but this one is not drained: {}", failure.message),

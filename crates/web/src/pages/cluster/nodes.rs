@@ -130,6 +130,7 @@ pub(crate) async fn invite(visit: &Visit) -> Result<Response> {
     let cluster: Overview = visit.api().status("cluster").await?;
     let own = cluster.nodes.iter().find(|node| node.id == cluster.answered_by && !node.address.is_empty());
     let own = own.ok_or_else(|| Failure::invalid("Others can join only a server that runs with --node-address."))?;
+    disk::confirm_more_disks(visit, &cluster, "Add a node?")?;
     let JoinToken { token } = visit.api().admin(Method::POST, &["join-tokens"]).json().await?;
     let command = format!("stonecrop server --node-address HOST:PORT --join {} --token {token} DISK...", own.address);
     Ok(Page::new(visit, "Add a node").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
