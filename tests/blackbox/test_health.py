@@ -216,13 +216,13 @@ def test_the_used_size_does_not_depend_on_where_shards_are(make_server):
 def test_the_used_size_counts_what_snapshots_and_forks_share_once(make_server, tmp_path):
     server = make_server().start()
     s3, run = fill(server, count=4), commands(tmp_path / "user", server.endpoint)
-    run("snapshot", "create", "photos", "monday")
+    run("snapshot", "create", "photos", "--name", "monday")
     run("fork", "photos", "trial")
     assert used(server) == 4 * SIZE
     s3.put_object(Bucket="trial", Key="0", Body=body(SIZE, 10))
     assert used(server) == 5 * SIZE
     s3.put_object(Bucket="photos", Key="1", Body=body(SIZE, 11))
-    run("restore", "photos", "monday", "--yes")
+    run("restore", "photos", "--to", "monday", "--yes")
     assert used(server) == 6 * SIZE, "the undo snapshot keeps the overwrite"
 
 

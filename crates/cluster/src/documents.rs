@@ -88,8 +88,8 @@ pub(crate) async fn change_versioned<T: Document, R: Send>(
 
 /// Sets the document `name` if it still has `version`, and returns its new version. Durable on return.
 ///
-/// Returns `None` if the document has changed. The change may be this call's own: a proposal that was taken for lost can
-/// take effect.
+/// Returns `None` if the document has changed. The change may be this call's own: a proposal that was taken for lost
+/// can take effect.
 ///
 /// # Errors
 ///

@@ -4,10 +4,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cluster::{DiskCommand, Topology};
+use cluster::{DiskCommand, SlotSeen, Topology};
 use env::{Env, RealSpawn, SimFiles, Spawn, Task, Work, Worker};
 use futures_util::stream;
-use placement::{DiskId, Slot};
+use placement::{DiskId, Group, GroupId, Slot};
 use store::bucket::NewBucket;
 use store::{PutRequest, StreamBody};
 use tokio::sync::mpsc;
@@ -126,8 +126,7 @@ impl History {
 
     async fn undrain(&self) {
         self.node.cluster.command_disk(&self.disk.to_string(), DiskCommand::Undrain).await.unwrap();
-        // The planner leaves groups alone while their slots move.
-        while !has_slot(&self.node.cluster.topology(), |slot| slot.write_target() == Some(self.disk)) {
+        while !has_slot(&self.node.cluster.topology(), |slot| *slot == Slot::Stable(self.disk)) {
             self.node.maintenance.rebuilder().run().await.unwrap();
             tokio::task::yield_now().await;
         }
@@ -197,9 +196,13 @@ async fn an_undrain_and_a_drain_during_a_scan_lose_nothing() {
         }
         history.undrain().await;
         history.begin_upload().await;
-        // The slots begin to leave, and the commit names the disk. Then the last slot goes.
         history.node.cluster.command_disk(&history.disk.to_string(), DiskCommand::Drain).await.unwrap();
         wait_for(&history.node, |topology| !has_slot(topology, |slot| slot.write_target() == Some(history.disk))).await;
+        // The disk keeps one slot, so the commit may name it for the shards of all others.
+        let topology = history.node.cluster.topology();
+        let seen = |(group, row): (GroupId, &Group)| SlotSeen { group, index: 0, slot: row.slots[0], epoch: row.epoch };
+        let moving = topology.table().groups().map(seen).filter(|seen| !seen.slot.is_stable());
+        history.node.cluster.settle(&moving.skip(1).collect::<Vec<_>>()).await.unwrap();
         history.end_upload().await;
         drain(&history.node, history.disk).await;
         history.check(&format!("during scan {scans}")).await;
