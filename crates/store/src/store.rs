@@ -22,6 +22,7 @@ use crate::maintenance::{Maintenance, Queues};
 use crate::metadata::Metadata;
 use crate::object_settings::ObjectSettings;
 use crate::past::{HeldCache, Past, Schedule};
+use crate::records::Scans;
 use crate::shadow::{ShadowState, Shadows};
 use crate::shards::Shards;
 use crate::upload::Uploads;
@@ -111,6 +112,7 @@ struct Shared {
     copies: Semaphore,
     held: HeldCache,
     shadows: ShadowState,
+    scans: Scans,
 }
 
 impl Store {
@@ -137,9 +139,9 @@ impl Store {
         let held = HeldCache::new(bodies.env().clock.clone());
         let copies = Semaphore::new(memory_size / (STRIPES_MIN * stripe_size));
         let (bodies, keys) = (Arc::new(bodies), ObjectKeys::default());
-        let shadows = ShadowState::default();
+        let (shadows, scans) = (ShadowState::default(), Scans::default());
         let store =
-            Self { shared: Arc::new(Shared { cluster, config, metadata, bodies, keys, copies, held, shadows }) };
+            Self { shared: Arc::new(Shared { cluster, config, metadata, bodies, keys, copies, held, shadows, scans }) };
         let maintenance = Maintenance::new(store.clone(), memory_size);
         maintenance.answer_operators();
         Ok((store, maintenance, Queues { faults, discarded }))
@@ -255,6 +257,10 @@ impl Store {
 
     pub(crate) fn shadow_state(&self) -> &ShadowState {
         &self.shared.shadows
+    }
+
+    pub(crate) fn scans(&self) -> &Scans {
+        &self.shared.scans
     }
 
     pub(crate) fn shards(&self) -> &Shards {
