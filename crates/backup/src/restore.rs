@@ -1,15 +1,18 @@
 //! Restores a bucket: it is a replica of the repository until its digest is that of the backup.
+//!
+//! A bucket that has objects already keeps them. Only the versions that it cannot read are repaired (decision 0036).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use canonical::protocol::{Binding, Claim, Cluster, Excerpt, LifecycleRules, Receive};
+use canonical::protocol::{Binding, Claim, Cluster, Excerpt, LifecycleRules, Receive, Versioning};
+use canonical::readability::Depth;
 use canonical::{Change, Name, Page, Record, Span};
 use client::Service;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use peer::{Bytestream, Failures, Mirror, Peer, Source, ask_cluster};
+use peer::{Bytestream, Failures, Mirror, Peer, Repaired, Source, Verdict, ask_cluster};
 
 use crate::error::{Error, Result};
 use crate::point::{Entry, Index, Point, SavedBucket};
@@ -17,6 +20,8 @@ use crate::repository::{READS_AT_ONCE, Repository};
 
 /// Chunks of one object that are read ahead.
 const CHUNKS_AT_ONCE: usize = 2;
+/// Marks the source of a binding that only replaces unreadable versions. No restore mistakes it for an unfinished one.
+const REPAIR_SOURCE: u128 = 1 << 64;
 
 /// As what a bucket comes back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,10 +35,23 @@ pub enum Target {
 /// How a restore has ended.
 #[derive(Debug)]
 pub enum Restored {
-    /// The bucket has the digest of the backup.
+    /// The bucket has the digest of the backup, and all its versions can be read.
     Proven,
-    /// It had that before.
+    /// It was like that before.
     AlreadyThere,
+    /// It had that digest before, and so many unreadable versions were repaired.
+    Repaired(u64),
+    /// It has that digest, but the cluster is of an older release, which cannot report unreadable versions.
+    Compared,
+    /// It had objects before, and still differs from the backup or has unreadable versions.
+    Kept {
+        /// How many versions were repaired.
+        repaired: u64,
+        /// The versions that stay unreadable.
+        unreadable: Failures,
+        /// Whether it has the digest of the backup.
+        is_same: bool,
+    },
     /// It lacks something, and stays read-only.
     Incomplete(Failures),
 }
@@ -60,7 +78,7 @@ impl Repository {
         Ok(ask_cluster(cluster, &Cluster::PutIdentities(None, self.read(blob).await?)).await?)
     }
 
-    /// Fills a bucket that is missing or empty, or goes on with one whose restore did not end.
+    /// Fills a bucket that is missing or empty, or goes on with one whose restore did not end. Repairs any other.
     ///
     /// # Errors
     ///
@@ -75,8 +93,12 @@ impl Repository {
             Some(found) => found.source == source,
             None => bucket.changes(&Span::default()).await?.is_empty(),
         };
+        let copy = Saved { repository: self, index, target, entries: Mutex::default(), lost: Mutex::default() };
         if !is_free {
-            return if is_whole().await? { Ok(Restored::AlreadyThere) } else { Err(Error::Occupied) };
+            let is_same = is_whole().await?;
+            // Only a bucket that may be called proven is worth reading completely.
+            let depth = if is_same { Depth::Bytes } else { Depth::Index };
+            return outcome(copy.repair(bucket, depth).await?, is_same);
         }
         let binding = Binding { source, round: expected.map_or(1, |found| found.round.saturating_add(1)) };
         bucket
@@ -85,11 +107,15 @@ impl Repository {
         if target != Target::Copy {
             bucket.order(&Receive::Protect(index.settings.clone())).await?;
         }
-        let source = Saved { repository: self, index, target, entries: Mutex::default(), lost: Mutex::default() };
-        let mut failures =
-            Mirror { env: &self.env, source: &source, target: bucket, binding, base: None }.send().await?;
-        if !is_whole().await? {
-            source.lost.lock().iter().for_each(|(key, reason)| failures.add(key, reason));
+        let mirror = Mirror { env: &self.env, source: &copy, target: bucket, binding, base: None };
+        let mut failures = mirror.send().await?;
+        // What this attempt has sent was verified on arrival. What an earlier one has sent may be damaged since.
+        let verdict = mirror.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.verdict;
+        let restored = if verdict == Verdict::Readable { Restored::Proven } else { Restored::Compared };
+        let unreadable = verdict.into_failures();
+        if 0 < unreadable.count || !is_whole().await? {
+            failures.merge(unreadable);
+            copy.lost.lock().iter().for_each(|(key, reason)| failures.add(key, reason));
             return Ok(Restored::Incomplete(failures));
         }
         let last = if let Target::Original(rules) = target {
@@ -98,7 +124,41 @@ impl Repository {
             Receive::Promote
         };
         bucket.order(&last).await?;
-        Ok(Restored::Proven)
+        Ok(restored)
+    }
+}
+
+impl Saved<'_> {
+    /// Repairs the unreadable versions of a bucket that is not being restored.
+    async fn repair(&self, bucket: &Peer, depth: Depth) -> Result<Repaired> {
+        let (found, source) = (bucket.describe().await?, u128::from(self.repository.holder) | REPAIR_SOURCE);
+        let binding = Binding { source, round: 1 };
+        let mirror = Mirror { env: &self.repository.env, source: self, target: bucket, binding, base: None };
+        let mut count = 0;
+        // The bucket has this binding if an earlier repair was interrupted.
+        if found.binding != Some(binding) {
+            let in_place = mirror.repair(depth).await?;
+            if !in_place.needs_binding || found.binding.is_some() {
+                return Ok(in_place);
+            }
+            count = in_place.count;
+            let claim = Claim { expected: None, binding, versioning: Versioning::Never, overwrites: true };
+            bucket.order(&Receive::Claim(claim)).await?;
+        }
+        let replaced = mirror.repair(depth).await;
+        bucket.order(&Receive::Promote).await?;
+        Ok(replaced.map(|replaced| Repaired { count: count + replaced.count, ..replaced })?)
+    }
+}
+
+/// The result for a bucket that had objects before.
+fn outcome(Repaired { count, verdict, .. }: Repaired, is_same: bool) -> Result<Restored> {
+    match (verdict, count) {
+        (Verdict::Readable, 0) if is_same => Ok(Restored::AlreadyThere),
+        (Verdict::Readable, _) if is_same => Ok(Restored::Repaired(count)),
+        (Verdict::Unknown, _) if is_same => Ok(Restored::Compared),
+        (Verdict::Readable | Verdict::Unknown, 0) => Err(Error::Occupied),
+        (verdict, repaired) => Ok(Restored::Kept { repaired, unreadable: verdict.into_failures(), is_same }),
     }
 }
 
@@ -132,6 +192,23 @@ impl Source for Saved<'_> {
             entries.values().map(|entry| Change { before: None, after: Some(entry.record.clone()) }).collect();
         *self.entries.lock() = entries;
         Ok(Page { changes, next: pages.last().filter(|_| !rest.is_empty()).map(|page| page.last.clone()) })
+    }
+
+    async fn prepare(&self, names: &[Name]) -> peer::Result<()> {
+        let pages = &self.index.pages;
+        let numbers: BTreeSet<_> = names.iter().map(|name| pages.partition_point(|page| page.last < *name)).collect();
+        let mut entries = BTreeMap::new();
+        for number in numbers {
+            let Some(page) = pages.get(number) else { continue };
+            match self.repository.read::<Vec<Entry>>(&page.blob).await {
+                Ok(read) => entries.extend(read.into_iter().map(|entry| (entry.record.name.clone(), entry))),
+                // The repair reports that these versions have no good copy.
+                Err(Error::Damaged { .. }) => {}
+                Err(error) => return Err(peer::Error::of_source(error)),
+            }
+        }
+        *self.entries.lock() = entries;
+        Ok(())
     }
 
     async fn find(&self, name: &Name) -> peer::Result<Option<Record>> {

@@ -4,6 +4,7 @@
 //! added and from which they are subtracted, so a digest costs what has changed. A [`Page`] of [`Change`]s tells how
 //! two states of a bucket differ, and [`merge()`] what becomes of a version that two sites have changed.
 //! [`protocol`] has the requests of replication and backup, [`message`] their encoding.
+//! [`readability`] has the reports about versions that a cluster cannot read.
 //!
 //! Invariant: a record's hash depends on nothing that is local to a cluster: keys, disks, pages or release. This crate
 //! does no I/O. Format: `docs/formats/canonical.md`.
@@ -12,6 +13,7 @@ mod change;
 mod merge;
 pub mod message;
 pub mod protocol;
+pub mod readability;
 mod record;
 mod sum;
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use crate::readability::{Depth, Position};
 use crate::{Name, Piece, Record, Span};
 
 /// Most bytes of a request that is read whole.
@@ -35,6 +36,10 @@ pub enum Export {
     Pairing,
     /// Answers a [`Lookup`] for each of the first names, in a snapshot or else in the bucket as it is.
     Find(Option<Hold>, Vec<Name>),
+    /// Answers an [`Inspection`](crate::readability::Inspection) of the next versions.
+    Inspect(Position, Depth),
+    /// Answers the bucket's [`Readability`](crate::readability::Readability), at a bounded cost.
+    Readability,
 }
 
 /// Changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.
@@ -220,6 +225,8 @@ pub enum Write {
     Put(Box<Record>, Vec<(Piece, u64)>),
     /// Either, in a paired bucket, which takes no other writes.
     Swap(Box<Swap>),
+    /// Its lost shards are computed from these pieces. Its record does not change.
+    Repair(Box<Record>, Vec<(Piece, u64)>),
 }
 
 /// Some bytes of a piece.
@@ -274,7 +281,7 @@ impl Write {
     pub fn name(&self) -> &Name {
         match self {
             Self::Remove(name) => name,
-            Self::Put(record, _) => &record.name,
+            Self::Put(record, _) | Self::Repair(record, _) => &record.name,
             Self::Swap(swap) => swap.record.as_ref().map_or(&swap.name, |record| &record.name),
         }
     }
@@ -283,7 +290,7 @@ impl Write {
     pub fn record(&self) -> Option<&Record> {
         match self {
             Self::Remove(_) => None,
-            Self::Put(record, _) => Some(record),
+            Self::Put(record, _) | Self::Repair(record, _) => Some(record),
             Self::Swap(swap) => swap.record.as_ref(),
         }
     }
@@ -292,7 +299,7 @@ impl Write {
     pub fn pieces(&self) -> &[(Piece, u64)] {
         match self {
             Self::Remove(_) => &[],
-            Self::Put(_, pieces) => pieces,
+            Self::Put(_, pieces) | Self::Repair(_, pieces) => pieces,
             Self::Swap(swap) => &swap.pieces,
         }
     }

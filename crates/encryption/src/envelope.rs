@@ -72,6 +72,15 @@ impl Envelope {
         layers.and_then(ChunkFormat::new).expect("checked where it was made")
     }
 
+    /// The names of the key service's keys that unwrap it; `None` if it also needs another kind of key.
+    pub fn service_keys(&self) -> Option<Vec<String>> {
+        let name = |key: &WrappedKey| match &key.under {
+            Wrapping::Named(name) | Wrapping::Bucket { name, .. } => Some(name.clone()),
+            Wrapping::Master(_) | Wrapping::Customer => None,
+        };
+        self.keys.iter().map(name).collect()
+    }
+
     /// The bytes for the record.
     pub fn encode(&self) -> Vec<u8> {
         let start = vec![VERSION];

@@ -47,6 +47,12 @@ impl Error {
     pub fn has_code(&self, code: &str) -> bool {
         matches!(self, Self::Request(error) if error.has_code(&[code]))
     }
+
+    /// Whether the peer is of an older release that does not know the request.
+    pub fn is_unknown_request(&self) -> bool {
+        let Self::Request(error) = self else { return false };
+        error.refusal().is_some_and(|it| it.code == "InvalidRequest" && it.message == Malformed.to_string())
+    }
 }
 
 impl Failures {
@@ -56,6 +62,13 @@ impl Failures {
         if self.named.len() < NAMED_MAX {
             self.named.push((key.to_owned(), reason.chars().take(REASON_LENGTH_MAX).collect()));
         }
+    }
+
+    /// Counts those of `other` too.
+    pub fn merge(&mut self, other: Self) {
+        self.count += other.count;
+        self.named.extend(other.named);
+        self.named.truncate(NAMED_MAX);
     }
 }
 

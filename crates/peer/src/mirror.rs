@@ -24,6 +24,11 @@ pub trait Source: Sync {
     /// The next changes since the base, of those records that the replica is to have.
     fn page(&self, after: Option<Name>) -> impl Future<Output = Result<Page>> + Send;
 
+    /// Makes these versions available to `find` and `read`, in place of the last page.
+    fn prepare(&self, _names: &[Name]) -> impl Future<Output = Result<()>> + Send {
+        async { Ok(()) }
+    }
+
     /// Such a record within the range of the last page.
     fn find(&self, name: &Name) -> impl Future<Output = Result<Option<Record>>> + Send;
 

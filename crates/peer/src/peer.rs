@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use canonical::message::{self, Malformed};
 use canonical::protocol::{Cluster, Description, Excerpt, Export, Hold, Lookup, Outcomes, Pairing, Receive, Settings};
+use canonical::readability::{Depth, Inspection, Position, Readability};
 use canonical::{Name, Page, Span, Sum};
 use client::{Endpoint, Service};
 use http::Method;
@@ -39,6 +40,18 @@ impl Peer {
         let is_asked = |(found, name): (&Lookup, &Name)| found.record.as_ref().is_none_or(|it| it.name == *name);
         let fits = (1..=names.len()).contains(&found.len()) && found.iter().zip(names).all(is_asked);
         if fits { Ok(found) } else { Err(Malformed.into()) }
+    }
+
+    /// Inspects the next versions; `None` if the peer is of an older release.
+    pub async fn inspect(&self, position: &Position, depth: Depth) -> Result<Option<Inspection>> {
+        let found: Option<Inspection> = self.export_if_known(&Export::Inspect(position.clone(), depth)).await?;
+        let advances = found.as_ref().and_then(|found| found.next.as_ref()).is_none_or(|next| position < next);
+        if advances { Ok(found) } else { Err(Malformed.into()) }
+    }
+
+    /// Whether all its versions can be read, at a bounded cost; `None` if the peer is of an older release.
+    pub async fn readability(&self) -> Result<Option<Readability>> {
+        self.export_if_known(&Export::Readability).await
     }
 
     /// What is configured for it.
@@ -112,6 +125,13 @@ impl Peer {
 
     async fn export<T: DeserializeOwned>(&self, request: &Export) -> Result<T> {
         Ok(message::decode(&self.post("export", message::encode(request)).await?)?)
+    }
+
+    async fn export_if_known<T: DeserializeOwned>(&self, request: &Export) -> Result<Option<T>> {
+        match self.export(request).await {
+            Err(error) if error.is_unknown_request() => Ok(None),
+            answer => answer.map(Some),
+        }
     }
 
     pub(crate) async fn post(&self, name: &str, message: Vec<u8>) -> Result<Bytes> {

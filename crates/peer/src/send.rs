@@ -65,11 +65,12 @@ impl Sender<'_> {
             }
         }
         let names: Vec<_> = writes.iter().map(|write| write.name().clone()).collect();
+        let needs_binding = writes.iter().any(needs_binding);
         let request = message::encode_with(&Receive::Write(self.binding, writes), &payload);
         drop(payload);
         let outcomes: Outcomes = message::decode(&self.target.post("receive", request).await?)?;
         failed.extend(names.into_iter().zip(outcomes).filter_map(|(name, reason)| Some((name, reason?))));
-        self.unless_fatal(failed).await
+        if needs_binding { self.unless_fatal(failed).await } else { Ok(failed) }
     }
 
     async fn send_large(&self, write: Write) -> Result<Failed> {
@@ -77,10 +78,9 @@ impl Sender<'_> {
         let head = Bytes::from([&(head.len() as u64).to_be_bytes()[..], &head].concat());
         let size = head.len() as u64 + write.size();
         let body = stream::iter([Ok(head)]).chain(self.payload(&write)).map_err(io::Error::other).boxed();
-        match self.target.service.post_stream(&self.target.path("version"), size, body).await {
-            Ok(()) => Ok(Failed::new()),
-            Err(error) => self.unless_fatal(vec![(write.name().clone(), Error::from(error).to_string())]).await,
-        }
+        let sent = self.target.service.post_stream(&self.target.path("version"), size, body).await;
+        let failed = Vec::from_iter(sent.err().map(|error| (write.name().clone(), Error::from(error).to_string())));
+        if needs_binding(&write) { self.unless_fatal(failed).await } else { Ok(failed) }
     }
 
     /// Gives up if all other versions would fail as these have.
@@ -92,6 +92,11 @@ impl Sender<'_> {
     fn payload(&self, write: &Write) -> Bytestream {
         stream::iter(write.excerpts().into_iter().map(self.read).collect::<Vec<_>>()).flatten().boxed()
     }
+}
+
+/// A restore also repairs buckets that are not bound.
+fn needs_binding(write: &Write) -> bool {
+    !matches!(write, Write::Repair(..))
 }
 
 /// Copies the chunks, which may hold a share of their store's memory.

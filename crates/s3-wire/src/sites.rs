@@ -96,6 +96,12 @@ pub struct TargetStatus {
     /// Set if changes travel both ways.
     #[serde(default)]
     pub two_way: Option<TwoWayStatus>,
+    /// What the state alone does not say: what could not be checked, and which settings differ.
+    #[serde(default)]
+    pub notes: Vec<String>,
+    /// The first keys of which the target serves another current version than the source.
+    #[serde(default)]
+    pub diverged: Vec<String>,
 }
 
 /// How the replication from a site stands.
@@ -144,11 +150,11 @@ pub struct LostVersion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum TargetState {
-    /// Hashes have shown that it has all, and neither side has changed since.
+    /// Hashes have shown that it has all, it can read all, and neither side has changed since.
     Proven,
-    /// A plain S3 service has acknowledged all, and the source has not changed since.
+    /// A plain S3 service or an older release has all, but cannot tell whether it can read it.
     Compared,
-    /// It has all but the versions under customers' keys.
+    /// It lacks the versions under customers' keys, or serves other current versions.
     Incomplete,
     /// Something is left to send or to compare.
     Behind,

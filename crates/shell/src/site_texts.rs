@@ -23,6 +23,7 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
     let state = match target.state {
         TargetState::Proven if target.exact => "the same, proven",
         TargetState::Proven => "has all that the rules select, proven",
+        TargetState::Compared if !target.notes.is_empty() => "has the records of all versions, compared",
         TargetState::Compared => "has acknowledged all current objects, compared",
         TargetState::Incomplete => "has all but the versions under customers' keys",
         TargetState::Behind => "behind",
@@ -46,6 +47,7 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
         let conflicts = count(two_way.conflicts, "conflict");
         lines.extend((0 < two_way.conflicts).then(|| format!("  {conflicts}: stonecrop replicate conflicts {bucket}")));
     }
+    lines.extend(target.notes.iter().map(|note| format!("  {note}")));
     lines.extend(target.error.iter().map(|error| format!("  {error}")));
     lines.extend((0 < target.failed).then(|| format!("  {} failed:", count(target.failed, "version"))));
     lines.extend(target.failures.iter().map(|(key, reason)| format!("    {key}: {reason}")));

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use canonical::Span;
 use canonical::protocol::{Binding, Claim, Hold, Receive};
+use canonical::readability::Depth;
 use http::HeaderMap;
-use peer::{Failures, Mirror, Peer};
+use peer::{Failures, Mirror, Peer, Verdict};
 use store::bucket::{Bucket, BucketId, deleted};
 
 use crate::error::{Error, Result};
@@ -23,7 +24,7 @@ const TAKEOVER_ROUNDS: u64 = 1 << 32;
 
 /// The bucket that a link leads to.
 pub(crate) struct Target {
-    peer: Peer,
+    pub(crate) peer: Peer,
     pub(crate) is_plain: bool,
 }
 
@@ -155,8 +156,11 @@ impl Round<'_> {
         }
         match (self.is_unchanged_here().await?, found.is_unchanged) {
             (Some(true), Some(true)) => {
-                self.link.value.existing = Existing::Refuse;
-                return Ok(Failures::default());
+                let verdict = if self.target.is_plain { Verdict::Unknown } else { self.target.peer.verdict().await? };
+                if !verdict.is_repairable() {
+                    self.link.value.existing = Existing::Refuse;
+                    return Ok(verdict.into_failures());
+                }
             }
             (Some(_), Some(_)) => {}
             _ => self.link.value.base = None,
@@ -178,17 +182,18 @@ impl Round<'_> {
             let has_base = found.is_unchanged == Some(true) && base.is_some();
             (None, if has_base { copy.changes().await? } else { copy.all().await? })
         } else {
-            self.mirror(&selection, base.and_then(|base| base.there)).await?
+            self.mirror(&selection, base.and_then(|base| base.there), found).await?
         };
         let taken = selection.snapshot.created.0;
-        if failures.count == 0 {
+        // Versions that the target cannot read do not hold the base back.
+        if failures.count == 0 || there.is_some() {
             if !self.target.is_plain && there.is_none() {
                 self.link.value.base = None;
                 return Err(Error::Unproven);
             }
             let checked = env.clock.now().0;
             self.link.value.base = Some(Base { here, there, round: binding.round, taken, checked, sum });
-            (self.link.value.error, self.link.value.failures) = (None, Failures::default());
+            (self.link.value.error, self.link.value.failures) = (None, failures.clone());
             self.link.save(store).await?;
         }
         self.release_there().await?;
@@ -251,15 +256,30 @@ impl Round<'_> {
         })
     }
 
-    /// Sends to another Stonecrop. Returns its snapshot that is proven to have all, or what has failed.
-    async fn mirror(&self, source: &Selection<'_>, base: Option<Hold>) -> Result<(Option<Hold>, Failures)> {
+    /// Sends to another Stonecrop. Returns its snapshot if that has all records, and what has failed.
+    async fn mirror(
+        &self,
+        source: &Selection<'_>,
+        base: Option<Hold>,
+        found: &Found,
+    ) -> Result<(Option<Hold>, Failures)> {
         let (env, target, binding) = (&self.sites.env, &self.target.peer, self.link.value.binding);
         let mirror = Mirror { env, source, target, binding, base };
         self.release_there().await?;
-        let failures = mirror.send().await?;
+        let mut failures = mirror.send().await?;
+        // A takeover relies on bytes that this link has never sent, so the target reads them once.
+        let verdict = match target.verdict().await? {
+            _ if found.is_occupied => mirror.repair(Depth::Bytes).await?.verdict,
+            verdict if verdict.is_repairable() => mirror.repair(Depth::Index).await?.verdict,
+            verdict => verdict,
+        };
         let there = Hold::new(binding.holder(), env.random_u128());
         target.hold(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
-        Ok(if mirror.differences(there).await? == 0 { (Some(there), Failures::default()) } else { (None, failures) })
+        if mirror.differences(there).await? == 0 {
+            return Ok((Some(there), verdict.into_failures()));
+        }
+        failures.merge(verdict.into_failures());
+        Ok((None, failures))
     }
 
     /// Deletes the target's snapshots but for that of the base.

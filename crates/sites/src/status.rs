@@ -4,6 +4,7 @@ use canonical::protocol::{Hold, Pairing};
 use canonical::{Change, Digest, Record, Span, Sum};
 use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
+use peer::{Peer, Verdict};
 use s3_wire::sites::{Arrived, Pending, ReplicationStatus, TargetState, TargetStatus};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::Bucket;
@@ -29,7 +30,14 @@ impl Sites {
         links.retain(|link| link.value.configuration.is_some());
         let mut targets = try_join_all(links.into_iter().map(|link| self.target_status(bucket, link))).await?;
         if let Some(pair) = self.pair_of(bucket).await? {
-            targets.push(self.pair_status(bucket, pair.value).await?);
+            let peer = self.connect(&pair.value.site).await?.peer(&pair.value.target);
+            let mut status = self.pair_status(bucket, pair.value).await?;
+            if has_arrived(&status) {
+                let here = Verdict::of(Some(self.store.records().readability(bucket).await?));
+                qualify(&mut status, "this site", here);
+                self.check_readable(&mut status, &peer).await;
+            }
+            targets.push(status);
         }
         let Pairing { description, is_paired: paired, .. } = self.store.records().pairing(bucket).await?;
         Ok(ReplicationStatus { replica: description.binding.is_some() && !paired, paired, targets })
@@ -50,9 +58,13 @@ impl Sites {
             found.as_ref().is_ok_and(|found| found.is_unchanged == Some(true) || Bug::SiteUnasked.is_planted())
                 && pending == Pending::default();
         let last = link.base.as_ref().map(|base| arrived(&base.sum, base.taken, base.checked));
-        let error =
-            found.err().filter(|_| !has_moved).map(|error| error.to_string()).or(link.error).filter(|_| !is_there);
-        let failures = Some(link.failures).filter(|_| !is_there).unwrap_or_default();
+        let error = found
+            .err()
+            .filter(|_| !has_moved)
+            .map(|error| error.to_string())
+            .or(link.error.clone())
+            .filter(|_| !is_there);
+        let failures = Some(link.failures.clone()).filter(|_| !is_there).unwrap_or_default();
         let state = match &last {
             _ if rules.is_empty() => TargetState::Disabled,
             Some(last) if is_there && 0 < last.skipped => TargetState::Incomplete,
@@ -62,8 +74,39 @@ impl Sites {
             _ => TargetState::Behind,
         };
         let (exact, failed, failures) = (rules.are_exact() && !target.is_plain, failures.count, failures.named);
-        let (site, bucket) = (link.site, link.target);
-        Ok(TargetStatus { site, bucket, state, exact, last, pending, error, failed, failures, two_way: None })
+        let mut status = TargetStatus {
+            site: link.site.clone(),
+            bucket: link.target.clone(),
+            state,
+            exact,
+            last,
+            pending,
+            error,
+            failed,
+            failures,
+            two_way: None,
+            notes: Vec::new(),
+            diverged: Vec::new(),
+        };
+        if has_arrived(&status) && !target.is_plain {
+            self.check_readable(&mut status, &target.peer).await;
+            // The last round also knows why the repair has failed.
+            if 0 < status.failed && 0 < link.failures.count {
+                (status.failed, status.failures) = (link.failures.count, link.failures.named.clone());
+            }
+        }
+        Ok(status)
+    }
+
+    /// Withdraws the claim of `status` unless the site can read all versions.
+    async fn check_readable(&self, status: &mut TargetStatus, peer: &Peer) {
+        match self.in_time(async { Ok(peer.readability().await?) }).await {
+            Ok(answer) => {
+                let site = status.site.clone();
+                qualify(status, &site, Verdict::of(answer));
+            }
+            Err(error) => (status.state, status.error) = (TargetState::Failing, Some(error.to_string())),
+        }
     }
 
     /// How the records that are `selected` have changed since a snapshot.
@@ -95,6 +138,37 @@ impl Sites {
         }
         Ok(Pending { more: true, ..pending })
     }
+}
+
+/// Whether the records of both sides match.
+fn has_arrived(status: &TargetStatus) -> bool {
+    matches!(status.state, TargetState::Proven | TargetState::Compared | TargetState::Incomplete)
+}
+
+/// Lowers the state to what the verdict of one `side` supports.
+fn qualify(status: &mut TargetStatus, side: &str, verdict: Verdict) {
+    let note = match verdict {
+        Verdict::Readable => return,
+        Verdict::Inspecting => {
+            if has_arrived(status) {
+                status.state = TargetState::Behind;
+            }
+            "is still checking that it can read all versions"
+        }
+        Verdict::Unknown => {
+            if status.state == TargetState::Proven {
+                status.state = TargetState::Compared;
+            }
+            "runs an older release, which cannot report unreadable versions"
+        }
+        Verdict::Unreadable { failures, .. } => {
+            status.state = TargetState::Failing;
+            status.failed += failures.count;
+            status.failures.extend(failures.named);
+            "cannot read some versions"
+        }
+    };
+    status.notes.push(format!("{side} {note}"));
 }
 
 pub(crate) fn arrived(sum: &Sum, taken: u64, checked: u64) -> Arrived {

@@ -73,7 +73,13 @@ pub(crate) async fn write_stripe(
 }
 
 /// Computes the parity of a stripe and the checksums of all its shards.
-fn frame(codec: &Codec, buffers: &Buffers, write_id: u128, stripe: u32, data: &Bytes) -> Result<Vec<FramedShard>> {
+pub(crate) fn frame(
+    codec: &Codec,
+    buffers: &Buffers,
+    write_id: u128,
+    stripe: u32,
+    data: &Bytes,
+) -> Result<Vec<FramedShard>> {
     let geometry = codec.geometry();
     let shard_size = data.len() / geometry.data_count();
     assert!(shard_size * geometry.data_count() == data.len(), "the caller padded the stripe");

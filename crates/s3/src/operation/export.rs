@@ -57,6 +57,8 @@ pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
             return Err(ErrorCode::MaxMessageLengthExceeded.into());
         }
         Export::Find(snapshot, names) => answer(&records.look_up(bucket, snapshot, names).await?),
+        Export::Inspect(position, depth) => answer(&records.inspect(bucket, &position, depth).await?),
+        Export::Readability => answer(&records.readability(bucket).await?),
     })
 }
 

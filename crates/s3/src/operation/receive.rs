@@ -115,7 +115,17 @@ impl<'a> Receiver<'a> {
     }
 
     async fn write(&self, binding: Binding, write: Write, payload: Payload) -> Result<()> {
-        write.record().into_iter().try_for_each(|record| self.check(record))?;
+        match &write {
+            // A repair changes no record, so no command checks the binding.
+            Write::Repair(..) if self.is_operator => {}
+            Write::Repair(..) => {
+                if self.frontend.store.records().describe(&self.access.bucket).await?.binding != Some(binding) {
+                    let message = "Only the source of a replica, or the root user, may repair a version.";
+                    return Err(Error::with_message(ErrorCode::AccessDenied, message));
+                }
+            }
+            _ => write.record().into_iter().try_for_each(|record| self.check(record))?,
+        }
         let protection = self.access.settings.encryption.as_ref().and_then(BucketEncryption::protection);
         Ok(self.frontend.store.records().receive((&self.access.bucket, binding), &write, protection, payload).await?)
     }

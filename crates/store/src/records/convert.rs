@@ -6,7 +6,7 @@ use canonical::{Annotation, Content, Encryption, Local, Name, Object, Part, Reco
 use encryption::{Envelope, Method};
 use env::UnixMillis;
 use meta::query::{self, PlacedVersion, VersionKey};
-use meta::record::{Body, Hlc, ObjectPart, ObjectRecord, PART_NUMBER_MAX, VersionId, VersionRecord};
+use meta::record::{Body, Hlc, ObjectPart, ObjectRecord, PART_NUMBER_MAX, VersionId, VersionName, VersionRecord};
 use meta::{BucketId, View};
 
 use crate::checksum::{Checksum, ChecksumAlgorithm, ChecksumKind};
@@ -23,9 +23,13 @@ pub(super) fn version_key(name: &Name) -> VersionKey {
     (name.key.clone(), id.into())
 }
 
+pub(super) fn name(key: String, version: VersionName) -> Name {
+    Name { key, id: version.id().map(|id| (id.committed.bits(), id.site)) }
+}
+
 /// The canonical record of a version of `key`.
 pub(super) fn record(view: &dyn View, bucket: BucketId, key: &str, version: PlacedVersion) -> Result<Record> {
-    let name = Name { key: key.to_owned(), id: version.record.name().id().map(|id| (id.committed.bits(), id.site)) };
+    let name = name(key.to_owned(), version.record.name());
     let place = version.place.filter(|_| name.id.is_none()).map(|place| place.committed.bits());
     let (modified, local, object) = match version.record {
         VersionRecord::Marker(marker) => (marker.modified, Local::default(), None),

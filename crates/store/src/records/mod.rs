@@ -1,12 +1,16 @@
 //! [`Records`]: the versions of a bucket as canonical records, for sites and backups.
 //!
 //! This file reads them, `receive` writes them, `pair` has what only paired buckets need, `convert` translates, and
-//! `payload` cuts the bytes of a request into pieces.
+//! `payload` cuts the bytes of a request into pieces. `inspect` finds unreadable versions, `scan` caches its result, and
+//! `repair` restores their shards from a good copy.
 
 mod convert;
+mod inspect;
 mod pair;
 mod payload;
 mod receive;
+mod repair;
+mod scan;
 
 use canonical::protocol::{Binding, Description, Excerpt, Hold, Versioning};
 use canonical::{Change, Name, Page, Piece, Record, Span, Sum};
@@ -15,6 +19,7 @@ use meta::record::BucketRecord;
 use meta::{View, level, query};
 
 pub use self::payload::Payload;
+pub(crate) use self::scan::Scans;
 use crate::annotation::AnnotationTarget;
 use crate::bucket::{self, Bucket, BucketId};
 use crate::error::{Error, Result};

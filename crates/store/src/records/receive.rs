@@ -29,11 +29,11 @@ use crate::store::Store;
 const INLINE_COUNT_MAX: usize = 64;
 
 /// Stores the pieces of one version. Their shards are deleted unless it is committed.
-struct PieceWriter<'a> {
+pub(super) struct PieceWriter<'a> {
     store: &'a Store,
     bucket: &'a Bucket,
     protection: Option<Protection>,
-    payload: Payload,
+    pub(super) payload: Payload,
     writes: Vec<ActiveWrite>,
     discards: Vec<DiscardOnDrop<'a>>,
     targets: WrittenTargets,
@@ -92,12 +92,12 @@ impl Records<'_> {
         protection: Option<Protection>,
         payload: Payload,
     ) -> Result<()> {
-        let (store, writes, discards, targets) = (self.store, Vec::new(), Vec::new(), WrittenTargets::new());
-        let mut writer = PieceWriter { store, bucket, protection, payload, writes, discards, targets };
         let expected = match write {
+            Write::Repair(record, pieces) => return Box::pin(self.repair(bucket, record, pieces, payload)).await,
             Write::Swap(swap) => Some(self.fingerprint(bucket, write.name(), swap.expected).await?),
             Write::Put(..) | Write::Remove(_) => None,
         };
+        let (store, mut writer) = (self.store, PieceWriter::new(self.store, bucket, protection, payload));
         let (received, place) = match write.record() {
             None => (Received::Nothing, None),
             Some(record) => {
@@ -122,7 +122,12 @@ impl Records<'_> {
     }
 }
 
-impl PieceWriter<'_> {
+impl<'a> PieceWriter<'a> {
+    pub(super) fn new(store: &'a Store, bucket: &'a Bucket, protection: Option<Protection>, payload: Payload) -> Self {
+        let (writes, discards, targets) = (Vec::new(), Vec::new(), WrittenTargets::new());
+        Self { store, bucket, protection, payload, writes, discards, targets }
+    }
+
     async fn object(&mut self, record: &Record, object: &Object, pieces: &[(Piece, u64)]) -> Result<ReceivedObject> {
         if COUNT_MAX < object.annotations.len() as u64 || !pieces.is_sorted_by(|first, second| first.0 < second.0) {
             return Err(INVALID);
@@ -160,7 +165,7 @@ impl PieceWriter<'_> {
     }
 
     /// Gives `record` the next bytes as its body.
-    async fn fill(&mut self, record: &mut ObjectRecord) -> Result<()> {
+    pub(super) async fn fill(&mut self, record: &mut ObjectRecord) -> Result<()> {
         let encryptor = self.store.keys().new_encryptor(self.protection.as_ref(), self.bucket.origin).await?;
         record.encryption = encryptor.as_ref().map(ObjectEncryptor::record);
         if record.parts.is_empty() {

@@ -1,0 +1,57 @@
+//! What a cluster reports about the versions that it cannot read (decision 0036).
+
+use serde::{Deserialize, Serialize};
+
+use crate::Name;
+
+/// How thoroughly shards are inspected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Depth {
+    /// The disks' indexes are consulted. They know of the damage that reads and scrubbing have found.
+    Index,
+    /// Every shard is read and verified.
+    Bytes,
+}
+
+/// Where an inspection continues. The default is the beginning of the bucket.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Position {
+    /// The last version that was inspected completely.
+    pub after: Option<Name>,
+    /// The next version, and the number of its stripes that were inspected.
+    pub partial: Option<(Name, u64)>,
+}
+
+/// Why a version cannot be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Cause {
+    /// A good copy can repair the shards in place.
+    #[error("too many of its shards are lost or damaged")]
+    ShardsLost,
+    /// A good copy can replace the version.
+    #[error("its encryption key is missing")]
+    KeyMissing,
+    /// A good copy does not help at present.
+    #[error("too many of its disks, or its key service, are unavailable")]
+    Unavailable,
+}
+
+/// The result of inspecting one page of a bucket.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Inspection {
+    /// The unreadable versions, in order of name.
+    pub unreadable: Vec<(Name, Cause)>,
+    /// Where to continue; `None` at the end of the bucket.
+    pub next: Option<Position>,
+}
+
+/// Whether all versions of a bucket can be read.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Readability {
+    /// A complete inspection found no unreadable version.
+    Readable,
+    /// The inspection is incomplete. Each request advances it.
+    Inspecting,
+    /// These versions are unreadable. There may be others.
+    Unreadable(Vec<(Name, Cause)>),
+}

@@ -1,0 +1,170 @@
+//! Finds the versions that a replica cannot read, and repairs them from the source (decision 0036).
+
+use std::collections::BTreeMap;
+
+use canonical::protocol::{BATCH_COUNT_MAX, Write};
+use canonical::readability::{Cause, Depth, Inspection, Position, Readability};
+use canonical::{Name, Record};
+
+use crate::error::{Failures, Result};
+use crate::mirror::{Mirror, Source};
+use crate::peer::Peer;
+use crate::send::Sender;
+
+/// Requests with which one round advances an incomplete inspection.
+const REQUESTS_PER_ROUND_MAX: usize = 16;
+const NO_GOOD_COPY: &str = "there is no good copy of this version";
+
+/// Whether the versions of a bucket can be read. Only [`Verdict::Readable`] may be called proven.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// All can be read.
+    Readable,
+    /// The inspection has not reached the end of the bucket.
+    Inspecting,
+    /// At least these cannot be read.
+    Unreadable {
+        /// The versions.
+        failures: Failures,
+        /// Whether a good copy could repair any of them.
+        is_repairable: bool,
+    },
+    /// The peer is of an older release, which cannot tell.
+    Unknown,
+}
+
+/// The result of [`Mirror::repair`].
+#[derive(Debug)]
+pub struct Repaired {
+    /// How many versions were repaired.
+    pub count: u64,
+    /// The state afterwards.
+    pub verdict: Verdict,
+    /// Whether versions without their key were left because the bucket lacks the mirror's binding.
+    pub needs_binding: bool,
+}
+
+/// The versions whose repair was attempted, and why it has failed.
+type Attempts = BTreeMap<Name, Option<String>>;
+
+impl Verdict {
+    /// The verdict for an answer; `None` is that of an older release.
+    pub fn of(answer: Option<Readability>) -> Self {
+        match answer {
+            None => Self::Unknown,
+            Some(Readability::Readable) => Self::Readable,
+            Some(Readability::Inspecting) => Self::Inspecting,
+            Some(Readability::Unreadable(versions)) => {
+                let mut failures = Failures::default();
+                versions.iter().for_each(|(name, cause)| failures.add(&name.key, &reason(*cause, None)));
+                let is_repairable = versions.iter().any(|(_, cause)| *cause != Cause::Unavailable);
+                Self::Unreadable { failures, is_repairable }
+            }
+        }
+    }
+
+    /// Whether [`Mirror::repair`] is worth its cost.
+    pub fn is_repairable(&self) -> bool {
+        matches!(self, Self::Unreadable { is_repairable: true, .. })
+    }
+
+    /// The versions that cannot be read.
+    pub fn into_failures(self) -> Failures {
+        if let Self::Unreadable { failures, .. } = self { failures } else { Failures::default() }
+    }
+}
+
+impl Peer {
+    /// Asks whether all versions can be read, at a cost that suits every round.
+    ///
+    /// # Errors
+    ///
+    /// As the peer refuses, or the link fails.
+    pub async fn verdict(&self) -> Result<Verdict> {
+        for _ in 0..REQUESTS_PER_ROUND_MAX {
+            match Verdict::of(self.readability().await?) {
+                Verdict::Inspecting => {}
+                verdict => return Ok(verdict),
+            }
+        }
+        Ok(Verdict::Inspecting)
+    }
+}
+
+impl<S: Source> Mirror<'_, S> {
+    /// Inspects the whole replica, repairs what it cannot read, and inspects that again. Adds and removes no version.
+    ///
+    /// # Errors
+    ///
+    /// What concerns more than one version.
+    pub async fn repair(&self, depth: Depth) -> Result<Repaired> {
+        let is_bound = self.target.describe().await?.binding == Some(self.binding);
+        let mut repaired = Repaired { count: 0, verdict: Verdict::Unknown, needs_binding: false };
+        let (mut position, mut attempts, mut failures) = (Position::default(), Attempts::new(), Failures::default());
+        while let Some(Inspection { unreadable, next }) = self.target.inspect(&position, depth).await? {
+            let is_new = |(name, cause): &&(Name, Cause)| *cause != Cause::Unavailable && !attempts.contains_key(name);
+            let new: Vec<_> = unreadable.iter().filter(is_new).take(BATCH_COUNT_MAX).cloned().collect();
+            if !new.is_empty() {
+                attempts.extend(new.iter().map(|(name, _)| (name.clone(), None)));
+                let (mut writes, mut failed) = self.plan(new).await?;
+                let planned = writes.len();
+                writes.retain(|write| is_bound || matches!(write, Write::Repair(..)));
+                repaired.needs_binding |= writes.len() < planned;
+                let (count, read) = (writes.len(), &|excerpt| self.source.read(excerpt));
+                let refused = Sender { target: self.target, binding: self.binding, read }.send(writes).await?;
+                repaired.count += count.saturating_sub(refused.len()) as u64;
+                failed.extend(refused);
+                attempts.extend(failed.into_iter().map(|(name, reason)| (name, Some(reason))));
+                continue;
+            }
+            for (name, cause) in &unreadable {
+                failures.add(&name.key, &reason(*cause, attempts.get(name).and_then(Option::as_deref)));
+            }
+            let Some(next) = next else {
+                repaired.verdict = Verdict::Readable;
+                break;
+            };
+            attempts.retain(|name, _| next.after.as_ref() < Some(name));
+            position = next;
+        }
+        if 0 < failures.count {
+            repaired.verdict = Verdict::Unreadable { failures, is_repairable: false };
+        }
+        Ok(repaired)
+    }
+
+    /// The writes that repair these versions, and the versions that the source cannot repair.
+    async fn plan(&self, unreadable: Vec<(Name, Cause)>) -> Result<(Vec<Write>, Vec<(Name, String)>)> {
+        let names: Vec<_> = unreadable.iter().map(|(name, _)| name.clone()).collect();
+        self.source.prepare(&names).await?;
+        let mut theirs = Vec::new();
+        while theirs.len() < names.len() {
+            theirs.extend(self.target.look_up(None, &names[theirs.len()..]).await?);
+        }
+        let (mut writes, mut failed) = (Vec::new(), Vec::new());
+        for ((name, cause), found) in unreadable.into_iter().zip(theirs) {
+            let good = self.source.find(&name).await?.filter(Record::is_readable);
+            match found.record.zip(good).and_then(|(had, good)| write(had, &good, cause)) {
+                Some(write) => writes.push(write),
+                None => failed.push((name, NO_GOOD_COPY.to_owned())),
+            }
+        }
+        Ok((writes, failed))
+    }
+}
+
+/// The write that gives `had` the bytes of `good`. Tags, locks and the ACL stay those of `had`.
+fn write(had: Record, good: &Record, cause: Cause) -> Option<Write> {
+    let (mut pieces, lacking) = (had.pieces_beyond(None), had.pieces_beyond(Some(good)));
+    pieces.retain(|piece| !lacking.contains(piece));
+    match cause {
+        Cause::KeyMissing if lacking.is_empty() => Some(Write::Put(Box::new(had), pieces)),
+        Cause::ShardsLost if !pieces.is_empty() => Some(Write::Repair(Box::new(had), pieces)),
+        _ => None,
+    }
+}
+
+fn reason(cause: Cause, failure: Option<&str>) -> String {
+    let failure = failure.map(|failure| format!(", and the repair has failed: {failure}"));
+    format!("cannot be read: {cause}{}", failure.unwrap_or_default())
+}
