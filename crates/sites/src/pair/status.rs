@@ -69,6 +69,20 @@ impl Sites {
             Side::BOTH.map(|side| last(side).filter(whole).map(|it| arrived(&it.sum, it.taken, it.ended)));
         let two_way = Some(TwoWayStatus { received, site_has_changes, conflicts: pair.conflicts.count });
         let (site, bucket, failed, failures) = (pair.site, pair.target, failures.count, failures.named);
-        Ok(TargetStatus { site, bucket, state, exact: true, last: sent, pending, error, failed, failures, two_way })
+        let (exact, last, notes, diverged) = (true, sent, Vec::new(), Vec::new());
+        Ok(TargetStatus {
+            site,
+            bucket,
+            state,
+            exact,
+            last,
+            pending,
+            error,
+            failed,
+            failures,
+            two_way,
+            notes,
+            diverged,
+        })
     }
 }
