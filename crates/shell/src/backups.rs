@@ -228,9 +228,20 @@ impl Backups<'_> {
     }
 
     fn tell_restored(&self, bucket: &str, SavedBucket { digest, .. }: &SavedBucket, restored: Restored) -> Result<()> {
+        let is_proven = !matches!(restored, Restored::Compared);
+        let repaired = if let Restored::Repaired(repaired) = restored { repaired } else { 0 };
         let (status, verb) = match restored {
             Restored::Proven => ("success", "restored"),
             Restored::AlreadyThere => ("unchanged", "found"),
+            Restored::Repaired(_) => ("success", "repaired"),
+            Restored::Compared => ("success", "compared"),
+            Restored::Kept { repaired, unreadable, is_same } => {
+                self.tell_failures(&format!("{bucket}/"), &unreadable);
+                let (repaired, left) = (count(repaired, "version"), count(unreadable.count, "version"));
+                let differs = if is_same { String::new() } else { format!("; {}", backup::Error::Occupied) };
+                self.fail(bucket, &format!("repaired {repaired}, and {left} cannot be read{differs}"));
+                return Ok(());
+            }
             Restored::Incomplete(failures) => {
                 self.tell_failures(&format!("{bucket}/"), &failures);
                 self.fail(
@@ -240,10 +251,13 @@ impl Backups<'_> {
                 return Ok(());
             }
         };
-        let event = json!({ "status": status, "bucket": bucket, "digest": digest.digest });
-        self.shell
-            .output
-            .tell(&event, || format!("{verb} {bucket}: {}, digest {:.16}, proven", contents(digest), digest.digest))
+        let mut event = json!({ "status": status, "bucket": bucket, "digest": digest.digest });
+        (event["proven"], event["repaired"]) = (is_proven.into(), repaired.into());
+        let what = if 0 < repaired { format!("{} of ", count(repaired, "version")) } else { String::new() };
+        let claim = if is_proven { "proven" } else { "but this older cluster cannot report unreadable versions" };
+        self.shell.output.tell(&event, || {
+            format!("{verb} {what}{bucket}: {}, digest {:.16}, {claim}", contents(digest), digest.digest)
+        })
     }
 
     fn tell_failures(&self, prefix: &str, Failures { count, named }: &Failures) {
