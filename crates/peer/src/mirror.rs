@@ -151,7 +151,8 @@ impl<S: Source> Mirror<'_, S> {
                 let pieces = wanted.pieces_beyond(had.as_ref());
                 Some(Write::Put(Box::new(wanted), pieces))
             }
-            (Some(had), None) if self.source.removes(&had.name) => Some(Write::Remove(had.name)),
+            // A version under a customer's key was never replicated, so its absence at the source is no deletion.
+            (Some(had), None) if had.is_readable() && self.source.removes(&had.name) => Some(Write::Remove(had.name)),
             // A null version that stays must not lie above the versions that come later.
             (Some(had), None) if had.name.id.is_none() && had.place.is_none() => {
                 Some(Write::Put(Box::new(Record { place: Some(had.modified << 16 | 0xffff), ..had }), Vec::new()))
