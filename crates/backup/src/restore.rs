@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use canonical::protocol::{Binding, Claim, Cluster, Excerpt, LifecycleRules, Receive, Versioning};
 use canonical::readability::Depth;
+use canonical::settings::{KINDS, Offer};
 use canonical::{Change, Name, Page, Record, Span};
 use client::Service;
 use futures_util::future::join_all;
@@ -52,8 +53,8 @@ pub enum Restored {
         /// Whether it has the digest of the backup.
         is_same: bool,
     },
-    /// It lacks something, and stays read-only.
-    Incomplete(Failures),
+    /// It lacks these versions and the settings with these names, and stays read-only.
+    Incomplete(Failures, Vec<&'static str>),
 }
 
 /// A saved bucket as the source of a mirror.
@@ -101,8 +102,7 @@ impl Repository {
             return outcome(copy.repair(bucket, depth).await?, is_same);
         }
         let binding = Binding { source, round: expected.map_or(1, |found| found.round.saturating_add(1)) };
-        bucket
-            .order(&Receive::Claim(Claim { expected, binding, versioning: index.versioning, overwrites: false }))
+        claim(bucket, Claim { expected, binding, versioning: index.versioning, overwrites: false }, index, target)
             .await?;
         if target != Target::Copy {
             bucket.order(&Receive::Protect(index.settings.clone())).await?;
@@ -116,7 +116,7 @@ impl Repository {
         if 0 < unreadable.count || !is_whole().await? {
             failures.merge(unreadable);
             copy.lost.lock().iter().for_each(|(key, reason)| failures.add(key, reason));
-            return Ok(Restored::Incomplete(failures));
+            return Ok(Restored::Incomplete(failures, missing_settings(bucket, index, target).await?));
         }
         let last = if let Target::Original(rules) = target {
             Receive::Finish(index.settings.clone(), rules)
@@ -143,7 +143,7 @@ impl Saved<'_> {
             }
             count = in_place.count;
             let claim = Claim { expected: None, binding, versioning: Versioning::Never, overwrites: true };
-            bucket.order(&Receive::Claim(claim)).await?;
+            bucket.order(&Receive::ClaimForRestore(claim, None, LifecycleRules::Kept)).await?;
         }
         let replaced = mirror.repair(depth).await;
         bucket.order(&Receive::Promote).await?;
@@ -160,6 +160,35 @@ fn outcome(Repaired { count, verdict, .. }: Repaired, is_same: bool) -> Result<R
         (Verdict::Readable | Verdict::Unknown, 0) => Err(Error::Occupied),
         (verdict, repaired) => Ok(Restored::Kept { repaired, unreadable: verdict.into_failures(), is_same }),
     }
+}
+
+/// Binds the bucket. The cluster sets aside the settings that would obstruct the restore, and keeps those of the backup
+/// for a promotion.
+async fn claim(bucket: &Peer, claim: Claim, index: &Index, target: Target) -> peer::Result<()> {
+    let (offer, rules) = match target {
+        Target::Original(rules) => {
+            let (name, settings) = (bucket.bucket.clone(), index.settings.clone());
+            (Some(Offer { bucket: name, versioning: index.versioning, settings, omitted: Vec::new() }), rules)
+        }
+        Target::Copy => (None, LifecycleRules::Disabled),
+    };
+    match bucket.order(&Receive::ClaimForRestore(claim, offer, rules)).await {
+        // An older cluster, and a user other than root, can still fill a bucket that has no such settings.
+        Err(error) if error.is_unknown_request() || error.has_code("AccessDenied") => {
+            bucket.order(&Receive::Claim(claim)).await
+        }
+        claimed => claimed,
+    }
+}
+
+/// The names of the backup's settings that the bucket does not have.
+async fn missing_settings(bucket: &Peer, index: &Index, target: Target) -> peer::Result<Vec<&'static str>> {
+    if target == Target::Copy {
+        return Ok(Vec::new());
+    }
+    let (saved, present) = (index.settings.values(), bucket.settings().await?.values());
+    let is_missing = |kind| saved.get(&kind).is_some_and(|value| present.get(&kind) != Some(value));
+    Ok(KINDS.into_iter().filter(|(kind, _)| is_missing(*kind)).map(|(_, name)| name).collect())
 }
 
 async fn create(bucket: &Peer, index: &Index, target: Target) -> peer::Result<()> {

@@ -4,7 +4,8 @@
 //! added and from which they are subtracted, so a digest costs what has changed. A [`Page`] of [`Change`]s tells how
 //! two states of a bucket differ, and [`merge()`] what becomes of a version that two sites have changed.
 //! [`protocol`] has the requests of replication and backup, [`message`] their encoding.
-//! [`readability`] has the reports about versions that a cluster cannot read.
+//! [`readability`] has the reports about versions that a cluster cannot read, and [`settings`] what a replica
+//! inherits from its source.
 //!
 //! Invariant: a record's hash depends on nothing that is local to a cluster: keys, disks, pages or release. This crate
 //! does no I/O. Format: `docs/formats/canonical.md`.
@@ -15,6 +16,7 @@ pub mod message;
 pub mod protocol;
 pub mod readability;
 mod record;
+pub mod settings;
 mod sum;
 
 pub use change::{Change, Page, Span};

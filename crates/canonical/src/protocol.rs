@@ -6,6 +6,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use crate::readability::{Depth, Position};
+use crate::settings::Offer;
 use crate::{Name, Piece, Record, Span};
 
 /// Most bytes of a request that is read whole.
@@ -40,6 +41,8 @@ pub enum Export {
     Inspect(Position, Depth),
     /// Answers the bucket's [`Readability`](crate::readability::Readability), at a bounded cost.
     Readability,
+    /// Answers the [`Comparison`](crate::settings::Comparison) of its settings with those of its source.
+    CompareSettings,
 }
 
 /// Changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.
@@ -49,7 +52,7 @@ pub enum Receive {
     Claim(Claim),
     /// Answers [`Outcomes`]. The payload has the pieces.
     Write(Binding, Vec<Write>),
-    /// Makes the replica an ordinary bucket.
+    /// Makes the replica an ordinary bucket, without applying further settings of its source.
     Promote,
     /// Sets who has access, before a restore writes the first object.
     Protect(Settings),
@@ -59,6 +62,13 @@ pub enum Receive {
     Pair(PairClaim),
     /// Deletes the snapshots of the binding's holder but for those with these tags, if the bucket has this binding.
     Keep(Binding, Vec<u64>),
+    /// Gives a replica with this binding the settings of its source.
+    Offer(Binding, Offer),
+    /// Promotes a replica, and applies the settings of its source. Answers a
+    /// [`Comparison`](crate::settings::Comparison).
+    PromoteWithSettings,
+    /// Claims a bucket for a restore, and sets aside the settings that would obstruct it.
+    ClaimForRestore(Claim, Option<Offer>, LifecycleRules),
 }
 
 /// What only the root user may ask: `POST /?stonecrop-cluster`.

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use canonical::message::{self, Malformed};
 use canonical::protocol::{Cluster, Description, Excerpt, Export, Hold, Lookup, Outcomes, Pairing, Receive, Settings};
 use canonical::readability::{Depth, Inspection, Position, Readability};
+use canonical::settings::Comparison;
 use canonical::{Name, Page, Span, Sum};
 use client::{Endpoint, Service};
 use http::Method;
@@ -57,6 +58,16 @@ impl Peer {
     /// What is configured for it.
     pub async fn settings(&self) -> Result<Settings> {
         self.export(&Export::Settings).await
+    }
+
+    /// How its settings differ from those of its source; `None` if the peer is of an older release.
+    pub async fn compare_settings(&self) -> Result<Option<Comparison>> {
+        self.export_if_known(&Export::CompareSettings).await
+    }
+
+    /// Promotes it, and applies the settings of its source.
+    pub async fn promote_with_settings(&self) -> Result<Comparison> {
+        Ok(message::decode(&self.post("receive", message::encode(&Receive::PromoteWithSettings)).await?)?)
     }
 
     /// Takes a snapshot that expires after `time`.

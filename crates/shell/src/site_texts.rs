@@ -1,6 +1,7 @@
 //! How the replication of a bucket stands, in words.
 
 use canonical::Digest;
+use canonical::settings::Difference;
 use s3_wire::sites::{Arrived, ConflictList, LostVersion, ReplicationStatus, TargetState, TargetStatus};
 
 use crate::past::shown_time;
@@ -57,6 +58,13 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
 fn arrived_line(side: &str, Arrived { taken, checked, digest, versions, bytes, skipped }: &Arrived) -> String {
     let all = contents(&Digest { digest: digest.clone(), versions: *versions, bytes: *bytes, skipped: *skipped });
     format!("  {side} at {}: {all}, digest {digest:.16}; arrived {}", shown_time(taken), shown_time(checked))
+}
+
+/// One setting of a promotion. `verb` says when a pending one takes effect.
+pub(crate) fn difference_line(Difference { setting, is_pending, note }: &Difference, verb: &str) -> String {
+    let state = if *is_pending { verb } else { "differs from the source" };
+    let note = if note.is_empty() { String::new() } else { format!(" ({note})") };
+    printable(&format!("{setting}: {state}{note}")).into_owned()
 }
 
 pub(crate) fn conflicts_text(ConflictList { count: all, lost }: &ConflictList) -> String {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use canonical::protocol::{Hold, Receive};
+use canonical::settings::Difference;
 use canonical::{Digest, Span};
 use http::Method;
 use peer::Peer;
@@ -13,7 +14,7 @@ use serde_json::json;
 
 use crate::past::ask;
 use crate::place::Remote;
-use crate::site_texts::{conflicts_text, status_text};
+use crate::site_texts::{conflicts_text, difference_line, status_text};
 use crate::text::{count, printable, size};
 use crate::{Consent, Error, Result, Shell, alias};
 
@@ -89,7 +90,7 @@ impl Replication<'_> {
         ];
         parameters.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| (flag, String::new())));
         if let Some(consent) = options.overwrite {
-            consent.confirm(&format!("Replace what {site}/{to} holds with what {name} holds?"))?;
+            consent.confirm(&format!("Replace the objects and settings of {site}/{to} with those of {name}?"))?;
             parameters.push(("overwrite", String::new()));
         }
         ask::<()>(&bucket, Method::POST, "replication", &parameters).await?;
@@ -108,15 +109,33 @@ impl Replication<'_> {
         })
     }
 
-    /// Makes a replica writable.
+    /// Makes a replica writable, applies the settings of its source, and lists those that differ.
     pub async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
-        if peer_of(&bucket).describe().await.map_err(refused(&bucket))?.binding.is_some() {
+        let peer = peer_of(&bucket);
+        let is_bound = peer.describe().await.map_err(refused(&bucket))?.binding.is_some();
+        let planned = peer.compare_settings().await.map_err(refused(&bucket))?;
+        let mut differences = Vec::new();
+        // An ordinary bucket still has an offer if an earlier promotion has not applied it.
+        if is_bound || planned.as_ref().is_some_and(|planned| planned.stamp.is_some()) {
+            for difference in planned.iter().flat_map(|it| &it.differences).filter(|_| consent != Consent::Given) {
+                self.0.output.notice(&difference_line(difference, "will be applied"));
+            }
             consent.confirm(&format!("Make {} writable, and take no more from its source?", bucket.shown()))?;
-            peer_of(&bucket).order(&Receive::Promote).await.map_err(refused(&bucket))?;
+            if planned.is_some() {
+                differences = peer.promote_with_settings().await.map_err(refused(&bucket))?.differences;
+            } else {
+                peer.order(&Receive::Promote).await.map_err(refused(&bucket))?;
+                let note = "this older release does not receive those of a source".to_owned();
+                differences.push(Difference { setting: "all settings".to_owned(), is_pending: false, note });
+            }
         }
-        let event = json!({ "status": "success", "bucket": bucket.bucket });
-        self.0.output.tell(&event, || format!("{} is an ordinary bucket", bucket.shown()))
+        let entry = |it: &Difference| json!({ "setting": it.setting, "applied": it.is_pending, "note": it.note });
+        let settings: Vec<_> = differences.iter().map(entry).collect();
+        self.0.output.tell(&json!({ "status": "success", "bucket": bucket.bucket, "settings": settings }), || {
+            let lines = differences.iter().map(|difference| format!("\n  {}", difference_line(difference, "applied")));
+            format!("{} is an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
+        })
     }
 
     /// Tells how replication stands, once all targets have everything or `patience` is over. Returns whether they have.

@@ -159,6 +159,7 @@ impl Round<'_> {
                 let verdict = if self.target.is_plain { Verdict::Unknown } else { self.target.peer.verdict().await? };
                 if !verdict.is_repairable() {
                     self.link.value.existing = Existing::Refuse;
+                    self.offer_settings(found.binding).await?;
                     return Ok(verdict.into_failures());
                 }
             }
@@ -169,7 +170,20 @@ impl Round<'_> {
         let here = Hold::new(self.link.value.holder, env.random_u128());
         store.records().hold(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
         self.claim(&found).await?;
-        self.send(here, &found).await
+        // Settings come first, because they say how to encrypt. Their failure holds no version back.
+        let offered = self.offer_settings(Some(self.link.value.binding)).await;
+        let failures = self.send(here, &found).await?;
+        offered.map(|()| failures)
+    }
+
+    /// Gives the bucket's settings to a Stonecrop with this binding, unless it is of an older release.
+    async fn offer_settings(&self, binding: Option<Binding>) -> Result<()> {
+        let Some(binding) = binding.filter(|_| !self.target.is_plain) else { return Ok(()) };
+        let offer = self.sites.store.records().offer(self.bucket).await?;
+        match self.target.peer.order(&Receive::Offer(binding, offer)).await {
+            Err(error) if !error.is_unknown_request() => Err(error.into()),
+            _ => Ok(()),
+        }
     }
 
     /// Sends a snapshot, and makes it the base if all has arrived.

@@ -94,8 +94,37 @@ impl Sites {
             if 0 < status.failed && 0 < link.failures.count {
                 (status.failed, status.failures) = (link.failures.count, link.failures.named.clone());
             }
+            self.check_settings(&mut status, bucket, &target.peer, link.error).await?;
         }
         Ok(status)
+    }
+
+    /// Withdraws the claim of `status` until the site has the bucket's settings. `error` is that of the last round.
+    async fn check_settings(
+        &self,
+        status: &mut TargetStatus,
+        bucket: &Bucket,
+        peer: &Peer,
+        error: Option<String>,
+    ) -> Result<()> {
+        let stamp = Some(self.store.records().offer(bucket).await?.stamp());
+        if !has_arrived(status) {
+            return Ok(());
+        }
+        match self.in_time(async { Ok(peer.compare_settings().await?) }).await {
+            Ok(None) => status.notes.push("that release does not receive bucket settings".to_owned()),
+            Ok(Some(found)) if found.stamp == stamp => {
+                let lasting = found.differences.into_iter().filter(|difference| !difference.is_pending);
+                status.notes.extend(lasting.map(|it| format!("at the target, {}: {}", it.setting, it.note)));
+            }
+            Ok(Some(_)) => {
+                status.state = if error.is_some() { TargetState::Failing } else { TargetState::Behind };
+                status.error = error;
+                status.notes.push("the bucket's settings have not arrived".to_owned());
+            }
+            Err(error) => (status.state, status.error) = (TargetState::Failing, Some(error.to_string())),
+        }
+        Ok(())
     }
 
     /// Withdraws the claim of `status` unless the site can read all versions.

@@ -5,7 +5,7 @@ use canonical::message;
 use canonical::protocol::{
     BATCH_COUNT_MAX, Cluster, Excerpt, Export, Hold, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, Secrets, Settings,
 };
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use iam::Action;
 use identity::Identities;
 use serde::Serialize;
@@ -16,7 +16,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
 use crate::response::Response;
-use crate::settings::backup;
+use crate::settings::inherited::Heir;
 
 const EXPORT_SIZE_MAX: usize = 256 * 1024;
 const READS_AT_ONCE: usize = 8;
@@ -43,7 +43,7 @@ pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
     let (records, bucket) = (frontend.store.records(), request.found());
     Ok(match export {
         Export::Describe => answer(&records.describe(bucket).await?),
-        Export::Settings => answer(&backup::read(&frontend.store, bucket).await?),
+        Export::Settings => answer(&records.offer(bucket).await?.settings),
         Export::Hold(hold, millis) => answer(&records.hold(bucket, hold, millis).await?),
         Export::Release(holder, kept) => answer(&records.release(bucket, holder, kept).await?),
         Export::Changes(span) => answer(&records.changes(bucket, span).await?),
@@ -59,6 +59,7 @@ pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
         Export::Find(snapshot, names) => answer(&records.look_up(bucket, snapshot, names).await?),
         Export::Inspect(position, depth) => answer(&records.inspect(bucket, &position, depth).await?),
         Export::Readability => answer(&records.readability(bucket).await?),
+        Export::CompareSettings => answer(&Heir::load(frontend, bucket).await?.compare().boxed().await),
     })
 }
 

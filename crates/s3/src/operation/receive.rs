@@ -18,6 +18,7 @@ use crate::operation::export::answer;
 use crate::request::Request;
 use crate::response::Response;
 use crate::settings::backup;
+use crate::settings::inherited::{Heir, Trust};
 
 /// The record of 10,000 parts and 1000 annotations fits.
 const HEAD_SIZE_MAX: u64 = 2 << 20;
@@ -37,9 +38,13 @@ pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -
     let body = request.body.read_whole(&frontend.buffered_bodies, MESSAGE_SIZE_MAX).await?;
     let (order, payload) = message::decode_with(&body)?;
     let (store, bucket) = (&frontend.store, request.found());
+    let trust = if request.caller.is_operator() { Trust::Operator } else { Trust::Limited };
     match order {
         Receive::Write(binding, writes) => {
             return Ok(answer(&Receiver::of(frontend, &request).write_all(binding, writes, payload).await?));
+        }
+        Receive::Claim(claim) if claim.overwrites && trust == Trust::Operator => {
+            Heir::load(frontend, bucket).await?.claim(claim).boxed().await?;
         }
         Receive::Claim(claim) => {
             check_claim(frontend, &request, &claim)?;
@@ -53,14 +58,25 @@ pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -
             store.records().pair(bucket, claim).await?;
         }
         Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
-        Receive::Promote => store.records().promote(bucket).await?,
+        // The client of an older release shows no settings, so it must not make any take effect.
+        Receive::Promote => drop(Heir::load(frontend, bucket).await?.promote(Trust::Limited).boxed().await?),
+        Receive::PromoteWithSettings => {
+            return Ok(answer(&Heir::load(frontend, bucket).await?.promote(trust).boxed().await?));
+        }
+        Receive::Offer(binding, offer) => {
+            Heir::load(frontend, bucket).await?.receive(binding, offer, trust).boxed().await?;
+        }
+        Receive::ClaimForRestore(claim, offer, rules) => {
+            request.caller.require_operator()?;
+            Heir::load(frontend, bucket).await?.claim_for_restore(claim, offer, rules).boxed().await?;
+        }
         Receive::Protect(settings) => {
             request.caller.require_operator()?;
             backup::protect(store, bucket, &settings).await?;
         }
         Receive::Finish(settings, rules) => {
             request.caller.require_operator()?;
-            backup::finish(frontend, bucket, &settings, rules).await?;
+            Heir::load(frontend, bucket).await?.finish(&settings, rules).boxed().await?;
         }
     }
     Ok(answer(&()))

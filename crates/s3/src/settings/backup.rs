@@ -13,7 +13,7 @@ use store::past::Schedule;
 use store::{Store, lifecycle};
 
 use super::kind;
-use crate::error::Result;
+use crate::error::{ErrorCode, Result};
 use crate::frontend::Frontend;
 
 /// A kind of configuration, and what checks one for the bucket with some name.
@@ -49,19 +49,25 @@ fn finishing() -> [Checked; 7] {
     ]
 }
 
-pub(crate) async fn read(store: &Store, bucket: &Bucket) -> Result<Settings> {
-    let retention = bucket.lock.and_then(|lock| lock.default).map(|DefaultRetention { mode, period }| match period {
-        RetentionPeriod::Days(days) => (mode == RetentionMode::Compliance, false, days),
-        RetentionPeriod::Years(years) => (mode == RetentionMode::Compliance, true, years),
-    });
-    let quota = bucket.quota.map(|quota| (quota.bytes, quota.objects));
-    let (owner, region) = (bucket.owner.clone(), bucket.region.clone());
-    let mut settings = Settings { owner, region, configurations: [].into(), retention, quota };
-    for (kind, _) in [&protecting()[..], &finishing(), &[checked::<Lifecycle>()]].concat() {
-        let stored = store.buckets().configuration(bucket, kind).await?;
-        settings.configurations.extend(stored.map(|text| (kind.0.get(), String::from_utf8_lossy(&text).into_owned())));
-    }
-    Ok(settings)
+/// Refuses a configuration that the bucket with this name could not have been given.
+pub(super) fn check(kind: u8, text: &str, bucket: &str) -> Result<()> {
+    let all = [&protecting()[..], &finishing(), &[checked::<Lifecycle>()]].concat();
+    let (_, check) = all.into_iter().find(|(known, _)| known.0.get() == kind).ok_or(ErrorCode::NotImplemented)?;
+    check(text, bucket)
+}
+
+/// Object lock with a default retention as in [`Settings::retention`].
+pub(super) fn lock((is_compliance, counts_years, count): (bool, bool, u32)) -> BucketLock {
+    let mode = if is_compliance { RetentionMode::Compliance } else { RetentionMode::Governance };
+    let period = if counts_years { RetentionPeriod::Years(count) } else { RetentionPeriod::Days(count) };
+    BucketLock { default: Some(DefaultRetention { mode, period }) }
+}
+
+/// Has a bucket that is not bound follow `document`.
+pub(super) async fn set_lifecycle(frontend: &Frontend, bucket: &Bucket, document: &Lifecycle) -> Result<()> {
+    let rules = lifecycle::rules(frontend.config.lifecycle_day, document.enabled());
+    let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
+    Ok(frontend.store.buckets().set_lifecycle(bucket, Some(lifecycle)).await?)
 }
 
 /// Before the first object.
@@ -78,10 +84,8 @@ pub(crate) async fn finish(
 ) -> Result<()> {
     let store = &frontend.store;
     set(store, bucket, settings, &finishing()).await?;
-    if let Some((is_compliance, counts_years, count)) = settings.retention {
-        let mode = if is_compliance { RetentionMode::Compliance } else { RetentionMode::Governance };
-        let period = if counts_years { RetentionPeriod::Years(count) } else { RetentionPeriod::Days(count) };
-        store.buckets().set_lock(bucket, BucketLock { default: Some(DefaultRetention { mode, period }) }).await?;
+    if let Some(retention) = settings.retention {
+        store.buckets().set_lock(bucket, lock(retention)).await?;
     }
     if let Some((bytes, objects)) = settings.quota.filter(|quota| *quota != (None, None)) {
         store.buckets().set_quota(bucket, Some(Quota { bytes, objects })).await?;
@@ -92,9 +96,7 @@ pub(crate) async fn finish(
     if rules == LifecycleRules::Disabled {
         document.disable();
     }
-    let rules = lifecycle::rules(frontend.config.lifecycle_day, document.enabled());
-    let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
-    Ok(store.buckets().set_lifecycle(bucket, Some(lifecycle)).await?)
+    set_lifecycle(frontend, bucket, &document).await
 }
 
 async fn set(store: &Store, bucket: &Bucket, settings: &Settings, kinds: &[Checked]) -> Result<()> {

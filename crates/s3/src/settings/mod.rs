@@ -5,6 +5,8 @@
 
 pub(crate) mod backup;
 mod defaults;
+pub(crate) mod inherited;
+mod translation;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //!
 //! This file reads them, `receive` writes them, `pair` has what only paired buckets need, `convert` translates, and
 //! `payload` cuts the bytes of a request into pieces. `inspect` finds unreadable versions, `scan` caches its result, and
-//! `repair` restores their shards from a good copy.
+//! `repair` restores their shards from a good copy. `settings` reads what else is copied of a bucket.
 
 mod convert;
 mod inspect;
@@ -11,6 +11,7 @@ mod payload;
 mod receive;
 mod repair;
 mod scan;
+mod settings;
 
 use canonical::protocol::{Binding, Description, Excerpt, Hold, Versioning};
 use canonical::{Change, Name, Page, Piece, Record, Span, Sum};

@@ -51,7 +51,16 @@ impl Records<'_> {
         let (expected, binding) = (claim.expected.map(stored), Some(stored(claim.binding)));
         let command = BindBucket { bucket: bucket.id, expected, binding, undo };
         self.store.metadata().propose(Command::BindBucket(command)).await?;
-        let versioning = match claim.versioning {
+        self.follow_versioning(bucket, claim.versioning).await
+    }
+
+    /// Gives a replica the versioning and the object lock of its source.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn follow_versioning(self, bucket: &Bucket, source: Versioning) -> Result<()> {
+        let versioning = match source {
             _ if bucket.lock.is_some() => return Ok(()),
             Versioning::Never => return Ok(()),
             Versioning::Suspended => bucket::Versioning::Suspended,
@@ -60,7 +69,7 @@ impl Records<'_> {
         if bucket.versioning != Some(versioning) {
             self.store.buckets().set_versioning(bucket, versioning).await?;
         }
-        if claim.versioning == Versioning::Locked {
+        if source == Versioning::Locked {
             self.store.buckets().set_lock(bucket, BucketLock::default()).await?;
         }
         Ok(())

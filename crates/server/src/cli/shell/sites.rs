@@ -84,7 +84,7 @@ pub(crate) struct ReplicateArguments {
     #[arg(long)]
     pub(crate) keep_deleted: bool,
 
-    /// Take over a bucket that has other objects. A Stonecrop keeps them in a snapshot for 7 days.
+    /// Replace the objects and settings of an existing bucket. A Stonecrop keeps the objects in a snapshot for 7 days.
     #[arg(long)]
     pub(crate) overwrite: bool,
 
@@ -113,6 +113,8 @@ pub(crate) enum ReplicateCommand {
     /// End the replication to a site, which keeps what it has.
     Stop(With<StopArguments>),
     /// Make a replica or a paired bucket an ordinary one, and shut the other site out. Run it where that bucket is.
+    ///
+    /// A replica gets the policy, lifecycle rules and other settings of its source. The differences are listed.
     Promote(With<PromoteArguments>),
 }
 

@@ -1,0 +1,126 @@
+//! The settings that a source offers to its replica, and what the replica remembers of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocol::{Settings, Versioning};
+
+/// Numbers the default retention among the kinds of configurations.
+pub const RETENTION: u8 = 254;
+/// Numbers the quota among the kinds of configurations.
+pub const QUOTA: u8 = 255;
+
+/// The settings that are replicated and backed up, with their names. Those that restrict access come first.
+pub const KINDS: [(u8, &str); 17] = [
+    (2, "public access block"),
+    (3, "object ownership"),
+    (5, "tags"),
+    (27, "ABAC"),
+    (7, "request payment"),
+    (1, "policy"),
+    (4, "ACL"),
+    (23, "default encryption"),
+    (RETENTION, "default retention"),
+    (QUOTA, "quota"),
+    (6, "CORS"),
+    (24, "logging"),
+    (25, "website"),
+    (26, "acceleration"),
+    (28, "default storage class"),
+    (29, "snapshot schedule"),
+    (21, "lifecycle rules"),
+];
+
+/// The value of one setting.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Value {
+    /// A configuration, as it is stored.
+    Document(String),
+    /// As in [`Settings::retention`].
+    Retention((bool, bool, u32)),
+    /// As in [`Settings::quota`].
+    Quota((Option<u64>, Option<u64>)),
+}
+
+/// Settings by their [`KINDS`].
+pub type Values = BTreeMap<u8, Value>;
+
+/// The settings of a source or a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Offer {
+    /// The name of its bucket, which its policy refers to.
+    pub bucket: String,
+    /// The kind of versions that it has.
+    pub versioning: Versioning,
+    /// The settings.
+    pub settings: Settings,
+    /// The names of its settings that are not replicated.
+    pub omitted: Vec<String>,
+}
+
+/// What a replica stores about its settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Inheritance {
+    /// The source of the binding that this belongs to.
+    pub source: u128,
+    /// The last offer of that source.
+    pub offer: Option<Offer>,
+    /// The [stamps](Value::stamp) of the values that an offer may replace. Any other value is the replica's own.
+    pub adopted: BTreeSet<[u8; 16]>,
+    /// Own settings that would obstruct the source. The promotion reinstates those that the offer lacks.
+    pub set_aside: Values,
+    /// Whether the next offer also replaces own settings.
+    pub is_takeover: bool,
+    /// Whether the promotion has begun. The record then stays valid without the binding.
+    pub is_promoting: bool,
+}
+
+/// How the settings of a replica differ from those of its source.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Comparison {
+    /// The [stamp](Offer::stamp) of the offer that the replica has.
+    pub stamp: Option<[u8; 16]>,
+    /// The settings that change with the promotion, and those that differ afterwards.
+    pub differences: Vec<Difference>,
+}
+
+/// One setting of a [`Comparison`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Difference {
+    /// Its name.
+    pub setting: String,
+    /// Whether the promotion gives it the value of the source.
+    pub is_pending: bool,
+    /// Why it differs, or what is notable about the pending value. May be empty.
+    pub note: String,
+}
+
+impl Settings {
+    /// Each setting that is present.
+    pub fn values(&self) -> Values {
+        let documents = self.configurations.iter().map(|(kind, text)| (*kind, Value::Document(text.clone())));
+        let retention = self.retention.map(|retention| (RETENTION, Value::Retention(retention)));
+        let quota = self.quota.filter(|quota| *quota != (None, None)).map(|quota| (QUOTA, Value::Quota(quota)));
+        documents.chain(retention).chain(quota).collect()
+    }
+}
+
+impl Value {
+    /// A hash of this value as the setting `kind`.
+    pub fn stamp(&self, kind: u8) -> [u8; 16] {
+        stamp(&(kind, self))
+    }
+}
+
+impl Offer {
+    /// A hash of all of it.
+    pub fn stamp(&self) -> [u8; 16] {
+        stamp(self)
+    }
+}
+
+fn stamp(value: &impl Serialize) -> [u8; 16] {
+    let encoded = postcard::to_stdvec(value).expect("settings are plain values");
+    *blake3::hash(&encoded).as_bytes().first_chunk().expect("hashes have 32 bytes")
+}
