@@ -242,8 +242,11 @@ impl Backups<'_> {
                 self.fail(bucket, &format!("repaired {repaired}, and {left} cannot be read{differs}"));
                 return Ok(());
             }
-            Restored::Incomplete(failures) => {
+            Restored::Incomplete(failures, settings) => {
                 self.tell_failures(&format!("{bucket}/"), &failures);
+                if !settings.is_empty() {
+                    self.fail(bucket, &format!("these settings are not restored yet: {}", settings.join(", ")));
+                }
                 self.fail(
                     bucket,
                     "it is incomplete, and read-only: restore again, or `stonecrop replicate promote` it",
