@@ -43,6 +43,8 @@ pub enum Export {
     Readability,
     /// Answers the [`Comparison`](crate::settings::Comparison) of its settings with those of its source.
     CompareSettings,
+    /// Answers, for each key, the name of its current object in a snapshot, if it has one.
+    Current(Hold, Vec<String>),
 }
 
 /// Changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.

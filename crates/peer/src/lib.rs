@@ -16,7 +16,7 @@ mod repair;
 mod send;
 
 pub use error::{Error, Failures, REASON_LENGTH_MAX, Result};
-pub use mirror::{Bytestream, Mirror, Source};
+pub use mirror::{Bytestream, Mirror, Source, Tally};
 pub use peer::{Peer, ask_cluster, is_stonecrop};
 pub use repair::{Repaired, Verdict};
 pub use send::{Failed, Sender, write_batches};

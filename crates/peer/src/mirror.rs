@@ -58,6 +58,15 @@ pub struct Mirror<'a, S> {
     pub base: Option<Hold>,
 }
 
+/// What a pass over all ranges has found.
+#[derive(Debug, Default)]
+pub struct Tally {
+    /// How many versions differ and are left to other passes.
+    pub left: usize,
+    /// How many versions the replica keeps although the source lacks them.
+    pub kept: usize,
+}
+
 /// What a pass over all ranges does about differences.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
@@ -75,61 +84,68 @@ impl<S: Source> Mirror<'_, S> {
     /// What concerns more than one version.
     pub async fn send(&self) -> Result<Failures> {
         let mut failures = Failures::default();
-        if 0 < self.pass(Pass::Put, &mut failures).await? {
+        if 0 < self.pass(Pass::Put, &mut failures).await?.left {
             self.pass(Pass::Remove, &mut failures).await?;
         }
         Ok(failures)
     }
 
-    /// How many versions differ in a snapshot of the replica.
+    /// How a snapshot of the replica differs.
     ///
     /// # Errors
     ///
     /// As either side cannot be read.
-    pub async fn differences(&self, snapshot: Hold) -> Result<usize> {
+    pub async fn differences(&self, snapshot: Hold) -> Result<Tally> {
         self.pass(Pass::Prove(snapshot), &mut Failures::default()).await
     }
 
-    /// Returns the number of differences that are left to other passes.
-    async fn pass(&self, pass: Pass, failures: &mut Failures) -> Result<usize> {
+    async fn pass(&self, pass: Pass, failures: &mut Failures) -> Result<Tally> {
         let to = if let Pass::Prove(snapshot) = pass { Some(snapshot.name()) } else { None };
-        let (mut span, mut left) = (Span { from: self.base.map(Hold::name), to, ..Span::default() }, 0);
+        let (mut span, mut tally) = (Span { from: self.base.map(Hold::name), to, ..Span::default() }, Tally::default());
         loop {
             let Page { changes, next } = self.source.page(span.after.clone()).await?.filtered(Record::is_readable);
             span.until = next;
             let (sum, changes) = self.env.blocking(move || (Sum::of(&changes), changes)).await;
             if self.target.sum(span.clone()).await? != sum {
-                left += self.range(pass, span.clone(), changes, failures).await?;
+                self.range(pass, span.clone(), changes, (&mut tally, failures)).await?;
             }
             span.after = span.until.take();
             if span.after.is_none() {
-                return Ok(left);
+                return Ok(tally);
             }
         }
     }
 
     /// As [`Mirror::pass`], for one range that differs.
-    async fn range(&self, pass: Pass, mut span: Span, mut ours: Vec<Change>, failures: &mut Failures) -> Result<usize> {
-        let mut left = 0;
+    async fn range(
+        &self,
+        pass: Pass,
+        mut span: Span,
+        mut ours: Vec<Change>,
+        (tally, failures): (&mut Tally, &mut Failures),
+    ) -> Result<()> {
         loop {
             let Page { changes: theirs, next } = self.target.changes(&span).await?;
             let count = ours.partition_point(|change| next.is_none() || change.name() <= next.as_ref());
             let rest = ours.split_off(count);
-            let writes = self.writes(ours, theirs).await?;
+            let needed = self.needed(ours, theirs).await?;
+            let extra = needed.iter().filter(|change| change.after.is_none()).flat_map(|change| &change.before);
+            tally.kept += extra.filter(|had| !self.removes(had)).count();
+            let writes = needed.into_iter().filter_map(|change| self.write(change));
             let pass_of = |write: &Write| if write.record().is_some() { Pass::Put } else { Pass::Remove };
-            let (now, later): (Vec<_>, Vec<_>) = writes.into_iter().partition(|write| pass_of(write) == pass);
-            left += later.len();
+            let (now, later): (Vec<_>, Vec<_>) = writes.partition(|write| pass_of(write) == pass);
+            tally.left += later.len();
             let sender = Sender { target: self.target, binding: self.binding, read: &|it| self.source.read(it) };
             sender.send(now).await?.iter().for_each(|(name, reason)| failures.add(&name.key, reason));
             (ours, span.after) = (rest, next);
             if span.after.is_none() {
-                return Ok(left);
+                return Ok(());
             }
         }
     }
 
     /// What makes the replica match, given the changes of both sides in one range.
-    async fn writes(&self, ours: Vec<Change>, theirs: Vec<Change>) -> Result<Vec<Write>> {
+    async fn needed(&self, ours: Vec<Change>, theirs: Vec<Change>) -> Result<Vec<Change>> {
         // From what the replica has to what it should have. Unless it says otherwise, it has what the base has.
         let mut needed: BTreeMap<_, _> = ours.into_iter().filter_map(|it| Some((it.name()?.clone(), it))).collect();
         for change in theirs {
@@ -140,7 +156,13 @@ impl<S: Source> Mirror<'_, S> {
             };
             needed.insert(name, Change { before: change.after, after: wanted });
         }
-        Ok(needed.into_values().filter_map(|change| self.write(change)).collect())
+        Ok(needed.into_values().collect())
+    }
+
+    /// Whether the replica loses a version that the source lacks. A version under a customer's key was never
+    /// replicated, so its absence is no deletion.
+    fn removes(&self, had: &Record) -> bool {
+        had.is_readable() && self.source.removes(&had.name)
     }
 
     fn write(&self, change: Change) -> Option<Write> {
@@ -151,8 +173,7 @@ impl<S: Source> Mirror<'_, S> {
                 let pieces = wanted.pieces_beyond(had.as_ref());
                 Some(Write::Put(Box::new(wanted), pieces))
             }
-            // A version under a customer's key was never replicated, so its absence at the source is no deletion.
-            (Some(had), None) if had.is_readable() && self.source.removes(&had.name) => Some(Write::Remove(had.name)),
+            (Some(had), None) if self.removes(&had) => Some(Write::Remove(had.name)),
             // A null version that stays must not lie above the versions that come later.
             (Some(had), None) if had.name.id.is_none() && had.place.is_none() => {
                 Some(Write::Put(Box::new(Record { place: Some(had.modified << 16 | 0xffff), ..had }), Vec::new()))

@@ -55,6 +55,12 @@ impl Peer {
         self.export_if_known(&Export::Readability).await
     }
 
+    /// For each key, the name of its current object in a snapshot; `None` if the peer is of an older release.
+    pub async fn current(&self, snapshot: Hold, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
+        let found: Option<Vec<_>> = self.export_if_known(&Export::Current(snapshot, keys.to_vec())).await?;
+        if found.as_ref().is_none_or(|found| found.len() == keys.len()) { Ok(found) } else { Err(Malformed.into()) }
+    }
+
     /// What is configured for it.
     pub async fn settings(&self) -> Result<Settings> {
         self.export(&Export::Settings).await

@@ -8,6 +8,8 @@ use crate::past::shown_time;
 use crate::sites::contents;
 use crate::text::{count, printable, size};
 
+const DIVERGED_SHOWN_MAX: usize = 10;
+
 pub(crate) fn status_text(bucket: &str, ReplicationStatus { replica, paired, targets }: &ReplicationStatus) -> String {
     let mut lines =
         Vec::from_iter(replica.then(|| format!("{bucket} is a read-only replica; its source knows how it stands")));
@@ -26,6 +28,7 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
         TargetState::Proven => "has all that the rules select, proven",
         TargetState::Compared if !target.notes.is_empty() => "has the records of all versions, compared",
         TargetState::Compared => "has acknowledged all current objects, compared",
+        TargetState::Incomplete if !target.diverged.is_empty() => "serves other current versions than the source",
         TargetState::Incomplete => "has all but the versions under customers' keys",
         TargetState::Behind => "behind",
         TargetState::Failing => "failing",
@@ -49,6 +52,12 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
         lines.extend((0 < two_way.conflicts).then(|| format!("  {conflicts}: stonecrop replicate conflicts {bucket}")));
     }
     lines.extend(target.notes.iter().map(|note| format!("  {note}")));
+    if !target.diverged.is_empty() {
+        lines
+            .push("  the target has kept a newer version of these keys; write them again here to end that:".to_owned());
+        lines.extend(target.diverged.iter().take(DIVERGED_SHOWN_MAX).map(|key| format!("    {key}")));
+        lines.extend((DIVERGED_SHOWN_MAX < target.diverged.len()).then(|| "    and others".to_owned()));
+    }
     lines.extend(target.error.iter().map(|error| format!("  {error}")));
     lines.extend((0 < target.failed).then(|| format!("  {} failed:", count(target.failed, "version"))));
     lines.extend(target.failures.iter().map(|(key, reason)| format!("    {key}: {reason}")));

@@ -7,6 +7,7 @@ use peer::Failures;
 use s3_wire::sites::{Limit, SiteOptions};
 use store::bucket::BucketId;
 
+use crate::divergence::Divergence;
 use crate::link::{Base, Existing, Link};
 use crate::pair::{BySide, Conflict, Conflicts, Ended, Overwrites, Pair, Progress, Side, Undelivered};
 use crate::site::Site;
@@ -44,6 +45,7 @@ fn golden_documents() {
     samples.add_postcard(5, "site", &site);
     samples.add_postcard(5, "link", &link);
     samples.add_postcard(6, "pair", &pair());
+    samples.add_postcard(7, "divergence", &Divergence { base: here, keys: vec!["key".into()], has_more: true });
     samples.check();
 }
 

@@ -3,6 +3,7 @@
 //! [`Sites`] keeps the sites (`site`) and, for each bucket that goes to one, a `link`; both are documents of the
 //! metadata (`stored`). On the leader, `scheduler` starts a `round` for each link now and then: it takes a snapshot
 //! (`source`) and has `peer`'s mirror send it to another Stonecrop, or `plain` to any other S3 service, within `limit`.
+//! `divergence` notes the keys whose current versions differ.
 //! `status` asks both sides how they stand. A bucket that is replicated both ways has a `pair` in place of a link.
 //!
 //! Invariants: nothing at the target of a link is replaced or removed unless this link has put it there, or an operator
@@ -10,6 +11,7 @@
 //! a client has replaced or deleted, or what it has kept as a conflict (decision 0033). No link-local or metadata
 //! address is connected to, no redirection is followed, and secrets are stored sealed only.
 
+mod divergence;
 mod error;
 mod failures;
 #[cfg(test)]

@@ -11,6 +11,7 @@ use http::HeaderMap;
 use peer::{Failures, Mirror, Peer, Verdict};
 use store::bucket::{Bucket, BucketId, deleted};
 
+use crate::divergence::Divergence;
 use crate::error::{Error, Result};
 use crate::link::{Base, Existing, Link};
 use crate::plain::{self, PlainCopy};
@@ -100,6 +101,9 @@ impl Sites {
         let Some(mut link) = Stored::<Link>::find(&self.store, name).await? else { return Ok(true) };
         let Some(bucket) = self.living_bucket(&link.value.bucket, link.value.bucket_id, link.value.holder).await?
         else {
+            if let Some(divergence) = Divergence::find(&self.store, name).await? {
+                divergence.remove(&self.store).await?;
+            }
             return link.remove(&self.store).await.map(|()| true);
         };
         let before = link.value.clone();
@@ -154,6 +158,9 @@ impl Round<'_> {
         if self.target.is_plain && self.link.value.base.as_ref().is_some_and(is_old) {
             found.is_unchanged = found.is_unchanged.and(Some(false));
         }
+        if found.is_unchanged.is_some() && !self.knows_divergence().await? {
+            found.is_unchanged = None;
+        }
         match (self.is_unchanged_here().await?, found.is_unchanged) {
             (Some(true), Some(true)) => {
                 let verdict = if self.target.is_plain { Verdict::Unknown } else { self.target.peer.verdict().await? };
@@ -196,7 +203,7 @@ impl Round<'_> {
             let has_base = found.is_unchanged == Some(true) && base.is_some();
             (None, if has_base { copy.changes().await? } else { copy.all().await? })
         } else {
-            self.mirror(&selection, base.and_then(|base| base.there), found).await?
+            self.mirror(&selection, here, found).await?
         };
         let taken = selection.snapshot.created.0;
         // Versions that the target cannot read do not hold the base back.
@@ -271,12 +278,8 @@ impl Round<'_> {
     }
 
     /// Sends to another Stonecrop. Returns its snapshot if that has all records, and what has failed.
-    async fn mirror(
-        &self,
-        source: &Selection<'_>,
-        base: Option<Hold>,
-        found: &Found,
-    ) -> Result<(Option<Hold>, Failures)> {
+    async fn mirror(&self, source: &Selection<'_>, here: Hold, found: &Found) -> Result<(Option<Hold>, Failures)> {
+        let base = self.link.value.base.as_ref().and_then(|base| base.there);
         let (env, target, binding) = (&self.sites.env, &self.target.peer, self.link.value.binding);
         let mirror = Mirror { env, source, target, binding, base };
         self.release_there().await?;
@@ -289,11 +292,47 @@ impl Round<'_> {
         };
         let there = Hold::new(binding.holder(), env.random_u128());
         target.hold(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
-        if mirror.differences(there).await? == 0 {
+        let tally = mirror.differences(there).await?;
+        if tally.left == 0 {
+            self.note_divergence(source, (here, there), tally.kept).await?;
             return Ok((Some(there), verdict.into_failures()));
         }
         failures.merge(verdict.into_failures());
         Ok((None, failures))
+    }
+
+    /// Whether the diverging keys of the base are known, or the target cannot tell them.
+    async fn knows_divergence(&self) -> Result<bool> {
+        let Some(Base { here, there: Some(there), .. }) = &self.link.value.base else { return Ok(true) };
+        let found = Divergence::find(&self.sites.store, &self.link.name).await?.map(|found| found.value);
+        let is_known = Divergence::is_known(found.as_ref(), *here, Rules::of(&self.link.value)?.are_exact());
+        Ok(is_known || self.target.peer.current(*there, &[]).await?.is_none())
+    }
+
+    /// Records the diverging keys of the snapshots that become the base. The round has found `kept` versions that only
+    /// the target has.
+    async fn note_divergence(&self, source: &Selection<'_>, snapshots: (Hold, Hold), kept: usize) -> Result<()> {
+        let (store, is_exact) = (&self.sites.store, source.rules.are_exact());
+        let stored = Divergence::find(store, &self.link.name).await?;
+        let (base, value) = (self.link.value.base.as_ref(), stored.as_ref().map(|stored| &stored.value));
+        if base.is_some_and(|base| !Divergence::is_known(value, base.here, is_exact)) {
+            return Ok(());
+        }
+        let previous = value.filter(|_| base.is_some());
+        let found = if 0 < kept || previous.is_some() {
+            Divergence::compare(source, &self.target.peer, snapshots, previous).await?
+        } else {
+            (!is_exact).then(|| Divergence { base: snapshots.0, keys: Vec::new(), has_more: false })
+        };
+        match (stored, found) {
+            (Some(mut stored), Some(found)) => {
+                stored.value = found;
+                stored.save(store).await
+            }
+            (None, Some(found)) => Stored::new(Divergence::name(&self.link.name), found).save(store).await,
+            (Some(stored), None) => stored.remove(store).await,
+            (None, None) => Ok(()),
+        }
     }
 
     /// Deletes the target's snapshots but for that of the base.

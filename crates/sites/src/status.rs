@@ -9,6 +9,7 @@ use s3_wire::sites::{Arrived, Pending, ReplicationStatus, TargetState, TargetSta
 use s3_wire::timestamp::iso_8601;
 use store::bucket::Bucket;
 
+use crate::divergence::Divergence;
 use crate::error::Result;
 use crate::link::Link;
 use crate::round::Target;
@@ -94,6 +95,8 @@ impl Sites {
             if 0 < status.failed && 0 < link.failures.count {
                 (status.failed, status.failures) = (link.failures.count, link.failures.named.clone());
             }
+            let divergence = Divergence::find(&self.store, &name).await?.map(|found| found.value);
+            link.base.iter().for_each(|base| check_current(&mut status, divergence.as_ref(), base.here));
             self.check_settings(&mut status, bucket, &target.peer, link.error).await?;
         }
         Ok(status)
@@ -172,6 +175,22 @@ impl Sites {
 /// Whether the records of both sides match.
 fn has_arrived(status: &TargetStatus) -> bool {
     matches!(status.state, TargetState::Proven | TargetState::Compared | TargetState::Incomplete)
+}
+
+/// Withdraws the claim of `status` while the target serves other current versions than the source.
+fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, base: Hold) {
+    // An older release cannot tell its current versions.
+    if !Divergence::is_known(divergence, base, status.exact) && status.state == TargetState::Proven {
+        status.state = TargetState::Behind;
+    }
+    let Some(divergence) = divergence.filter(|divergence| divergence.base == base) else { return };
+    if std::mem::take(&mut status.exact) {
+        status.notes.push("the target has kept its own versions under customers' keys".to_owned());
+    }
+    status.diverged.clone_from(&divergence.keys);
+    if has_arrived(status) && !status.diverged.is_empty() {
+        status.state = TargetState::Incomplete;
+    }
 }
 
 /// Lowers the state to what the verdict of one `side` supports.

@@ -59,6 +59,10 @@ pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
         Export::Find(snapshot, names) => answer(&records.look_up(bucket, snapshot, names).await?),
         Export::Inspect(position, depth) => answer(&records.inspect(bucket, &position, depth).await?),
         Export::Readability => answer(&records.readability(bucket).await?),
+        Export::Current(_, keys) if BATCH_COUNT_MAX < keys.len() => {
+            return Err(ErrorCode::MaxMessageLengthExceeded.into());
+        }
+        Export::Current(snapshot, keys) => answer(&records.current(bucket, snapshot, keys).await?),
         Export::CompareSettings => answer(&Heir::load(frontend, bucket).await?.compare().boxed().await),
     })
 }

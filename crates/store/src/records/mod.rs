@@ -152,6 +152,24 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(find(view))).await?
     }
 
+    /// For each key, the name of its current object in a snapshot, if it has one.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `NoSuchSnapshot`.
+    pub async fn current(self, bucket: &Bucket, snapshot: Hold, keys: Vec<String>) -> Result<Vec<Option<Name>>> {
+        let id = bucket.id;
+        let current = move |view: &dyn View| {
+            let (state, mut names) = (state(view, id, Some(&snapshot.name()))?.unwrap_or(id), Vec::new());
+            for key in keys {
+                let object = query::object_without_body(view, state, &key)?;
+                names.push(object.map(|object| convert::name(key, object.version.into())));
+            }
+            Ok(names)
+        };
+        self.store.metadata().query(move |view| Ok(current(view))).await?
+    }
+
     /// Opens an excerpt, decrypted.
     ///
     /// # Errors
