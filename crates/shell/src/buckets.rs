@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::pattern::Filter;
 use crate::place::Remote;
 use crate::run::Mode;
+use crate::sites::warn_of_pinned;
 use crate::{Consent, Error, RemoveOptions, Result, Shell};
 
 /// What a new bucket can do.
@@ -97,6 +98,9 @@ impl Shell {
         for target in self.whole_buckets(targets)? {
             // Other than a bucket, it goes with all that is in it.
             let is_snapshot = target.bucket.contains("--at-");
+            if let Some((bucket, snapshot)) = target.bucket.rsplit_once("--at-") {
+                warn_of_pinned(&self.output, &target.with_bucket(bucket), &[snapshot]).await;
+            }
             if is_snapshot && mode == Mode::Act {
                 consent.confirm(&format!("Delete the snapshot {} for good?", target.shown()))?;
             }

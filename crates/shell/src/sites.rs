@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canonical::protocol::{Hold, Receive};
+use canonical::protocol::{Hold, Pairing, Receive};
 use canonical::settings::Difference;
 use canonical::{Digest, Span};
 use http::Method;
@@ -16,7 +16,7 @@ use crate::past::ask;
 use crate::place::Remote;
 use crate::site_texts::{conflicts_text, difference_line, status_text};
 use crate::text::{count, printable, size};
-use crate::{Consent, Error, Result, Shell, alias};
+use crate::{Consent, Error, Output, Result, Shell, alias};
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
 /// How long the snapshot of a `digest` stays if the command is killed.
@@ -211,6 +211,29 @@ impl Replication<'_> {
         })?;
         error.iter().for_each(|error| self.0.fail(&Error::Refused { place: name.clone(), message: error.clone() }));
         Ok(())
+    }
+}
+
+/// Warns if any of these snapshots of `bucket` is the base of a two-way replication.
+pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: &[&str]) {
+    if !snapshots.iter().any(|name| Hold::is_name(name)) {
+        return;
+    }
+    // A user who may not ask is warned about every pinned snapshot.
+    let pairing = peer_of(bucket).pairing().await.ok();
+    let is_base = |name: &str| match &pairing {
+        Some(Pairing { description, is_paired, .. }) => {
+            *is_paired && description.binding.is_some_and(|binding| Hold::tag_of(binding.holder(), name).is_some())
+        }
+        None => Hold::is_name(name),
+    };
+    let replication = if pairing.is_some() { "the two-way replication" } else { "any two-way replication" };
+    for name in snapshots.iter().filter(|name| is_base(name)) {
+        output.notice(&format!(
+            "warning: {replication} of {} compares with the snapshot {name}. Without it, objects that only one site \
+             has deleted so far come back. Stop writing and wait for `stonecrop replicate status` to succeed first",
+            bucket.shown()
+        ));
     }
 }
 
