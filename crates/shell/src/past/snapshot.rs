@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::{Consent, Parameters, Past, ask, refused, shown_time, snapshots_of};
 use crate::place::Remote;
+use crate::sites::warn_of_pinned;
 use crate::text::{count, number, printable, size};
 use crate::{Error, Mode, Result};
 
@@ -89,6 +90,7 @@ impl Past {
     ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         if span.is_some() {
+            warn_of_pinned(&self.output, &bucket, &[&name]).await;
             consent
                 .confirm(&format!("The snapshot {name} of {} will then be deleted for good. Go on?", bucket.shown()))?;
         }
@@ -145,6 +147,7 @@ impl Past {
             age.is_some() && age <= since && snapshot.locked_until.is_none()
         };
         snapshots.retain(|snapshot| names.contains(&snapshot.name) || is_old(snapshot));
+        warn_of_pinned(&self.output, &bucket, &Vec::from_iter(snapshots.iter().map(|it| it.name.as_str()))).await;
         if snapshots.is_empty() {
             self.output.notice("no snapshot is that old and not locked");
         } else if mode == Mode::Act {
