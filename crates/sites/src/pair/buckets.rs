@@ -12,7 +12,8 @@ use futures_util::future::join_all;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use peer::{Bytestream, Failed, Peer, Sender, write_batches};
-use store::bucket::{Bucket, ConfigurationKind};
+use store::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
+use store::object::RetentionMode;
 use store::records::{Payload, Records};
 use store::{BodyError, StreamBody};
 
@@ -90,6 +91,17 @@ impl<'a> Buckets<'a> {
             Side::Here => self.records().pairing(self.here).await?,
             Side::There => self.there.pairing().await?,
         })
+    }
+
+    /// The current default retention of a bucket.
+    pub(super) async fn default_retention(&self, side: Side) -> Result<Option<DefaultRetention>> {
+        if side == Side::Here {
+            return Ok(self.sites.store.buckets().find(&self.here.name).await?.lock.and_then(|lock| lock.default));
+        }
+        Ok(self.there.settings().await?.retention.map(|(is_compliance, counts_years, count)| DefaultRetention {
+            mode: if is_compliance { RetentionMode::Compliance } else { RetentionMode::Governance },
+            period: if counts_years { RetentionPeriod::Years(count) } else { RetentionPeriod::Days(count) },
+        }))
     }
 
     pub(super) async fn claim(&self, side: Side, claim: PairClaim) -> Result<()> {

@@ -3,10 +3,13 @@
 //! `round` has the sides take turns, and decides when the base can be trusted. A `pass` merges one side's snapshot into
 //! the other, and notes in `conflicts` what loses. `buckets` asks either side the same questions, and `status` both how
 //! they stand. The site knows of a pair only by the binding of its bucket.
+//!
+//! `retention` applies a bucket's default retention to the versions that it receives (decision 0037).
 
 mod buckets;
 mod conflicts;
 mod pass;
+mod retention;
 mod round;
 mod side;
 mod status;

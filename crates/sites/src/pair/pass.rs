@@ -12,6 +12,7 @@ use env::Bug;
 use peer::REASON_LENGTH_MAX;
 
 use super::buckets::Buckets;
+use super::retention::Defaults;
 use super::{BySide, Overwrites, Pair, Side, Undelivered, conflicts};
 use crate::error::{Error, Result};
 use crate::stored::Stored;
@@ -39,6 +40,14 @@ struct News {
     source: Option<Record>,
     /// What the target was expected to have when it failed, and why it did.
     failure: Option<(Option<[u8; 16]>, String)>,
+}
+
+/// The planned change of one version at the target.
+struct Step {
+    news: News,
+    /// The target's current version.
+    had: Option<Record>,
+    merged: Merged,
 }
 
 /// One attempt at a pass.
@@ -181,9 +190,15 @@ impl<'a> Pass<'a> {
 
     /// Merges each into what the target has now, and writes the result. Returns those that this has failed for.
     async fn deliver(&mut self, news: Vec<News>, attempt: usize) -> Result<Vec<News>> {
+        let mut steps = self.plan(news, attempt).await?;
+        self.apply_default_retention(&mut steps).await?;
+        self.write(steps).await
+    }
+
+    /// Merges each version with the target's current one, and records those that cannot be delivered.
+    async fn plan(&mut self, news: Vec<News>, attempt: usize) -> Result<Vec<Step>> {
         let (target, names) = (self.source.other(), Vec::from_iter(news.iter().map(|it| it.name.clone())));
-        let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
-        let mut undelivered = Vec::new();
+        let (mut steps, mut undelivered) = (Vec::new(), Vec::new());
         for (mut news, found) in news.into_iter().zip(self.buckets.look_up(target, None, &names).await?) {
             if found.has_receipt {
                 // What seemed to fail has happened after all. Other receipts are of earlier attempts at the pass.
@@ -192,23 +207,45 @@ impl<'a> Pass<'a> {
             }
             let (had, failure) = (found.record, news.failure.take());
             let expected = had.as_ref().map(Record::stamp);
-            let Merged { record, losers } = merge(news.base.as_ref(), news.source.as_ref(), had.as_ref());
+            let merged = merge(news.base.as_ref(), news.source.as_ref(), had.as_ref());
             let failure = failure.filter(|(tried, _)| *tried == expected || attempt == ATTEMPTS_MAX).map(|it| it.1);
-            let obstacle = news.source.as_ref().zip(had.as_ref()).and_then(|both| self.obstacle(both, &losers));
-            if let Some(reason) = failure.or(obstacle.map(str::to_owned)) {
-                undelivered.push(Undelivered { name: news.name, base: news.base, reason });
-                continue;
-            }
-            for loser in losers {
-                let (side, record) = if loser == Loser::Source { (self.source, &news.source) } else { (target, &had) };
-                lost[side].extend(record.clone());
-            }
-            if !is_same(&record, &had) {
-                writes.push(swap(news.name.clone(), had.as_ref(), record));
-                sent.insert(news.name.clone(), (news, expected));
+            let obstacle = news.source.as_ref().zip(had.as_ref()).and_then(|both| self.obstacle(both, &merged.losers));
+            match failure.or(obstacle.map(str::to_owned)) {
+                Some(reason) => undelivered.push(news.undelivered(reason)),
+                None => steps.push(Step { news, had, merged }),
             }
         }
         self.fail_all(undelivered).await?;
+        Ok(steps)
+    }
+
+    /// Gives new versions the target's default retention, and removes the steps for which that fails.
+    async fn apply_default_retention(&mut self, steps: &mut Vec<Step>) -> Result<()> {
+        if !steps.iter().any(Step::is_new) {
+            return Ok(());
+        }
+        let Some(defaults) = Defaults::read(self.buckets, self.source).await? else { return Ok(()) };
+        let mut undelivered = Vec::new();
+        steps.retain_mut(|step| {
+            let is_new = step.is_new();
+            let refusal = step.merged.record.as_mut().filter(|_| is_new).and_then(|new| defaults.apply(new).err());
+            undelivered.extend(refusal.map(|reason| step.news.undelivered(reason.to_owned())));
+            refusal.is_none()
+        });
+        self.fail_all(undelivered).await
+    }
+
+    /// Keeps the losers of conflicts, then writes the steps. Returns the versions whose writes have failed.
+    async fn write(&mut self, steps: Vec<Step>) -> Result<Vec<News>> {
+        let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
+        for Step { news, had, merged: Merged { record, losers } } in steps {
+            lost[self.source].extend(losers.contains(&Loser::Source).then(|| news.source.clone()).flatten());
+            lost[self.source.other()].extend(losers.contains(&Loser::Target).then(|| had.clone()).flatten());
+            if !is_same(&record, &had) {
+                writes.push(swap(news.name.clone(), had.as_ref(), record));
+                sent.insert(news.name.clone(), (news, had.as_ref().map(Record::stamp)));
+            }
+        }
         conflicts::keep(self.buckets, self.pair, lost).await?;
         if writes.is_empty() {
             return Ok(Vec::new());
@@ -254,6 +291,20 @@ impl<'a> Pass<'a> {
         }
         let Undelivered { name, reason, .. } = self.failed.swap_remove(0);
         Err(Error::TooManyFailures { key: name.key, reason })
+    }
+}
+
+impl News {
+    fn undelivered(&self, reason: String) -> Undelivered {
+        Undelivered { name: self.name.clone(), base: self.base.clone(), reason }
+    }
+}
+
+impl Step {
+    /// Whether the target receives a version that it does not have.
+    fn is_new(&self) -> bool {
+        let had = self.had.as_ref();
+        self.merged.record.as_ref().is_some_and(|record| had.is_none_or(|had| !had.has_same_body(record)))
     }
 }
 
