@@ -2,14 +2,18 @@
 
 import datetime
 import json
+import random
+import time
 
 import pytest
 
 import test_two_way
+from member_tour import CUSTOMER
 from test_identities import code
+from test_sites import SEEDS
 from test_time_travel import write
 from test_two_way import pair
-from two_sites import observe
+from two_sites import observe, versions
 
 here, link, source, there = test_two_way.here, test_two_way.link, test_two_way.source, test_two_way.there
 
@@ -58,3 +62,59 @@ def test_contradicting_default_retentions_are_reported_and_weaken_nothing(here, 
     set_default(here, bucket, "COMPLIANCE", 30)
     here.wait(bucket)
     assert retention(there, bucket, "key") == ("COMPLIANCE", 30) and observe(here.s3, bucket) == observe(there.s3, bucket)
+
+
+def enable_versioning(side, bucket):
+    side.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+
+
+def sizes(side, bucket, key):
+    return [version["Size"] for version in versions(side.s3, bucket) if version["Key"] == key]
+
+
+def put_later(side, bucket, key, size, **options):
+    """Writes a version whose date is later than that of the write before."""
+    time.sleep(0.003)
+    return side.s3.put_object(Bucket=bucket, Key=key, Body=b"x" * size, **options)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_two_histories_with_null_versions_merge_in_the_order_of_their_writes(here, there, seed):
+    dice, bucket = random.Random(seed), there.bucket(name=here.bucket())
+    # The first two histories are fixed: the other side writes between a null version and its successor.
+    histories = [[here, there, here], [there, here, there]]
+    histories += [dice.choices([here, there], k=dice.randint(2, 5)) for _ in range(14)]
+    for number, history in enumerate(histories):
+        put_later(history[0], bucket, f"key-{number}", 0)
+    for side in here, there:
+        enable_versioning(side, bucket)
+    for number, history in enumerate(histories):
+        for size, side in enumerate(history[1:], 1):
+            put_later(side, bucket, f"key-{number}", size)
+    pair(here, bucket)
+    for side in here, there:
+        for number, history in enumerate(histories):
+            assert sizes(side, bucket, f"key-{number}") == list(reversed(range(len(history)))), number
+
+
+def test_a_null_version_that_moves_up_stays_below_a_version_that_comes_back(here, there, link):
+    bucket = here.bucket({"key": b""})
+    enable_versioning(here, bucket)
+    middle = {"Bucket": bucket, "Key": "key", "VersionId": put_later(here, bucket, "key", 1)["VersionId"]}
+    pair(here, bucket)
+    link.cut()
+    here.s3.delete_object(**middle)
+    put_later(here, bucket, "key", 2)
+    there.s3.put_object_tagging(**middle, Tagging={"TagSet": [{"Key": "still", "Value": "needed"}]})
+    link.mend()
+    here.wait(bucket)
+    assert sizes(here, bucket, "key") == sizes(there, bucket, "key") == [2, 1, 0]
+
+
+def test_a_null_version_that_cannot_be_sent_hides_no_later_write(here, there):
+    bucket = there.bucket(name=here.bucket(is_versioned=True))
+    put_later(there, bucket, "key", 1, **CUSTOMER)
+    put_later(here, bucket, "key", 2)
+    here.run("replicate", bucket, "tokyo", "--two-way")
+    here.wait(bucket, "incomplete")
+    assert sizes(there, bucket, "key") == [2, 1]

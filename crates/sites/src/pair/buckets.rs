@@ -190,6 +190,9 @@ impl<'a> Buckets<'a> {
         binding: Binding,
         writes: Vec<Write>,
     ) -> Result<Failed> {
+        if writes.is_empty() {
+            return Ok(Failed::new());
+        }
         if source == Side::There {
             let batches = write_batches(writes).into_iter();
             let requests: Vec<_> = batches.map(|batch| self.receive(snapshot, binding, batch).boxed()).collect();

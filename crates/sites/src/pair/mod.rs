@@ -4,10 +4,12 @@
 //! the other, and notes in `conflicts` what loses. `buckets` asks either side the same questions, and `status` both how
 //! they stand. The site knows of a pair only by the binding of its bucket.
 //!
-//! `retention` applies a bucket's default retention to the versions that it receives (decision 0037).
+//! `retention` applies a bucket's default retention to the versions that it receives (decision 0037). `order` places
+//! null versions among the versions of the other side.
 
 mod buckets;
 mod conflicts;
+mod order;
 mod pass;
 mod retention;
 mod round;

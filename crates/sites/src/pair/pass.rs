@@ -6,12 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canonical::protocol::{Binding, Hold, Swap, Write};
+use canonical::protocol::{Binding, Hold, Lookup, Swap, Write};
 use canonical::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge, message};
 use env::Bug;
 use peer::REASON_LENGTH_MAX;
 
 use super::buckets::Buckets;
+use super::order::{self, Rise};
 use super::retention::Defaults;
 use super::{BySide, Overwrites, Pair, Side, Undelivered, conflicts};
 use crate::error::{Error, Result};
@@ -155,7 +156,18 @@ impl<'a> Pass<'a> {
     }
 
     /// Delivers those candidates that the source has changed.
-    async fn examine(&mut self, mut candidates: Candidates) -> Result<()> {
+    async fn examine(&mut self, candidates: Candidates) -> Result<()> {
+        let (mut news, differences) = self.find_news(candidates).await?;
+        self.reached.add(&self.buckets.sites.env.blocking(move || Sum::of(&differences)).await);
+        let mut attempt = 0;
+        while !news.is_empty() {
+            (news, attempt) = (self.deliver(news, attempt).await?, attempt + 1);
+        }
+        Ok(())
+    }
+
+    /// Returns the candidates that the source has changed, and the differences between the two snapshots.
+    async fn find_news(&self, mut candidates: Candidates) -> Result<(Vec<News>, Vec<Change>)> {
         let (source, target) = (self.source, self.source.other());
         self.complete(&mut candidates, source, self.snapshot).await?;
         match self.base {
@@ -171,12 +183,7 @@ impl<'a> Pass<'a> {
             }
             differences.extend((!is_same(&before, &after)).then_some(Change { before, after }));
         }
-        self.reached.add(&self.buckets.sites.env.blocking(move || Sum::of(&differences)).await);
-        let mut attempt = 0;
-        while !news.is_empty() {
-            (news, attempt) = (self.deliver(news, attempt).await?, attempt + 1);
-        }
-        Ok(())
+        Ok((news, differences))
     }
 
     async fn complete(&self, candidates: &mut Candidates, side: Side, snapshot: Hold) -> Result<()> {
@@ -189,9 +196,14 @@ impl<'a> Pass<'a> {
     }
 
     /// Merges each into what the target has now, and writes the result. Returns those that this has failed for.
-    async fn deliver(&mut self, news: Vec<News>, attempt: usize) -> Result<Vec<News>> {
+    async fn deliver(&mut self, mut news: Vec<News>, attempt: usize) -> Result<Vec<News>> {
+        news.sort_by(|one, other| one.name.cmp(&other.name));
         let mut steps = self.plan(news, attempt).await?;
         self.apply_default_retention(&mut steps).await?;
+        let rises = steps.iter_mut().filter_map(|step| Rise::of(step.merged.record.as_mut()?, step.had.as_ref()));
+        let rises = Vec::from_iter(rises);
+        order::limit(self.buckets, self.source.other(), rises).await?;
+        self.lower_null_versions(&steps).await?;
         self.write(steps).await
     }
 
@@ -235,6 +247,39 @@ impl<'a> Pass<'a> {
         self.fail_all(undelivered).await
     }
 
+    /// Moves null versions of the target below the later versions that `steps` add. Otherwise lifecycle rules could
+    /// expire those as noncurrent before the next pass corrects the order.
+    async fn lower_null_versions(&mut self, steps: &[Step]) -> Result<()> {
+        let mut arriving = BTreeMap::<Name, Vec<&Record>>::new();
+        for step in steps {
+            if let (Some(record), None) = (&step.merged.record, &step.had) {
+                arriving.entry(Name { key: record.name.key.clone(), id: None }).or_default().push(record);
+            }
+        }
+        for step in steps {
+            arriving.remove(&step.news.name);
+        }
+        let (names, mut moves) = (Vec::from_iter(arriving.keys().cloned()), BTreeMap::new());
+        let found = self.buckets.look_up(self.source.other(), None, &names).await?;
+        for ((name, versions), found) in arriving.into_iter().zip(found) {
+            if let Lookup { record: Some(null), has_receipt: false } = found
+                && let Some(lowered) = order::lowered(&null, &versions)
+            {
+                moves.insert(name.clone(), swap(name, Some(&null), Some(lowered)));
+            }
+        }
+        // The receipt of a move would mark the source's own change of that null version as delivered.
+        let candidates: Candidates = moves.keys().map(|name| (name.clone(), BySide::default())).collect();
+        for news in self.find_news(candidates).await?.0 {
+            moves.remove(&news.name);
+        }
+        let writes = Vec::from_iter(moves.into_values());
+        let count = writes.len();
+        let failed = self.buckets.send(self.source, self.snapshot, self.binding, writes).await?;
+        self.written += count.saturating_sub(failed.len()) as u64;
+        Ok(())
+    }
+
     /// Keeps the losers of conflicts, then writes the steps. Returns the versions whose writes have failed.
     async fn write(&mut self, steps: Vec<Step>) -> Result<Vec<News>> {
         let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
@@ -247,9 +292,6 @@ impl<'a> Pass<'a> {
             }
         }
         conflicts::keep(self.buckets, self.pair, lost).await?;
-        if writes.is_empty() {
-            return Ok(Vec::new());
-        }
         let failed = self.buckets.send(self.source, self.snapshot, self.binding, writes).await?;
         let again =
             |(name, reason)| sent.remove(&name).map(|(it, tried)| News { failure: Some((tried, reason)), ..it });

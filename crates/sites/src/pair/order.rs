@@ -1,0 +1,118 @@
+//! Places a null version below the later versions that the other side has written (decision 0037).
+//!
+//! A null version has no id. Its side places it just below the version that displaced it, which may be far above its
+//! own date. Versions of the other side from that interval would count as older, and lifecycle rules would delete them
+//! first.
+
+use std::collections::VecDeque;
+
+use canonical::{Name, Page, Record, Span};
+
+use super::Side;
+use super::buckets::Buckets;
+use crate::error::Result;
+
+/// The site number of the delete markers of lifecycle rules. Their position does not follow from their date.
+const EXPIRY_SITE: u16 = u16::MAX;
+
+/// A null version that the target is to place higher than it has so far.
+pub(super) struct Rise<'a> {
+    null: &'a mut Record,
+    /// Its present place at the target; 0 if it is new there.
+    floor: u64,
+}
+
+/// Searches the versions of one key, oldest id first, for the first one that is later than the null version.
+struct Search {
+    date: u64,
+    ceiling: Option<u64>,
+    /// The time of the last id that was visited.
+    last: u64,
+    /// The highest time up to `last` that no visited id has.
+    free: u64,
+}
+
+/// Reads the current versions of a bucket in ascending ranges of names. Adjacent ranges share a request.
+struct Cursor<'a> {
+    buckets: &'a Buckets<'a>,
+    side: Side,
+    end: Name,
+    read: VecDeque<Record>,
+    /// The name after which the listing continues; `None` at its end.
+    next: Option<Name>,
+}
+
+impl<'a> Rise<'a> {
+    /// Returns `None` unless writing `record` over `had` raises a null version. Apply places one that has no place.
+    pub(super) fn of(record: &'a mut Record, had: Option<&Record>) -> Option<Self> {
+        let floor = had.filter(|had| had.has_same_body(record)).map_or(Some(0), |had| had.place)?;
+        (floor < record.place?).then_some(Self { null: record, floor })
+    }
+
+    /// The names of the versions that it would pass: after the first, up to the second.
+    fn range(&self) -> (Name, Name) {
+        let name = |time| Name { key: self.null.name.key.clone(), id: Some((time, u16::MAX)) };
+        (name(self.floor), name(self.null.place.unwrap_or(self.floor)))
+    }
+}
+
+impl Search {
+    fn new(null: &Record, floor: u64) -> Self {
+        Self { date: null.modified, ceiling: null.place, last: floor, free: floor }
+    }
+
+    /// Returns the new place of the null version if `version` must lie above it and does not.
+    fn visit(&mut self, version: &Record) -> Option<u64> {
+        let (time, site) = version.name.id.filter(|(time, _)| self.ceiling.is_none_or(|ceiling| *time <= ceiling))?;
+        if self.last.saturating_add(1) < time {
+            self.free = time - 1;
+        }
+        self.last = time;
+        (site != EXPIRY_SITE && self.date < version.modified).then_some(self.free)
+    }
+}
+
+impl Cursor<'_> {
+    /// The next version above `after` and up to `until`.
+    async fn next(&mut self, after: &Name, until: &Name) -> Result<Option<Record>> {
+        loop {
+            match self.read.front() {
+                Some(record) if record.name <= *after => drop(self.read.pop_front()),
+                Some(record) if *until < record.name => return Ok(None),
+                Some(_) => return Ok(self.read.pop_front()),
+                None => {
+                    let Some(from) = self.next.take_if(|next| *next < *until) else { return Ok(None) };
+                    let (after, until) = (Some(from.max(after.clone())), Some(self.end.clone()));
+                    let Page { changes, next } =
+                        self.buckets.changes(self.side, Span { after, until, ..Span::default() }).await?;
+                    (self.read, self.next) = (changes.into_iter().filter_map(|change| change.after).collect(), next);
+                }
+            }
+        }
+    }
+}
+
+/// Stops each null version below the first later version that it would pass at `target`. `rises` are sorted by key.
+pub(super) async fn limit(buckets: &Buckets<'_>, target: Side, rises: Vec<Rise<'_>>) -> Result<()> {
+    let Some((first, last)) = rises.first().zip(rises.last()) else { return Ok(()) };
+    let (next, end) = (Some(first.range().0), last.range().1);
+    let mut cursor = Cursor { buckets, side: target, end, read: VecDeque::new(), next };
+    for rise in rises {
+        let ((after, until), mut search) = (rise.range(), Search::new(rise.null, rise.floor));
+        while let Some(version) = cursor.next(&after, &until).await? {
+            if let Some(place) = search.visit(&version) {
+                rise.null.place = Some(place);
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The target's `null` version at a lower place, if it would lie above a later one of the `arriving` versions. These
+/// are sorted by id.
+pub(super) fn lowered(null: &Record, arriving: &[&Record]) -> Option<Record> {
+    let mut search = Search::new(null, 0);
+    let place = arriving.iter().find_map(|version| search.visit(version))?;
+    Some(Record { place: Some(place), ..null.clone() })
+}
