@@ -60,6 +60,8 @@ pub struct StoreConfig {
     pub census_period: Duration,
     /// How long the rules of lifecycles take a day for: their indexes are looked at ten times a day at least.
     pub lifecycle_day: Duration,
+    /// How far a version id from another cluster or a backup may be ahead of this cluster's clock.
+    pub version_id_lead_max: Duration,
     /// Most bytes a second that repair reads and writes while stripes can still lose a shard.
     pub repair_rate: u64,
     /// The schedule of snapshots for buckets that have none of their own, forks excepted.
@@ -87,6 +89,7 @@ impl Default for StoreConfig {
             scrub_period: 14 * DAY,
             census_period: DAY,
             lifecycle_day: DAY,
+            version_id_lead_max: Duration::from_secs(3600),
             repair_rate: 200 << 20,
             snapshots: None,
             backup_age_max: None,

@@ -3,9 +3,11 @@
 //! This file reads them, `receive` writes them, `pair` has what only paired buckets need, `convert` translates, and
 //! `payload` cuts the bytes of a request into pieces. `inspect` finds unreadable versions, `scan` caches its result, and
 //! `repair` restores their shards from a good copy. `settings` reads what else is copied of a bucket.
+//! `lead` refuses version ids from the future.
 
 mod convert;
 mod inspect;
+mod lead;
 mod pair;
 mod payload;
 mod receive;

@@ -110,6 +110,7 @@ impl Records<'_> {
         let (received, place) = match write.record() {
             None => (Received::Nothing, None),
             Some(record) => {
+                self.check_lead(record).await?;
                 let received = match &record.object {
                     Some(object) => Received::Object(Box::new(writer.object(record, object, write.pieces()).await?)),
                     None => Received::Marker(Hlc::from_millis(UnixMillis(record.modified))),
