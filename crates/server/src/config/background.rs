@@ -35,6 +35,10 @@ pub(super) struct BackgroundSettings {
     /// Seconds after which the lines of a bucket's access log are delivered to its target [default: 300].
     #[arg(long, value_name = "SECONDS", env = "STONECROP_ACCESS_LOG_DELIVERY", value_parser = whole_number)]
     access_log_delivery: Option<u32>,
+
+    /// Accept replicated and restored version ids that are up to this many hours in the future [default: 1].
+    #[arg(long, value_name = "HOURS", env = "STONECROP_VERSION_ID_LEAD_HOURS", value_parser = whole_number)]
+    version_id_lead_hours: Option<u32>,
 }
 
 impl BackgroundSettings {
@@ -47,6 +51,7 @@ impl BackgroundSettings {
         s3.lifecycle_day = store.lifecycle_day;
         let takes = "--access-log-delivery takes 1 to 86400 seconds";
         s3.bucket_log_delivery = check_part_of_day(takes, self.access_log_delivery.unwrap_or(300))?;
+        store.version_id_lead_max = check_lead_hours(self.version_id_lead_hours.unwrap_or(1))?;
         Ok(())
     }
 }
@@ -73,6 +78,11 @@ fn check_scrub_days(days: u32) -> Result<Duration, Error> {
     let valid = (1..=365).contains(&days);
     let period = Duration::from_secs(u64::from(days) * u64::from(DAY_SECONDS));
     if valid { Ok(period) } else { Err(Error::value("--scrub-days takes 1 to 365", days)) }
+}
+
+fn check_lead_hours(hours: u32) -> Result<Duration, Error> {
+    let lead = Duration::from_secs(u64::from(hours) * 3600);
+    if 0 < hours { Ok(lead) } else { Err(Error::value("--version-id-lead-hours takes at least 1", hours)) }
 }
 
 fn check_part_of_day(takes: &'static str, seconds: u32) -> Result<Duration, Error> {
