@@ -8,12 +8,13 @@ import time
 import pytest
 
 import test_two_way
+from machine_clock import machine_clock
 from member_tour import CUSTOMER
 from test_identities import code
-from test_sites import SEEDS
-from test_time_travel import write
+from test_sites import SEEDS, Side
+from test_time_travel import contents, write
 from test_two_way import pair
-from two_sites import observe, versions
+from two_sites import add_site, observe, versions
 
 here, link, source, there = test_two_way.here, test_two_way.link, test_two_way.source, test_two_way.there
 
@@ -118,3 +119,38 @@ def test_a_null_version_that_cannot_be_sent_hides_no_later_write(here, there):
     here.run("replicate", bucket, "tokyo", "--two-way")
     here.wait(bucket, "incomplete")
     assert sizes(there, bucket, "key") == [2, 1]
+
+
+def test_version_ids_from_the_future_advance_no_other_cluster_unless_it_allows_that(make_server, tmp_path):
+    wrong, right = Side(make_server().start()), Side(make_server().start())
+    for name in "pulled", "pushed", "replica":
+        wrong.bucket(name=name, is_versioned=True)
+    # One write under a wrong clock is enough: the log's clock never goes back.
+    environment = wrong.server.environment
+    wrong.server.environment = environment | machine_clock(tmp_path, ahead_seconds=3650 * 86400)
+    wrong.server.restart()
+    wrong.run("put", "s3://pulled/key", standard_input=b"1", LD_PRELOAD=wrong.server.environment["LD_PRELOAD"])
+    wrong.server.environment = environment
+    wrong.server.restart()
+    for name in "pushed", "replica":
+        write(wrong.s3, name, {"key": b"1"})
+    add_site(right.run, "wrong", wrong.server.endpoint)
+    add_site(wrong.run, "right", right.server.endpoint)
+    right.run("replicate", right.bucket(name="pulled", is_versioned=True), "wrong", "--two-way")
+    wrong.run("replicate", "pushed", "right", "--two-way")
+    wrong.run("replicate", "replica", "right")
+    links = [(right, "pulled"), (wrong, "pushed"), (wrong, "replica")]
+    for side, name in links:
+        side.wait(name, "failing", saying="--version-id-lead-hours")
+    issued = right.s3.put_object(Bucket=right.bucket(is_versioned=True), Key="key", Body=b"2")["VersionId"]
+    assert int(issued[:12], 16) / 1000 < time.time() + 3600
+
+    right.server.environment = right.server.environment | {"STONECROP_VERSION_ID_LEAD_HOURS": "87660"}
+    right.server.restart()
+    for side, name in links:
+        side.wait(name)
+        assert contents(right.s3, name) == {"key": b"1"}
+    del right.server.environment["STONECROP_VERSION_ID_LEAD_HOURS"]
+    right.server.restart()
+    write(wrong.s3, "replica", {"key": b"3"})
+    wrong.wait("replica")
