@@ -10,10 +10,11 @@ import pytest
 import test_two_way
 from machine_clock import machine_clock
 from member_tour import CUSTOMER
+from stonecrop import admin, wait_until
 from test_identities import code
 from test_sites import SEEDS, Side
-from test_time_travel import contents, write
-from test_two_way import pair
+from test_time_travel import call, contents, write
+from test_two_way import ANY_WINS, pair
 from two_sites import add_site, observe, versions
 
 here, link, source, there = test_two_way.here, test_two_way.link, test_two_way.source, test_two_way.there
@@ -154,3 +155,38 @@ def test_version_ids_from_the_future_advance_no_other_cluster_unless_it_allows_t
     right.server.restart()
     write(wrong.s3, "replica", {"key": b"3"})
     wrong.wait("replica")
+
+
+def fill(side, bucket, prefix, count, size):
+    side.run("bench", "put", "--endpoint", side.server.endpoint, "--bucket", bucket, "--prefix", prefix, "--count", str(count), "--size", str(size))
+
+
+def set_quota(side, bucket, *flags):
+    admin(side.server.admin_port, "bucket", "quota", bucket, *flags).check_returncode()
+
+
+def test_conflicts_whose_writes_fail_are_counted_once(here, there):
+    bucket = there.bucket(name=here.bucket())
+    fill(there, bucket, "both", 110, 1)
+    fill(here, bucket, "both", 110, 2)
+    set_quota(there, bucket, "--bytes", "110")
+    here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
+    wait_until(lambda: here.status(bucket)["failed"] == 110)
+    set_quota(there, bucket, "--none")
+    assert here.wait(bucket)["twoWay"]["conflicts"] == 110
+    assert {version["Size"] for version in versions(there.s3, bucket)} == {2}
+
+
+def test_conflicts_are_counted_once_when_their_pass_is_interrupted(here, there, link):
+    bucket = there.bucket(name=here.bucket())
+    fill(here, bucket, "both", 220, 1)
+    fill(there, bucket, "both", 220, 2)
+    here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
+    # Each attempt gets further, until more conflicts are counted than the list holds.
+    for budget in range(40_000, 400_000, 40_000):
+        link.cut(after=budget)
+        wait_until(lambda: link.limit <= link.count)
+        if 100 < json.loads(call(here.server, "GET", f"{bucket}?stonecrop-replication&conflicts")[1])["count"]:
+            break
+    link.mend()
+    assert here.wait(bucket)["twoWay"]["conflicts"] == 220

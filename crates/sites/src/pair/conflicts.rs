@@ -12,6 +12,9 @@ use crate::error::Result;
 use crate::stored::Stored;
 
 const LISTED_MAX: usize = 100;
+/// Most conflicts that are kept before their versions are written. The list holds both losers of each, so an
+/// interrupted pass recognizes them.
+pub(super) const UNWRITTEN_MAX: usize = LISTED_MAX / 2;
 const SNAPSHOTS_MAX: usize = 100;
 const KEPT_SECONDS: u64 = 7 * 24 * 3600;
 /// How long a snapshot takes further losers of its pass.

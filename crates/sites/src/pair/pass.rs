@@ -204,7 +204,13 @@ impl<'a> Pass<'a> {
         let rises = Vec::from_iter(rises);
         order::limit(self.buckets, self.source.other(), rises).await?;
         self.lower_null_versions(&steps).await?;
-        self.write(steps).await
+        let (mut contested, plain): (Vec<_>, Vec<_>) = steps.into_iter().partition(|it| !it.merged.losers.is_empty());
+        let mut failed = self.write(plain).await?;
+        while !contested.is_empty() {
+            let rest = contested.split_off(contested.len().min(conflicts::UNWRITTEN_MAX));
+            failed.extend(self.write(std::mem::replace(&mut contested, rest)).await?);
+        }
+        Ok(failed)
     }
 
     /// Merges each version with the target's current one, and records those that cannot be delivered.
@@ -220,8 +226,14 @@ impl<'a> Pass<'a> {
             let (had, failure) = (found.record, news.failure.take());
             let expected = had.as_ref().map(Record::stamp);
             let merged = merge(news.base.as_ref(), news.source.as_ref(), had.as_ref());
-            let failure = failure.filter(|(tried, _)| *tried == expected || attempt == ATTEMPTS_MAX).map(|it| it.1);
+            let is_as_tried = failure.as_ref().is_some_and(|(tried, _)| *tried == expected);
+            let failure = failure.filter(|_| is_as_tried || attempt == ATTEMPTS_MAX).map(|it| it.1);
             let obstacle = news.source.as_ref().zip(had.as_ref()).and_then(|both| self.obstacle(both, &merged.losers));
+            let has_other_body = news.source.as_ref().zip(had.as_ref()).is_some_and(|(it, had)| !it.has_same_body(had));
+            if is_as_tried && has_other_body && !merged.losers.is_empty() {
+                // The conflict is decided and counted, and only its write has failed. The loser becomes the base.
+                news.base = if merged.losers.contains(&Loser::Target) { had.clone() } else { news.source.clone() };
+            }
             match failure.or(obstacle.map(str::to_owned)) {
                 Some(reason) => undelivered.push(news.undelivered(reason)),
                 None => steps.push(Step { news, had, merged }),
@@ -286,7 +298,8 @@ impl<'a> Pass<'a> {
         for Step { news, had, merged: Merged { record, losers } } in steps {
             lost[self.source].extend(losers.contains(&Loser::Source).then(|| news.source.clone()).flatten());
             lost[self.source.other()].extend(losers.contains(&Loser::Target).then(|| had.clone()).flatten());
-            if !is_same(&record, &had) {
+            // A conflict that changes nothing is written too. Its receipt keeps a repeated pass from counting it again.
+            if !is_same(&record, &had) || !losers.is_empty() {
                 writes.push(swap(news.name.clone(), had.as_ref(), record));
                 sent.insert(news.name.clone(), (news, had.as_ref().map(Record::stamp)));
             }
