@@ -45,6 +45,16 @@ pub enum Error {
         /// Why it has failed.
         reason: String,
     },
+    /// Remove the cause. All other versions of a pair are replicated meanwhile.
+    #[error("{count} versions fail, the first being {key}: {reason}")]
+    ManyFailures {
+        /// How many.
+        count: usize,
+        /// Of the first one.
+        key: String,
+        /// Why it has failed.
+        reason: String,
+    },
     /// Check the site.
     #[error(transparent)]
     Peer(#[from] peer::Error),
