@@ -162,17 +162,20 @@ def test_nothing_is_dropped_that_the_operator_has_not_given_up(here, there):
     assert contents(here.s3, bucket) == {"null": b"theirs", "sealed": b"plain"}
 
 
-def test_too_many_failures_hold_a_pair_up_until_their_objects_are_deleted(here, there, link):
+@pytest.mark.nightly
+def test_too_many_failures_in_both_directions_hold_a_pair_up_until_their_objects_are_deleted(here, there, link):
     bucket = pair(here, here.bucket({"first": b"1"}), ANY_WINS)
-    admin(there.server.admin_port, "bucket", "quota", bucket, "--bytes", "5").check_returncode()
     link.cut()
-    here.run("bench", "put", "--endpoint", here.server.endpoint, "--bucket", bucket, "--prefix", "many", "--count", "1010", "--size", "10")
+    for side, prefix in (here, "ours"), (there, "theirs"):
+        side.run("bench", "put", "--endpoint", side.server.endpoint, "--bucket", bucket, "--prefix", prefix, "--count", "1010", "--size", "10")
+        admin(side.server.admin_port, "bucket", "quota", bucket, "--bytes", "5").check_returncode()
     link.mend()
     wait_until(lambda: "both directions wait" in json.dumps(here.status(bucket)), 120)
     write(there.s3, bucket, {"first": None})
-    here.run("rm", "--recursive", f"s3://{bucket}/many/")
+    here.run("rm", "--recursive", f"s3://{bucket}/ours/")
+    there.run("rm", "--recursive", f"s3://{bucket}/theirs/")
     here.run("replicate", "status", bucket, "--wait", "3m")
-    assert contents(here.s3, bucket) == {}
+    assert contents(here.s3, bucket) == contents(there.s3, bucket) == {}
 
 
 def test_who_may_only_export_cannot_exchange_the_snapshots_of_a_pair(here, there):

@@ -15,7 +15,7 @@ from test_identities import code
 from test_sites import SEEDS, Side
 from test_time_travel import call, contents, write
 from test_two_way import ANY_WINS, pair
-from two_sites import add_site, observe, versions
+from two_sites import add_site, interrupt, observe, versions
 
 here, link, source, there = test_two_way.here, test_two_way.link, test_two_way.source, test_two_way.there
 
@@ -190,3 +190,42 @@ def test_conflicts_are_counted_once_when_their_pass_is_interrupted(here, there, 
             break
     link.mend()
     assert here.wait(bucket)["twoWay"]["conflicts"] == 220
+
+
+def small_objects(side, bucket):
+    keys = [found["Key"] for found in side.s3.list_objects_v2(Bucket=bucket, Prefix="small/").get("Contents", [])]
+    return {key: attempt_read(side, bucket, key) for key in keys}
+
+
+def attempt_read(side, bucket, key):
+    """The body, or `None` if replication has just deleted it."""
+    try:
+        return side.s3.get_object(Bucket=bucket, Key=key)["Body"].read()
+    except side.s3.exceptions.NoSuchKey:
+        return None
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(("is_full_here", "bursts"), [(False, 1), *(pytest.param(it, 5, marks=pytest.mark.nightly) for it in (False, True))])
+def test_other_changes_travel_both_ways_while_more_than_1000_versions_fail(here, there, link, is_full_here, bursts, seed):
+    dice, expected = random.Random(seed), {f"small/{number}": b"0" for number in range(8)}
+    bucket = pair(here, here.bucket(expected), ANY_WINS)
+    full, sender = (here, there) if is_full_here else (there, here)
+    set_quota(full, bucket, "--bytes", "90")
+    link.cut()
+    fill(sender, bucket, "large", 1010, 100)
+    for burst in range(bursts):
+        # Each key changes on one side only, so the result is known. The last key is new.
+        for number in range(9 + burst):
+            key, content = f"small/{number}", dice.choice([None, b"%d" % (burst + 1)])
+            write([here, there][(number + dice.randrange(2) * burst) % 2].s3, bucket, {key: content})
+            expected[key] = content
+        expected = {key: content for key, content in expected.items() if content}
+        if burst:
+            interrupt(link, after=dice.randrange(500_000), victim=dice.choice([here, there, None]))
+        link.mend()
+        wait_until(lambda expected=expected: small_objects(here, bucket) == small_objects(there, bucket) == expected, 120)
+    here.wait(bucket, "failing", saying="1010 versions fail")
+    set_quota(full, bucket, "--none")
+    here.run("replicate", "status", bucket, "--wait", "3m")
+    assert small_objects(full, bucket) == expected and len(versions(full.s3, bucket)) == 1010 + len(expected)

@@ -3,6 +3,9 @@
 //! The base is a snapshot of the target, so the two lie in different clusters. They can differ where the source has
 //! changed since its last pass, or where the target had changed before the base: there it may have undone what that
 //! pass brought. Sums show whether that was all.
+//!
+//! A *return pass* runs against a pass that has too many failures to end (decision 0037). It compares with the snapshot
+//! of that pass. For the names that the pass has not written, the previous base still applies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,6 +54,23 @@ struct Step {
     merged: Merged,
 }
 
+/// An open pass with too many failures to end.
+pub(super) struct Unfinished {
+    pub(super) snapshot: Hold,
+    pub(super) sum: Sum,
+    /// The round of its target. The receipts do not change while that bucket has this round.
+    pub(super) binding: Binding,
+}
+
+/// The versions that have failed in a pass.
+#[derive(Default)]
+pub(super) struct Failures {
+    pub(super) count: usize,
+    /// As many as fit into the pair's document, and at least the first.
+    pub(super) listed: Vec<Undelivered>,
+    size: usize,
+}
+
 /// One attempt at a pass.
 pub(super) struct Pass<'a> {
     buckets: &'a Buckets<'a>,
@@ -58,6 +78,10 @@ pub(super) struct Pass<'a> {
     source: Side,
     snapshot: Hold,
     base: Option<Hold>,
+    /// The snapshot that each side had before the one that is compared, if both still exist.
+    previous: Option<BySide<Hold>>,
+    /// In a return pass, the [round](Unfinished::binding) of the source.
+    returns: Option<Binding>,
     /// Of the target.
     binding: Binding,
     /// The names that have failed in the last two passes; with their own base, those of the last one.
@@ -65,8 +89,7 @@ pub(super) struct Pass<'a> {
     /// The base's sum, with the differences that were found so far.
     reached: Sum,
     written: u64,
-    failed: Vec<Undelivered>,
-    failed_size: usize,
+    failed: Failures,
 }
 
 impl<'a> Pass<'a> {
@@ -78,19 +101,31 @@ impl<'a> Pass<'a> {
         }
         let (source, base) = (progress.turn, progress.base().map(|base| base.snapshot));
         let reached = progress.base().map(|base| base.sum.clone()).unwrap_or_default();
-        let failed = Vec::new();
-        Self { buckets, pair, source, snapshot, base, binding, retried, reached, written: 0, failed, failed_size: 0 }
+        let last = progress.last[source].as_ref().map(|last| last.snapshot);
+        let previous = last.zip(progress.earlier).map(|(own, other)| match source {
+            Side::Here => BySide::new(own, other),
+            Side::There => BySide::new(other, own),
+        });
+        let (returns, written, failed) = (None, 0, Failures::default());
+        Self { buckets, pair, source, snapshot, base, previous, returns, binding, retried, reached, written, failed }
+    }
+
+    /// Makes this the return pass of `unfinished`.
+    pub(super) fn against(self, unfinished: Unfinished) -> Self {
+        let last = |side: Side| self.pair.value.progress.last[side].as_ref().map(|last| last.snapshot);
+        let previous = last(Side::Here).zip(last(Side::There)).map(|(here, there)| BySide::new(here, there));
+        let (source, base, returns) = (self.source.other(), Some(unfinished.snapshot), Some(unfinished.binding));
+        Self { source, base, previous, returns, reached: unfinished.sum, ..self }
     }
 
     /// Merges all of the snapshot, which has this sum. Returns how many versions were written, and which have failed.
-    pub(super) async fn run(mut self, sum: &Sum) -> Result<(u64, Vec<Undelivered>)> {
-        let progress = &self.pair.value.progress;
-        if progress.last[self.source].is_some() && progress.earlier.is_some() {
+    pub(super) async fn run(mut self, sum: &Sum) -> Result<(u64, Failures)> {
+        if self.previous.is_some() {
             self.compare(Scope::Changed).await?;
             if self.reached.readable() == sum.readable() {
                 return Ok((self.written, self.failed));
             }
-            (self.failed, self.failed_size) = (Vec::new(), 0);
+            self.failed = Failures::default();
         }
         self.compare(Scope::All).await?;
         Ok((self.written, self.failed))
@@ -116,11 +151,9 @@ impl<'a> Pass<'a> {
 
     /// Without a base the target is looked at as it is, so that what it has already is not asked for name by name.
     fn spans(&self, scope: Scope) -> BySide<Span> {
-        let (progress, mut spans) = (&self.pair.value.progress, BySide::<Span>::default());
-        let last = progress.last[self.source].as_ref().map(|last| last.snapshot);
-        let ends = [(self.source, last, Some(self.snapshot)), (self.source.other(), progress.earlier, self.base)];
-        for (side, from, to) in ends {
-            let from = from.filter(|_| scope == Scope::Changed).map(Hold::name);
+        let mut spans = BySide::<Span>::default();
+        for (side, to) in [(self.source, Some(self.snapshot)), (self.source.other(), self.base)] {
+            let from = self.previous.filter(|_| scope == Scope::Changed).map(|previous| previous[side].name());
             spans[side] = Span { from, to: to.map(Hold::name), ..Span::default() };
         }
         spans
@@ -177,13 +210,45 @@ impl<'a> Pass<'a> {
         let (mut differences, mut news) = (Vec::new(), Vec::new());
         for (name, mut sides) in candidates {
             let [before, after] = [target, source].map(|side| sides[side].take().flatten().filter(Record::is_readable));
-            let base = self.retried.get(&name).cloned().flatten().unwrap_or_else(|| before.clone());
+            let own_base = self.own_base(&name).filter(|_| self.returns.is_none());
+            let base = own_base.unwrap_or_else(|| before.clone());
             if !is_same(&base, &after) {
                 news.push(News { name, base, source: after.clone(), failure: None });
             }
             differences.extend((!is_same(&before, &after)).then_some(Change { before, after }));
         }
+        if let Some(binding) = self.returns.filter(|_| !news.is_empty()) {
+            self.restore_bases(&mut news, binding).await?;
+        }
         Ok((news, differences))
+    }
+
+    /// The base of a version that has failed in the last pass that ended.
+    fn own_base(&self, name: &Name) -> Option<Option<Record>> {
+        self.retried.get(name).cloned().flatten()
+    }
+
+    /// Gives the previous base to the versions that the unfinished pass has not written. Removes those that equal it.
+    async fn restore_bases(&self, news: &mut Vec<News>, binding: Binding) -> Result<()> {
+        let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
+        let found = self.buckets.look_up(self.source, None, &names).await?;
+        // A receipt of a later round would name a write that the snapshot lacks, which would look like a deletion.
+        if self.buckets.pairing(self.source).await?.description.binding != Some(binding) {
+            return Err(Error::Unsettled);
+        }
+        let previous = match self.pair.value.progress.base().map(|base| base.snapshot) {
+            Some(base) => self.buckets.look_up(self.source, Some(base), &names).await?,
+            None => Vec::new(),
+        };
+        let mut previous = previous.into_iter();
+        for (news, found) in news.iter_mut().zip(found) {
+            let previous = previous.next().and_then(|it| it.record).filter(Record::is_readable);
+            if !found.has_receipt {
+                news.base = self.own_base(&news.name).unwrap_or(previous);
+            }
+        }
+        news.retain(|it| !is_same(&it.base, &it.source));
+        Ok(())
     }
 
     async fn complete(&self, candidates: &mut Candidates, side: Side, snapshot: Hold) -> Result<()> {
@@ -332,20 +397,28 @@ impl<'a> Pass<'a> {
     async fn fail_all(&mut self, versions: Vec<Undelivered>) -> Result<()> {
         let names = Vec::from_iter(versions.iter().map(|version| version.name.clone()));
         let now = self.buckets.look_up(self.source, None, &names).await?;
-        let mut left =
-            versions.into_iter().zip(now).filter(|(version, now)| version.base.is_some() || now.record.is_some());
-        left.try_for_each(|(version, _)| self.fail(version))
+        for (version, now) in versions.into_iter().zip(now) {
+            if version.base.is_some() || now.record.is_some() {
+                self.failed.add(version);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Failures {
+    /// Whether the pair's document can hold them all.
+    pub(super) fn fit(&self) -> bool {
+        self.count <= FAILED_COUNT_MAX && self.size <= FAILED_SIZE_MAX
     }
 
-    fn fail(&mut self, mut version: Undelivered) -> Result<()> {
+    fn add(&mut self, mut version: Undelivered) {
         version.reason = version.reason.chars().take(REASON_LENGTH_MAX).collect();
-        self.failed_size += message::encode(&version).len();
-        self.failed.push(version);
-        if self.failed.len() <= FAILED_COUNT_MAX && self.failed_size <= FAILED_SIZE_MAX {
-            return Ok(());
+        self.count += 1;
+        self.size += message::encode(&version).len();
+        if self.fit() || self.listed.is_empty() {
+            self.listed.push(version);
         }
-        let Undelivered { name, reason, .. } = self.failed.swap_remove(0);
-        Err(Error::TooManyFailures { key: name.key, reason })
     }
 }
 

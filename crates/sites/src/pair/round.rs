@@ -1,6 +1,9 @@
 //! One round of a pair: passes in turns, until both sides are the same or each has had its say.
 //!
 //! A pass may end anywhere. It is noted before it changes anything, and repeated until it is through.
+//!
+//! A pass with too many failures never ends. Its target answers it with a return pass, whose snapshot becomes the base
+//! (decision 0037). The pair's document does not note a return pass: the rounds of both buckets identify it.
 
 use canonical::protocol::{Binding, Hold, PairClaim};
 use canonical::{Span, Sum};
@@ -8,8 +11,8 @@ use env::Bug;
 use http::HeaderMap;
 
 use super::buckets::{Buckets, Found};
-use super::pass::Pass;
-use super::{BySide, Ended, Pair, Progress, Side, holder};
+use super::pass::{Failures, Pass, Unfinished};
+use super::{BySide, Ended, Pair, Progress, Side, Undelivered, holder};
 use crate::error::{Error, Result};
 use crate::site::Sites;
 use crate::stored::Stored;
@@ -55,7 +58,14 @@ impl Round<'_> {
             if has_tried_both || self.is_idle().await? {
                 break;
             }
-            self.pass(&found).await?;
+            match self.begun_return(&found) {
+                Some((open, bindings)) => {
+                    // This shuts out a former leader.
+                    self.save().await?;
+                    self.return_pass(&found, open, bindings).await?;
+                }
+                None => self.pass(&found).await?,
+            }
         }
         Ok(())
     }
@@ -64,17 +74,18 @@ impl Round<'_> {
     fn doubt(&mut self, found: &Found) {
         let progress = &mut self.pair.value.progress;
         let (source, target) = (progress.turn, progress.turn.other());
-        let is_of_open_pass = |side| {
-            let both = progress.open.zip(found.binding(side));
-            both.is_some_and(|((open, _), Binding { round, .. })| (open.tag ^ round) & !STEP_MASK == 0)
-        };
+        let (open, returned) = (progress.open.map(|(open, _)| open), progress.return_snapshot(found));
+        let is_of_open_pass = |side| is_of_pass(found.binding(side), open);
+        let is_of_return = |side| is_of_pass(found.binding(side), returned);
         let is_site_known = found.binding(Side::There).is_some_and(|binding| {
-            binding.round == progress.site_round || is_of_open_pass(Side::There) || Bug::OldSiteTrusted.is_planted()
+            let is_of_a_pass = is_of_open_pass(Side::There) || is_of_return(Side::There);
+            binding.round == progress.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_planted()
         });
         let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
         // Nothing tells what a pass has brought whose snapshot is gone.
         let has_open = progress.open.is_none_or(|(open, _)| found.has(source, open) || !is_of_open_pass(target));
-        if !(has_base && has_open && is_site_known && found.binding(Side::Here).is_some()) {
+        let has_return = returned.is_none_or(|returned| found.has(target, returned) || !is_of_return(source));
+        if !(has_base && has_open && has_return && is_site_known && found.binding(Side::Here).is_some()) {
             *progress = Progress::default();
         }
         progress.open.take_if(|(open, _)| !found.has(source, *open));
@@ -100,7 +111,7 @@ impl Round<'_> {
 
     async fn pass(&mut self, found: &Found) -> Result<()> {
         let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
-        let (target, sum) = (source.other(), self.sum(snapshot).await?);
+        let (target, sum) = (source.other(), self.sum(source, snapshot).await?);
         // The site first: if it refuses, the bucket here stays an ordinary one.
         let there = self.claim(Side::There, found, found.binding(Side::There), snapshot).await?;
         let mut bindings =
@@ -110,18 +121,72 @@ impl Round<'_> {
         }
         let receipts = self.buckets.pairing(target).await?.receipts;
         let (written, failed) = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).run(&sum).await?;
-        // No write of this pass is taken from here on, so each has its receipt or will never have one.
-        bindings[target] = self.claim(target, found, Some(bindings[target]), snapshot).await?;
-        let closed = self.buckets.pairing(target).await?;
-        let is_counted = closed.receipts == receipts + written || Bug::ReceiptsIgnored.is_planted();
-        if closed.description.binding != Some(bindings[target]) || !is_counted {
-            return Err(Error::Unsettled);
+        bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
+        if failed.fit() {
+            self.pair.value.error = None;
+            return self
+                .end(source, Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed }, bindings)
+                .await;
         }
-        let ended = Ended { snapshot, taken, ended: self.now(), sum, failed };
+        let seconds = self.buckets.connection.site.options.hold_seconds;
+        self.buckets.hold(target, return_snapshot(bindings[target]), seconds).await?;
+        self.return_pass(found, (snapshot, taken), bindings).await?;
+        let (count, Undelivered { name, reason, .. }) = (failed.count, first(failed));
+        Err(Error::ManyFailures { count, key: name.key, reason })
+    }
+
+    /// The open pass and the rounds of both buckets, if its return pass has begun. The open pass must not write again.
+    fn begun_return(&self, found: &Found) -> Option<((Hold, u64), BySide<Binding>)> {
+        let progress = &self.pair.value.progress;
+        progress.return_snapshot(found).filter(|snapshot| found.has(progress.turn.other(), *snapshot))?;
+        Some((progress.open?, BySide::new(found.binding(Side::Here)?, found.binding(Side::There)?)))
+    }
+
+    /// Merges the target of the `open` pass into its source, and abandons that pass. The target keeps its round, and
+    /// with it the receipts.
+    async fn return_pass(
+        &mut self,
+        found: &Found,
+        (open, taken): (Hold, u64),
+        mut bindings: BySide<Binding>,
+    ) -> Result<()> {
+        let target = self.pair.value.progress.turn;
+        let (source, snapshot) = (target.other(), return_snapshot(bindings[target.other()]));
+        let unfinished = Unfinished { snapshot: open, sum: self.sum(target, open).await?, binding: bindings[source] };
+        let sum = self.sum(source, snapshot).await?;
+        bindings[target] = self.claim(target, found, Some(bindings[target]), snapshot).await?;
+        let receipts = self.buckets.pairing(target).await?.receipts;
+        let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished);
+        let (written, failed) = pass.run(&sum).await?;
+        bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
+        if !failed.fit() {
+            let Undelivered { name, reason, .. } = first(failed);
+            return Err(Error::TooManyFailures { key: name.key, reason });
+        }
+        self.end(source, Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed }, bindings).await
+    }
+
+    /// Gives the target of a pass its last round, and checks that it has this many `receipts`. No write of the pass is
+    /// taken from here on, so each has its receipt or will never have one.
+    async fn close(
+        &self,
+        target: Side,
+        found: &Found,
+        (binding, snapshot): (Binding, Hold),
+        receipts: u64,
+    ) -> Result<Binding> {
+        let binding = self.claim(target, found, Some(binding), snapshot).await?;
+        let closed = self.buckets.pairing(target).await?;
+        let is_counted = closed.receipts == receipts || Bug::ReceiptsIgnored.is_planted();
+        if closed.description.binding == Some(binding) && is_counted { Ok(binding) } else { Err(Error::Unsettled) }
+    }
+
+    /// Makes the snapshot of a pass from `source` the base.
+    async fn end(&mut self, source: Side, ended: Ended, bindings: BySide<Binding>) -> Result<()> {
         let progress = &mut self.pair.value.progress;
         progress.earlier = progress.last[source].replace(ended).map(|last| last.snapshot);
-        (progress.turn, progress.open, progress.site_round) = (target, None, bindings[Side::There].round);
-        (progress.keeping, self.pair.value.error) = (BySide::default(), None);
+        (progress.turn, progress.open, progress.site_round) = (source.other(), None, bindings[Side::There].round);
+        progress.keeping = BySide::default();
         self.save().await?;
         self.release(bindings).await
     }
@@ -160,12 +225,12 @@ impl Round<'_> {
         Ok(binding)
     }
 
-    /// The sum of the source's snapshot.
-    async fn sum(&self, snapshot: Hold) -> Result<Sum> {
-        let Progress { turn, last, .. } = &self.pair.value.progress;
-        let from = last[*turn].as_ref().map(|last| last.snapshot.name());
-        let mut sum = self.buckets.sum(*turn, Span { from, to: Some(snapshot.name()), ..Span::default() }).await?;
-        last[*turn].iter().for_each(|last| sum.add(&last.sum));
+    /// The sum of a side's snapshot.
+    async fn sum(&self, side: Side, snapshot: Hold) -> Result<Sum> {
+        let last = &self.pair.value.progress.last[side];
+        let from = last.as_ref().map(|last| last.snapshot.name());
+        let mut sum = self.buckets.sum(side, Span { from, to: Some(snapshot.name()), ..Span::default() }).await?;
+        last.iter().for_each(|last| sum.add(&last.sum));
         Ok(sum)
     }
 
@@ -186,4 +251,27 @@ impl Round<'_> {
     fn now(&self) -> u64 {
         self.buckets.sites.env.clock.now().0
     }
+}
+
+impl Progress {
+    /// The snapshot that a return pass of the open pass has, or would have now.
+    fn return_snapshot(&self, found: &Found) -> Option<Hold> {
+        let binding = found.binding(self.turn.other());
+        binding.filter(|_| is_of_pass(binding, self.open.map(|(open, _)| open))).map(return_snapshot)
+    }
+}
+
+/// The snapshot of a return pass is named for the round of its source. A further write of the unfinished pass needs
+/// another round, so the snapshot has all writes that have a receipt.
+fn return_snapshot(binding: Binding) -> Hold {
+    Hold { holder: binding.holder(), tag: binding.round.rotate_left(16) }
+}
+
+/// Whether a round belongs to the pass with this snapshot.
+fn is_of_pass(binding: Option<Binding>, snapshot: Option<Hold>) -> bool {
+    binding.zip(snapshot).is_some_and(|(binding, snapshot)| (snapshot.tag ^ binding.round) & !STEP_MASK == 0)
+}
+
+fn first(failed: Failures) -> Undelivered {
+    failed.listed.into_iter().next().expect("the first failure is always listed")
 }
