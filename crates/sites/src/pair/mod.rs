@@ -5,12 +5,13 @@
 //! they stand. The site knows of a pair only by the binding of its bucket.
 //!
 //! `retention` applies a bucket's default retention to the versions that it receives (decision 0037). `order` places
-//! null versions among the versions of the other side.
+//! null versions among the versions of the other side. `restore` checks the partner before a bucket is restored.
 
 mod buckets;
 mod conflicts;
 mod order;
 mod pass;
+mod restore;
 mod retention;
 mod round;
 mod side;
