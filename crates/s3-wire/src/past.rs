@@ -53,6 +53,9 @@ pub struct ChangePage {
     pub atomic: bool,
     /// Whether that has disabled its lifecycle rules.
     pub lifecycle_disabled: bool,
+    /// Why the restore may not last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// A key that differs.

@@ -40,6 +40,7 @@ pub(super) async fn restore_bucket(frontend: &Frontend, request: Request) -> Res
     if bucket.lock.is_some() || SELECTING.iter().any(|name| request.query.has(name)) {
         return carry_out(frontend, bucket, past.plan_restore(bucket, &snapshot, selection).await?, undo).await;
     }
+    let warning = if keeps_lifecycle { None } else { frontend.sites.check_restore(bucket).await? };
     // The objects come back with their old dates, by which the rules would expire them again.
     let acting = request.settings().lifecycle.clone().filter(|rules| !keeps_lifecycle && !rules.enabled().is_empty());
     let disabled = acting.map(|mut document| {
@@ -49,7 +50,7 @@ pub(super) async fn restore_bucket(frontend: &Frontend, request: Request) -> Res
     });
     let lifecycle_disabled = disabled.is_some();
     past.restore(bucket, &snapshot, &undo, disabled).await.map_err(taken(&undo))?;
-    Ok(response::json(&ChangePage { atomic: true, lifecycle_disabled, ..ChangePage::default() }))
+    Ok(response::json(&ChangePage { atomic: true, lifecycle_disabled, warning, ..ChangePage::default() }))
 }
 
 /// `POST ?stonecrop-merge`.

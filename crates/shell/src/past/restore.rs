@@ -71,13 +71,14 @@ impl Past {
             answer => decode(target, answer)?,
         };
         let ChangePage { atomic, lifecycle_disabled, .. } = first;
+        let warning = first.warning.clone();
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
         pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.tell_change(change))?;
         let tally = self.tell_changes(pages, is_left).await?;
         let undo = (atomic || 0 < tally.changed()).then_some(undo);
         let event = json!({
             "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
-            "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally),
+            "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally), "warning": warning,
         });
         self.output.tell(&event, || {
             let how = if atomic { "objects have their old dates again".to_owned() } else { tally.text() };
@@ -85,6 +86,7 @@ impl Past {
             if lifecycle_disabled {
                 text.push_str("\nits lifecycle rules are disabled now, as they would expire old objects again");
             }
+            text.extend(warning.iter().map(|warning| format!("\nwarning: {}", printable(warning))));
             if undo.is_some() {
                 text.push_str(&format!(
                     "\nto undo it within 7 days: stonecrop restore {} --undo",

@@ -108,12 +108,14 @@ pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
     visit.confirm(format!("Restore {what} to the snapshot {name}? What was added since then is deleted."))?;
     let undo = format!("before-restore-{:.12}", visit.console.random_token());
     let (mut after, mut skipped, mut is_changed, mut is_lifecycle_disabled) = (Some(String::new()), 0, false, false);
+    let mut warning = String::new();
     while let Some(marker) = after {
         let call = visit.bucket(Method::POST, "stonecrop-restore")?.with(&scope(visit));
         let page: ChangePage = call.with(&[("to", name), ("undo", &undo), ("after", &marker)]).json().await?;
         skipped += page.changes.iter().filter(|change| change.outcome != Some(Outcome::Applied)).count() as u64;
         is_changed |= page.atomic || !page.changes.is_empty();
         is_lifecycle_disabled |= page.lifecycle_disabled;
+        warning.extend(page.warning.map(|text| format!(" {text}")));
         after = page.next;
     }
     if 0 < skipped {
@@ -128,7 +130,7 @@ pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
         ""
     };
     let notice = if is_changed {
-        format!("Restored {what}. To undo it, restore {undo}.{rules}")
+        format!("Restored {what}. To undo it, restore {undo}.{rules}{warning}")
     } else {
         "Nothing had changed.".to_owned()
     };
