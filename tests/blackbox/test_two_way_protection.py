@@ -124,7 +124,7 @@ def test_a_null_version_that_cannot_be_sent_hides_no_later_write(here, there):
 
 def test_version_ids_from_the_future_advance_no_other_cluster_unless_it_allows_that(make_server, tmp_path):
     wrong, right = Side(make_server().start()), Side(make_server().start())
-    for name in "pulled", "pushed", "replica":
+    for name in "pulled", "pushed", "replica", "saved":
         wrong.bucket(name=name, is_versioned=True)
     # One write under a wrong clock is enough: the log's clock never goes back.
     environment = wrong.server.environment
@@ -133,7 +133,7 @@ def test_version_ids_from_the_future_advance_no_other_cluster_unless_it_allows_t
     wrong.run("put", "s3://pulled/key", standard_input=b"1", LD_PRELOAD=wrong.server.environment["LD_PRELOAD"])
     wrong.server.environment = environment
     wrong.server.restart()
-    for name in "pushed", "replica":
+    for name in "pushed", "replica", "saved":
         write(wrong.s3, name, {"key": b"1"})
     add_site(right.run, "wrong", wrong.server.endpoint)
     add_site(wrong.run, "right", right.server.endpoint)
@@ -143,6 +143,10 @@ def test_version_ids_from_the_future_advance_no_other_cluster_unless_it_allows_t
     links = [(right, "pulled"), (wrong, "pushed"), (wrong, "replica")]
     for side, name in links:
         side.wait(name, "failing", saying="--version-id-lead-hours")
+    wrong.run("backup", "init", "vault", "--key-file", "vault.key")
+    wrong.run("backup", "run", "vault", "--key-file", "vault.key", "saved")
+    restore = ("backup", "restore", "vault", "--key-file", "vault.key", "--endpoint", right.server.endpoint)
+    assert "--version-id-lead-hours" in "".join(map(bytes.decode, wrong.run.start(*restore).communicate()))
     issued = right.s3.put_object(Bucket=right.bucket(is_versioned=True), Key="key", Body=b"2")["VersionId"]
     assert int(issued[:12], 16) / 1000 < time.time() + 3600
 
@@ -151,6 +155,8 @@ def test_version_ids_from_the_future_advance_no_other_cluster_unless_it_allows_t
     for side, name in links:
         side.wait(name)
         assert contents(right.s3, name) == {"key": b"1"}
+    wrong.run(*restore)
+    assert contents(right.s3, "saved") == {"key": b"1"}
     del right.server.environment["STONECROP_VERSION_ID_LEAD_HOURS"]
     right.server.restart()
     write(wrong.s3, "replica", {"key": b"3"})
@@ -229,3 +235,25 @@ def test_other_changes_travel_both_ways_while_more_than_1000_versions_fail(here,
     set_quota(full, bucket, "--none")
     here.run("replicate", "status", bucket, "--wait", "3m")
     assert small_objects(full, bucket) == expected and len(versions(full.s3, bucket)) == 1010 + len(expected)
+
+
+def set_expiration(side, bucket, status):
+    rule = {"Status": status, "Filter": {}, "Expiration": {"Days": 2}}
+    side.s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
+
+
+def test_a_restore_that_the_rules_of_the_partner_may_undo_is_refused_or_warns(here, there, link):
+    bucket = pair(here, here.bucket({"key": b"1"}), ANY_WINS)
+    for side in here, there:
+        side.run("snapshot", "create", bucket, "--name", "good")
+    write(here.s3, bucket, {"key": None})
+    restore = ("restore", bucket, "--to", "good", "--yes")
+    set_expiration(there, bucket, "Enabled")
+    here.run(*restore, code=1, said=f"tokyo/{bucket} is paired with this bucket")
+    assert contents(here.s3, bucket) == {}
+    assert "warning" not in here.run(*restore, "--keep-lifecycle")
+    set_expiration(there, bucket, "Disabled")
+    assert "warning" not in here.run(*restore) and contents(here.s3, bucket) == {"key": b"1"}
+    assert "warning: Another site has paired" in there.run(*restore)
+    link.cut()
+    assert f"tokyo/{bucket} could not be checked" in here.run.json(*restore)[-1]["warning"]
