@@ -265,9 +265,7 @@ impl<'a> Pass<'a> {
         news.sort_by(|one, other| one.name.cmp(&other.name));
         let mut steps = self.plan(news, attempt).await?;
         self.apply_default_retention(&mut steps).await?;
-        let rises = steps.iter_mut().filter_map(|step| Rise::of(step.merged.record.as_mut()?, step.had.as_ref()));
-        let rises = Vec::from_iter(rises);
-        order::limit(self.buckets, self.source.other(), rises).await?;
+        order::limit(self.buckets, self.source.other(), rises(&mut steps)).await?;
         self.lower_null_versions(&steps).await?;
         let (mut contested, plain): (Vec<_>, Vec<_>) = steps.into_iter().partition(|it| !it.merged.losers.is_empty());
         let mut failed = self.write(plain).await?;
@@ -434,6 +432,10 @@ impl Step {
         let had = self.had.as_ref();
         self.merged.record.as_ref().is_some_and(|record| had.is_none_or(|had| !had.has_same_body(record)))
     }
+}
+
+fn rises(steps: &mut [Step]) -> Vec<Rise<'_>> {
+    steps.iter_mut().filter_map(|step| Rise::of(step.merged.record.as_mut()?, step.had.as_ref())).collect()
 }
 
 fn is_same(one: &Option<Record>, other: &Option<Record>) -> bool {
