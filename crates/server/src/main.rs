@@ -29,6 +29,7 @@ mod mc;
 mod memory;
 mod notifications;
 mod observers;
+mod operators;
 mod recover;
 mod replicate;
 mod secret_file;

@@ -10,9 +10,8 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::Router;
 use cluster::{Cluster, Entry, Grade};
-use console::{AdminState, Local, Metrics, RootRotator};
+use console::{Local, Metrics};
 use env::{Clock, CountedFiles, Env};
-use futures_util::FutureExt;
 use http::Extensions;
 use identity::Directory;
 use provision::Plan;
@@ -39,11 +38,10 @@ use crate::logging;
 use crate::memory::{Memory, System};
 use crate::notifications;
 use crate::observers::Observers;
+use crate::operators::{self, Services};
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
 use crate::supervisor;
-use crate::trace;
-use crate::warnings::Warnings;
 
 /// How long the token that the first start prints admits nodes.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -153,15 +151,23 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     );
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
     warn_of_public_buckets(&config.plan, &frontend).await;
-    let services = (directory.clone(), old_stores, notifier, keyring::rotator(keyring, directory.clone(), origin));
-    let state = admin_state(&stack, services, &frontend, (address, &config), &metrics, certificates.as_ref());
-    let commands = operator_routes(&frontend, state.clone());
+    let services = Services {
+        frontend: frontend.clone(),
+        directory: directory.clone(),
+        old_stores,
+        notifier,
+        rotate_root: keyring::rotator(keyring, directory.clone(), origin),
+        metrics: metrics.clone(),
+        certificates: certificates.as_ref(),
+    };
+    let state = operators::state(&stack, &config, services, address);
+    let commands = operators::routes(&frontend, state.clone());
     let console = console.filter(|_| !config.minio.disable_console);
     let commands = match console {
         Some(_) => browser::with_console(&env, &config, frontend.clone(), logins, commands, address),
         None => commands,
     };
-    let history = keep_history(&env, &state);
+    let history = operators::keep_history(&env, &state);
     let credentials_file = credentials::file_of(&env, &directories, &pair);
     let local = Local {
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
@@ -235,60 +241,6 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     }
     tracing::info!("stopped");
     Ok(end)
-}
-
-fn admin_state(
-    stack: &Stack,
-    (directory, old_stores, notifier, rotate_root): (
-        Arc<Directory>,
-        Arc<OldStores>,
-        Arc<notify::Notifier>,
-        RootRotator,
-    ),
-    frontend: &Arc<Frontend>,
-    (s3_address, config): (SocketAddr, &Config),
-    metrics: &Metrics,
-    certificates: Option<&KeptCertificates>,
-) -> AdminState {
-    let (cluster, store) = (stack.cluster.clone(), stack.store.clone());
-    let trace = trace::reader(cluster.node().0, frontend.trace());
-    let (frontend, maintenance) = (frontend.clone(), stack.maintenance.clone());
-    let backup_age_max = config.store.backup_age_max;
-    let warnings = Warnings { frontend: frontend.clone(), notifier: notifier.clone(), maintenance, backup_age_max };
-    let is_public = Arc::new(move |bucket: String| {
-        let frontend = frontend.clone();
-        async move { frontend.is_public(&bucket).await }.boxed()
-    });
-    let (history, certificates) =
-        (Arc::new(console::History::new(metrics.clone())), crate::certificates::reader(certificates));
-    AdminState {
-        cluster,
-        store,
-        old_stores,
-        notifier,
-        maintenance: stack.maintenance.clone(),
-        directory,
-        trace,
-        history,
-        certificates,
-        is_public,
-        rotate_root,
-        warnings: Arc::new(move || warnings.clone().find().boxed()),
-        s3_address,
-    }
-}
-
-fn keep_history(env: &Env, state: &AdminState) -> env::Task {
-    let (clock, AdminState { history, cluster, .. }) = (env.clock.clone(), state.clone());
-    env.spawn.task("history", Box::pin(async move { history.record(clock.as_ref(), &cluster).await }))
-}
-
-/// The admin API, what earlier releases ask instead of it, and IAM for `stonecrop admin user` and its like.
-fn operator_routes(frontend: &Arc<Frontend>, state: AdminState) -> Router {
-    let commands = s3::signed(frontend.clone(), console::command_routes(state.clone()));
-    let refuse = |error: &s3::Error| console::refuse(error.code().status(), error.code().as_str(), error.message());
-    let routes = s3::signed_whole(frontend.clone(), console::api_routes(state), refuse).merge(commands);
-    s3::observed(frontend.clone(), routes).merge(s3::iam_router(frontend.clone()))
 }
 
 /// What serves requests, once all that a start needs has been decided.

@@ -1,0 +1,75 @@
+//! Connects the admin API to the services of a running node.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::Router;
+use console::{AdminState, Metrics, RootRotator};
+use env::Env;
+use futures_util::FutureExt;
+use identity::Directory;
+use s3::Frontend;
+use shadow::OldStores;
+
+use crate::certificates::{self, KeptCertificates};
+use crate::config::Config;
+use crate::stack::Stack;
+use crate::trace;
+use crate::warnings::Warnings;
+
+/// The services above the store that the admin API uses.
+pub(crate) struct Services<'a> {
+    pub(crate) frontend: Arc<Frontend>,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) old_stores: Arc<OldStores>,
+    pub(crate) notifier: Arc<notify::Notifier>,
+    pub(crate) rotate_root: RootRotator,
+    pub(crate) metrics: Metrics,
+    pub(crate) certificates: Option<&'a KeptCertificates>,
+}
+
+/// Returns the state of the admin API of a node that serves S3 at `s3_address`.
+pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_address: SocketAddr) -> AdminState {
+    let Services { frontend, directory, old_stores, notifier, rotate_root, metrics, certificates } = services;
+    let (cluster, store, maintenance) = (stack.cluster.clone(), stack.store.clone(), stack.maintenance.clone());
+    let trace = trace::reader(cluster.node().0, frontend.trace());
+    let warnings = Warnings {
+        frontend: frontend.clone(),
+        notifier: notifier.clone(),
+        maintenance: maintenance.clone(),
+        backup_age_max: config.store.backup_age_max,
+    };
+    let is_public = Arc::new(move |bucket: String| {
+        let frontend = frontend.clone();
+        async move { frontend.is_public(&bucket).await }.boxed()
+    });
+    AdminState {
+        cluster,
+        store,
+        old_stores,
+        notifier,
+        maintenance,
+        directory,
+        trace,
+        history: Arc::new(console::History::new(metrics)),
+        certificates: certificates::reader(certificates),
+        is_public,
+        rotate_root,
+        warnings: Arc::new(move || warnings.clone().find().boxed()),
+        s3_address,
+    }
+}
+
+/// Starts the task that records the activity of the last hour.
+pub(crate) fn keep_history(env: &Env, state: &AdminState) -> env::Task {
+    let (clock, AdminState { history, cluster, .. }) = (env.clock.clone(), state.clone());
+    env.spawn.task("history", Box::pin(async move { history.record(clock.as_ref(), &cluster).await }))
+}
+
+/// The admin API, what earlier releases ask instead of it, and IAM for `stonecrop admin user` and its like.
+pub(crate) fn routes(frontend: &Arc<Frontend>, state: AdminState) -> Router {
+    let commands = s3::signed(frontend.clone(), console::command_routes(state.clone()));
+    let refuse = |error: &s3::Error| console::refuse(error.code().status(), error.code().as_str(), error.message());
+    let routes = s3::signed_whole(frontend.clone(), console::api_routes(state), refuse).merge(commands);
+    s3::observed(frontend.clone(), routes).merge(s3::iam_router(frontend.clone()))
+}
