@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canonical::protocol::{Cluster, Excerpt, Hold, Secrets};
+use canonical::protocol::{BACKUP_HOLD_MILLIS, Cluster, Excerpt, Hold, Secrets};
 use canonical::{Piece, message};
 use client::Service;
 use peer::{Failures, Peer, ask_cluster};
@@ -16,9 +16,6 @@ use crate::pack::{PackId, PackWriter};
 use crate::point::{Entry, Index, Point, SavedBucket};
 use crate::repository::{Points, Repository};
 use crate::salvage::Salvage;
-
-/// How long the cluster keeps a snapshot for a next run that does not come. Monthly runs find theirs.
-const HOLD_TIME: Duration = Duration::from_secs(35 * 24 * 3600);
 
 /// What a run saves.
 #[derive(Clone, Debug)]
@@ -155,7 +152,7 @@ impl<'a> Output<'a> {
     async fn hold_all(&mut self, sources: &[Peer], hold: Hold, options: &RunOptions) -> Result<BTreeSet<String>> {
         let mut held = BTreeSet::new();
         for source in sources {
-            match source.hold(hold, HOLD_TIME).await {
+            match source.hold(hold, Duration::from_millis(BACKUP_HOLD_MILLIS)).await {
                 Ok(()) => drop(held.insert(source.bucket.clone())),
                 // Of none of its buckets: the keys or the names are wrong.
                 Err(error) if self.failures.count + 1 == options.buckets.len() as u64 => return Err(error.into()),

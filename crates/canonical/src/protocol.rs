@@ -15,6 +15,9 @@ pub const MESSAGE_SIZE_MAX: usize = 16 << 20;
 pub const READ_SIZE_MAX: u64 = 4 << 20;
 /// Most excerpts or writes of one request.
 pub const BATCH_COUNT_MAX: usize = 128;
+/// How long the cluster keeps the snapshot of a backup for the next run. Monthly runs find theirs. The cluster
+/// recognizes backups by this term: `stonecrop digest` and, by default, replication use other ones.
+pub const BACKUP_HOLD_MILLIS: u64 = 35 * 24 * 3_600_000;
 
 /// Reads a bucket: `POST /BUCKET?stonecrop-export`.
 #[derive(Clone, Debug, Serialize, Deserialize)]

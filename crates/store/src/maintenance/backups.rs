@@ -6,16 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canonical::protocol::Hold;
+use canonical::protocol::{BACKUP_HOLD_MILLIS, Hold};
 use env::UnixMillis;
 use meta::{View, query};
 
 use crate::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use crate::error::Result;
 use crate::maintenance::Maintenance;
-
-/// A backup keeps its snapshots for this long. `stonecrop digest` and, by default, replication use other terms.
-const HOLD_MILLIS: u64 = 35 * 24 * 3_600_000;
 
 /// Buckets that are listed at a time.
 const PAGE_SIZE: usize = 1000;
@@ -68,7 +65,8 @@ fn ages_by_holder(view: &dyn View, bucket: &query::Bucket, now: UnixMillis) -> m
         };
         let taken = snapshot.record.created.millis();
         // Later runs cannot delete a snapshot that somebody has locked.
-        if found.record.expires == Some(UnixMillis(taken.0 + HOLD_MILLIS)) && found.record.locked_until.is_none() {
+        if found.record.expires == Some(UnixMillis(taken.0 + BACKUP_HOLD_MILLIS)) && found.record.locked_until.is_none()
+        {
             let oldest = ages.entry(holder).or_default();
             *oldest = age(taken, now).max(*oldest);
         }
