@@ -202,7 +202,7 @@ impl Envelopes {
         Ok(WrappedKey { under, bytes })
     }
 
-    async fn unwrap_under(&self, under: &Wrapping, wrapped: &[u8], context: &[u8]) -> Result<DataKey> {
+    pub(crate) async fn unwrap_under(&self, under: &Wrapping, wrapped: &[u8], context: &[u8]) -> Result<DataKey> {
         let (service, name) = self.service_of(under)?;
         if !service.is_remote() {
             return service.unwrap(&name, wrapped, context).await;
@@ -216,7 +216,7 @@ impl Envelopes {
         Ok(key)
     }
 
-    fn service_of(&self, under: &Wrapping) -> Result<(&dyn KeyService, KeyName)> {
+    pub(crate) fn service_of(&self, under: &Wrapping) -> Result<(&dyn KeyService, KeyName)> {
         match under {
             Wrapping::Master(purpose) => Ok((&self.master, KeyName::parse(purpose)?)),
             Wrapping::Named(name) => {
@@ -230,7 +230,7 @@ impl Envelopes {
 
 /// What a data key is wrapped for: nothing else unwraps it. The key of the object is not part of it, since objects are
 /// renamed without their customer's key at hand.
-fn context(method: &Method, layer: u8, bucket: u64) -> Vec<u8> {
+pub(crate) fn context(method: &Method, layer: u8, bucket: u64) -> Vec<u8> {
     let (number, client) = match method {
         Method::S3 => (0, None),
         Method::Kms(key_use) => (1, key_use.context.as_deref()),

@@ -18,6 +18,7 @@ mod wrap;
 mod customer;
 mod envelope;
 mod envelopes;
+mod key_check;
 
 mod cache;
 mod key_file;
@@ -38,6 +39,7 @@ pub use data_key::{DataKey, DataKeys};
 pub use envelope::{Envelope, KeyUse, Method};
 pub use envelopes::{EnvelopeConfig, Envelopes, Protection};
 pub use error::{Error, Result};
+pub use key_check::{KeyCheck, MASTER_KEY_NAME};
 pub use key_file::KeyFile;
 pub use key_name::{KeyName, MANAGED_KEY};
 pub use local::{LocalKeys, MasterKey};

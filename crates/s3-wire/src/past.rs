@@ -10,6 +10,9 @@ pub struct SnapshotList {
     pub snapshots: Vec<Snapshot>,
     /// The rules of its schedule.
     pub schedule: Option<String>,
+    /// The name of the snapshot that undoes the last restore or merge.
+    #[serde(default)]
+    pub undo: Option<String>,
 }
 
 /// A snapshot.
@@ -56,6 +59,12 @@ pub struct ChangePage {
     /// Why the restore may not last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
+    /// The name of the snapshot that undoes the restore or merge, including its earlier attempts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<String>,
+    /// What a dry run sends as `checked` with its next request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checked: Option<String>,
 }
 
 /// A key that differs.
@@ -111,4 +120,28 @@ pub enum Outcome {
     Conflict,
     /// Somebody wrote it meanwhile, and it is left alone.
     Skipped,
+}
+
+/// One page of the use of encryption keys.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyUsagePage {
+    /// The counts of one key and bucket add up over all pages.
+    pub usage: Vec<KeyUsage>,
+    /// What to send as `after` for the next page; `None` at the end.
+    pub next: Option<String>,
+}
+
+/// The use of one encryption key in one bucket, fork or snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyUsage {
+    /// The name of the key, or `(master)`.
+    pub key: String,
+    /// The name of the bucket or fork, or the full name of the snapshot.
+    pub bucket: String,
+    /// `bucket`, `fork` or `snapshot`.
+    pub kind: String,
+    /// Versions and unfinished uploads that need the key.
+    pub versions: u64,
+    /// Those of them that the server cannot decrypt with it.
+    pub unreadable: u64,
 }

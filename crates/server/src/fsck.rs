@@ -10,6 +10,7 @@ use store::{FsckReport, Problem};
 
 use crate::cli::FsckArguments;
 use crate::exit;
+use crate::fsck_keys::KeyReport;
 use crate::stack::{Stack, StackConfig};
 use crate::terminal::{self, Tone, plain};
 
@@ -18,6 +19,8 @@ use crate::terminal::{self, Tone, plain};
 struct Checked {
     #[serde(flatten)]
     report: FsckReport,
+    #[serde(flatten)]
+    keys: KeyReport,
     /// Disks that are neither named nor where they were.
     missing_disks: Vec<MissingDisk>,
     #[serde(skip)]
@@ -41,8 +44,11 @@ pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let checked = runtime.block_on(async {
         let stack = Stack::open(env::Env::real(), StackConfig::offline(&arguments.disks)).await?;
-        let report = stack.maintenance.fsck().await;
-        let looked_at = Checked::new(report, &stack.cluster);
+        let keys = KeyReport::check(&stack, arguments.key_file.as_deref()).await;
+        let looked_at = match keys {
+            Ok(keys) => Checked::new(stack.maintenance.fsck().await, keys, &stack.cluster),
+            Err(error) => Err(error),
+        };
         stack.close().await?;
         looked_at
     })?;
@@ -51,11 +57,11 @@ pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
     } else {
         terminal::print(&text_of(&checked)?)
     }
-    Ok(exit::answer(checked.report.is_clean()))
+    Ok(exit::answer(checked.report.is_clean() && checked.keys.is_clean()))
 }
 
 impl Checked {
-    fn new(report: store::Result<FsckReport>, cluster: &Cluster) -> anyhow::Result<Self> {
+    fn new(report: store::Result<FsckReport>, keys: KeyReport, cluster: &Cluster) -> anyhow::Result<Self> {
         let health = cluster.health();
         let absent = health.disks.iter().filter(|disk| disk.node == cluster.node() && !disk.state.answers());
         let missing = absent.map(|disk| MissingDisk {
@@ -64,6 +70,7 @@ impl Checked {
         });
         Ok(Self {
             report: report?,
+            keys,
             missing_disks: missing.collect(),
             disk_count: health.disks.len(),
             parity: usize::from(health.profile.parity()),
@@ -122,6 +129,7 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
         report.unreadable_stripes,
         report.orphaned_shards + report.stray_shards
     )?;
+    text.push_str(&checked.keys.text()?);
     for object in &report.lost_objects {
         writeln!(text, "lost: {}", plain(object))?;
     }
@@ -130,10 +138,12 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
 }
 
 /// The last line. It promises a repair only where the server can make one.
-fn verdict(Checked { report, missing_disks, .. }: &Checked) -> String {
+fn verdict(Checked { report, missing_disks, keys, .. }: &Checked) -> String {
     let has_damage = 0 < report.missing_shards + report.corrupt_shards;
-    let (tone, title, advice) = if report.is_clean() {
+    let (tone, title, advice) = if report.is_clean() && keys.is_clean() {
         return Tone::Good.paint("clean");
+    } else if report.is_clean() {
+        (Tone::Bad, "KEYS MISSING", "the shards are intact, and cannot be read without the keys")
     } else if 0 < report.lost_stripes {
         (Tone::Bad, "LOST", "the objects above cannot be repaired; restore them from a backup or a replica")
     } else if !missing_disks.is_empty() && !has_damage {

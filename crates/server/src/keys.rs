@@ -17,6 +17,7 @@ use zeroize::Zeroizing;
 use crate::cli::{KeyAction, KeyArguments};
 use crate::config::{KeyServiceConfig, KeysConfig};
 use crate::secret_file::SecretFile;
+use crate::shell::with_shell;
 use crate::terminal;
 
 /// The key that encrypts where no named key is asked for.
@@ -124,7 +125,17 @@ pub(crate) fn read_text(files: &dyn Files, path: &Path) -> anyhow::Result<Zeroiz
 /// What is wrong with the file.
 pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
     let env = Env::real();
-    let KeyAction::Create { name, key_file, json } = &arguments.action;
+    let (name, key_file, json) = match &arguments.action {
+        KeyAction::Create { name, key_file, json } => (name, key_file, json),
+        KeyAction::Usage(usage) => {
+            // Clients also name a key by an alias or an ARN.
+            let name =
+                usage.own.name.as_deref().map(|text| KeyName::parse(text).map_or(text.to_owned(), |it| it.to_string()));
+            return with_shell(&usage.service, async |shell| {
+                shell.past().key_usage(name.as_deref()).await.map(|()| ExitCode::SUCCESS)
+            });
+        }
+    };
     create(&env, key_file, name)?;
     let file = key_file.to_string_lossy();
     if *json {

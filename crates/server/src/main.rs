@@ -20,6 +20,7 @@ mod credentials;
 mod descriptors;
 mod exit;
 mod fsck;
+mod fsck_keys;
 mod keyring;
 mod keys;
 mod logging;

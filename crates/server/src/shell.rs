@@ -9,8 +9,8 @@ use anyhow::Context;
 use env::Env;
 use shell::{
     Access, Afterwards, BucketOptions, Compared, Consent, CopyOptions, DeletionLimits, Existing, Filter, FindOptions,
-    FolderNames, Form, Keys, ListOptions, Mode, NewAlias, Output, Past, PatternScope, Remains, RemoveOptions,
-    RestoreOptions, Shell, Surroundings, SyncOptions, UndoOptions,
+    FolderNames, Form, Keys, ListOptions, MergeOptions, Mode, NewAlias, Output, Past, PatternScope, Remains,
+    RemoveOptions, RestoreOptions, Shell, Surroundings, SyncOptions, UndoOptions,
 };
 
 use crate::cli::{
@@ -200,7 +200,8 @@ async fn travel(past: &Past, command: PastCommand) -> shell::Result<()> {
         PastCommand::Snapshot(command) => snapshot(past, command).await,
         PastCommand::Restore(With { own, .. }) => {
             let (to, mode, consent) = (own.to.filter(|_| !own.undo), mode(own.dry_run), consent(own.yes));
-            past.restore(&own.place, &RestoreOptions { to, keeps_lifecycle: own.keep_lifecycle, mode, consent }).await
+            let (keeps_lifecycle, allows_unreadable) = (own.keep_lifecycle, own.allow_unreadable);
+            past.restore(&own.place, &RestoreOptions { to, keeps_lifecycle, allows_unreadable, mode, consent }).await
         }
         PastCommand::Fork(With { own, .. }) if own.deleted => {
             past.fork_deleted(&own.bucket, &own.fork, own.at.as_deref()).await
@@ -209,7 +210,8 @@ async fn travel(past: &Past, command: PastCommand) -> shell::Result<()> {
         PastCommand::Changes(With { own, .. }) if own.follow => past.follow_changes(&own.bucket, own.after).await,
         PastCommand::Changes(With { own, .. }) => past.list_changes(&own.bucket, own.after).await,
         PastCommand::Merge(With { own, .. }) => {
-            past.merge(&own.source, &own.target, own.conflicts, mode(own.dry_run)).await
+            let (conflicts, allows_unreadable, mode) = (own.conflicts, own.allow_unreadable, mode(own.dry_run));
+            past.merge(&own.source, &own.target, MergeOptions { conflicts, allows_unreadable, mode }).await
         }
     }
 }

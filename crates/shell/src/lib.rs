@@ -62,7 +62,7 @@ pub use import::ImportOptions;
 pub use links::Access;
 pub use list::ListOptions;
 pub use output::{Form, Output};
-pub use past::{Consent, Past, RestoreOptions};
+pub use past::{Consent, MergeOptions, Past, RestoreOptions};
 pub use pattern::{Filter, PatternScope};
 pub use public::Openness;
 pub use remove::RemoveOptions;

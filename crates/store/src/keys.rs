@@ -1,8 +1,9 @@
 //! The keys of encrypted objects: where they come from, and who may use them.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use encryption::{CustomerKey, DataKeys, Envelope, Envelopes, Method, Protection};
+use encryption::{CustomerKey, DataKeys, Envelope, Envelopes, KeyCheck, Method, Protection};
 use meta::BucketId;
 use meta::command::ObjectDetail;
 use meta::record::EncryptionRecord;
@@ -104,6 +105,22 @@ impl ObjectKeys {
             (_, Some(_)) => Err(encryption::Error::CustomerKeyUnexpected.into()),
             (_, None) => Ok(()),
         }
+    }
+
+    /// Returns the keys that the `envelopes` of one version need, and for each whether it opens all of them.
+    pub(crate) async fn check(
+        &self,
+        check: &mut KeyCheck,
+        envelopes: &[Envelope],
+        bucket: BucketId,
+    ) -> Result<BTreeMap<String, bool>> {
+        let mut keys = BTreeMap::new();
+        for envelope in envelopes {
+            for (name, is_usable) in check.check(self.envelopes()?, envelope, bucket.0).await? {
+                *keys.entry(name).or_insert(true) &= is_usable;
+            }
+        }
+        Ok(keys)
     }
 
     /// Wraps the keys of an object as `protection` says; returns what its record is to say instead.

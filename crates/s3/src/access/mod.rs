@@ -8,6 +8,7 @@
 mod acceleration;
 mod added_actions;
 mod condition_context;
+mod denial;
 mod object_facts;
 mod operator;
 mod relative;
@@ -356,6 +357,9 @@ impl Frontend {
         let ResourceContext { access, object } = resource_context;
         if let Some(today) = object.and_then(|object| object.today.as_deref()) {
             self.decide(request, ResourceContext { access, object: Some(today) }, action, resource)?;
+        }
+        if let Some(access) = access {
+            self.decide_listing(request, access, action)?;
         }
         let context = ConditionContext {
             request,

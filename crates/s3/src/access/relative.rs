@@ -2,13 +2,13 @@
 
 use iam::{AccessRequest, Action, Resource, may_exclude_objects};
 
-use super::{BucketAccess, ConditionContext, ResourceContext, check_payer, resource_name};
+use super::{BucketAccess, ResourceContext, check_payer, resource_name};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
 /// Keys that have nothing in common: a pattern that matches both is one for all keys.
-const UNLIKE_KEYS: [&str; 2] = ["*", "any/other key"];
+pub(super) const UNLIKE_KEYS: [&str; 2] = ["*", "any/other key"];
 
 impl Frontend {
     /// Whether `request` may do `action` to the bucket or snapshot called `name`.
@@ -53,21 +53,13 @@ impl Frontend {
     ///
     /// `AccessDenied`.
     pub(crate) fn check_reads_all(&self, request: &Request, access: &BucketAccess) -> Result<()> {
-        let BucketAccess { bucket, settings } = access;
+        let bucket = &access.bucket;
         for key in UNLIKE_KEYS {
             let resource_context = ResourceContext { access: Some(access), object: None };
             self.check(request, resource_context, Action::GetObjectVersion, &resource_name(&bucket.name, Some(key)))?;
         }
         let name = bucket.plain_name();
-        let context = ConditionContext {
-            request,
-            region: &self.config.region,
-            now: self.env.clock.now(),
-            prefix: None,
-            owner: Some(&bucket.owner),
-            object_tags: None,
-            bucket_tags: settings.deciding_tags(),
-        };
+        let context = self.bucket_context(request, access);
         let principal = &request.caller.principal;
         let is_partial = [Action::GetObject, Action::GetObjectVersion].into_iter().any(|action| {
             let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };

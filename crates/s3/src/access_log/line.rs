@@ -161,6 +161,7 @@ fn resource(operation: Operation) -> Option<&'static str> {
         O::ReadChanges => "BUCKET_CHANGES",
         O::DiffBucket => "BUCKET_DIFF",
         O::MergeBucket => "BUCKET_MERGE",
+        O::ListKeyUsage => "KEY_USAGE",
         O::ListBuckets | O::CreateBucket | O::HeadBucket | O::DeleteBucket | O::ListObjects | O::ListObjectsV2 => {
             return None;
         }

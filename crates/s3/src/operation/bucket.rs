@@ -200,6 +200,9 @@ pub(super) async fn head_bucket(frontend: &Frontend, request: Request) -> Result
 /// DeleteBucket.
 pub(super) async fn delete_bucket(frontend: &Frontend, request: Request) -> Result<Response> {
     frontend.store.buckets().delete(request.found()).await?;
+    if request.found().snapshot_of.is_none() {
+        frontend.store.past().forget(request.found()).await;
+    }
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 

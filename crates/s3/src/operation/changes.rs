@@ -4,12 +4,12 @@ use bucket_config::Document;
 use iam::Action;
 use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, Side};
 use s3_wire::timestamp::iso_8601;
-use store::bucket::Bucket;
 use store::lifecycle::{self, Lifecycle};
-use store::past::{ChangedKey, Conflicts, Fate, KeySelection, ObjectBase, Plan, TakeSnapshot};
+use store::past::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, ObjectBase, Plan};
 
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
+use crate::operation::change_checks::{Whole, check_page, check_whole};
 use crate::operation::snapshot::{chosen_name, taken};
 use crate::request::Request;
 use crate::response::{self, Response};
@@ -18,6 +18,8 @@ use crate::response::{self, Response};
 const PAGE_SIZE: u16 = 1000;
 /// The parameters that select keys.
 const SELECTING: [&str; 4] = ["key", "prefix", "after", "max-keys"];
+/// The parameters that restores and merges have in common.
+const CHANGING: [&str; 4] = ["undo", "dry-run", "checked", "allow-unreadable"];
 
 /// `GET ?stonecrop-diff`.
 pub(super) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
@@ -30,17 +32,29 @@ pub(super) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Re
 }
 
 /// `POST ?stonecrop-restore`.
-pub(super) async fn restore_bucket(frontend: &Frontend, request: Request) -> Result<Response> {
-    let selection = selection(&request, &["to", "undo", "keep-lifecycle"])?;
-    let (past, bucket, keeps_lifecycle) = (frontend.store.past(), request.found(), request.flag("keep-lifecycle")?);
-    let undo = chosen_name(&bucket.name, request.required("undo")?)?;
+pub(super) async fn restore_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let selection = selection(&request, &[&CHANGING[..], &["to", "keep-lifecycle"]].concat())?;
+    let (past, bucket) = (frontend.store.past(), request.found().clone());
+    let (undo, keeps_lifecycle) = (undo_name(&request)?, request.flag("keep-lifecycle")?);
     let to = request.required("to")?;
-    let snapshot = past.find(bucket, to).await?.bucket;
+    let snapshot = past.find(&bucket, to).await?.bucket;
     // Key by key no version is removed, so no locked one is.
-    if bucket.lock.is_some() || SELECTING.iter().any(|name| request.query.has(name)) {
-        return carry_out(frontend, bucket, past.plan_restore(bucket, &snapshot, selection).await?, undo).await;
-    }
-    let warning = if keeps_lifecycle { None } else { frontend.sites.check_restore(bucket).await? };
+    let is_whole = bucket.lock.is_none() && !SELECTING.iter().any(|name| request.query.has(name));
+    let whole = if is_whole { check_whole(frontend, &mut request, &snapshot).await? } else { Whole::ByKey };
+    let Whole::Atomic(checked) = whole else {
+        let attempt = undo.map(|undo| Attempt::new(&snapshot, &selection, undo));
+        let plan = past.plan_restore(&bucket, &snapshot, selection).await?;
+        return carry_out(frontend, request, plan, attempt).await;
+    };
+    // A dry run asks the partner only in its last request.
+    let warning = if keeps_lifecycle || undo.is_none() && checked.is_some() {
+        None
+    } else {
+        frontend.sites.check_restore(&bucket).await?
+    };
+    let Some(undo) = undo else {
+        return Ok(response::json(&ChangePage { atomic: true, checked, warning, ..ChangePage::default() }));
+    };
     // The objects come back with their old dates, by which the rules would expire them again.
     let acting = request.settings().lifecycle.clone().filter(|rules| !keeps_lifecycle && !rules.enabled().is_empty());
     let disabled = acting.map(|mut document| {
@@ -49,13 +63,14 @@ pub(super) async fn restore_bucket(frontend: &Frontend, request: Request) -> Res
         Lifecycle { document: document.write().into_bytes(), rules }
     });
     let lifecycle_disabled = disabled.is_some();
-    past.restore(bucket, &snapshot, &undo, disabled).await.map_err(taken(&undo))?;
-    Ok(response::json(&ChangePage { atomic: true, lifecycle_disabled, warning, ..ChangePage::default() }))
+    let attempt = Attempt::new(&snapshot, &selection, undo.clone());
+    let undo = past.restore_whole(&bucket, &snapshot, &attempt, disabled).await.map_err(taken(&undo))?;
+    Ok(response::json(&ChangePage { atomic: true, lifecycle_disabled, undo, warning, ..ChangePage::default() }))
 }
 
 /// `POST ?stonecrop-merge`.
 pub(super) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
-    let selection = selection(&request, &["from", "conflicts", "undo", "dry-run"])?;
+    let selection = selection(&request, &[&CHANGING[..], &["from", "conflicts"]].concat())?;
     let conflicts = match request.query.get("conflicts") {
         None => Conflicts::Report,
         Some("source") => Conflicts::Source,
@@ -63,27 +78,44 @@ pub(super) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> R
         Some("newest") => Conflicts::Newest,
         Some(other) => return Err(Error::invalid_argument("Must be source, target or newest", "conflicts", other)),
     };
-    let undo =
-        if request.flag("dry-run")? { None } else { Some(chosen_name(request.bucket(), request.required("undo")?)?) };
+    let undo = undo_name(&request)?;
     let from = request.required("from")?.to_owned();
     let from = frontend.authorize_other(&mut request, &from, Action::ListBucketVersions).await?;
     frontend.check_reads_all(&request, &from)?;
-    let plan = frontend.store.past().plan_merge(request.found(), &from.bucket, selection, conflicts).await?;
-    match undo {
-        Some(undo) => carry_out(frontend, request.found(), plan, undo).await,
-        None => Ok(encode_plan(plan)),
-    }
+    let (past, attempt) = (frontend.store.past(), undo.map(|undo| Attempt::new(&from.bucket, &selection, undo)));
+    let source = match &attempt {
+        Some(attempt) => past.pin_source(request.found(), &from.bucket, attempt).await?,
+        None => from.bucket,
+    };
+    let plan = past.plan_merge(request.found(), &source, selection, conflicts).await?;
+    carry_out(frontend, request, plan, attempt).await
 }
 
-/// Copies the keys of a page, after the snapshot `undo`, which the first page takes that changes anything.
-async fn carry_out(frontend: &Frontend, bucket: &Bucket, mut plan: Plan, undo: String) -> Result<Response> {
-    if plan.keys.iter().any(|(_, fate)| *fate == Fate::Copied) {
-        match frontend.store.past().take(TakeSnapshot::undo(bucket.id, undo)).await {
-            Ok(()) | Err(store::Error::BucketExists) => frontend.store.past().carry_out(&mut plan).await?,
-            Err(error) => return Err(error.into()),
-        }
+/// Checks a page, and copies its keys. A dry run has no `attempt`.
+async fn carry_out(
+    frontend: &Frontend,
+    mut request: Request,
+    mut plan: Plan,
+    attempt: Option<Attempt>,
+) -> Result<Response> {
+    let checked = check_page(frontend, &mut request, &plan).await?;
+    let (undo, checked) = match attempt {
+        Some(attempt) => (frontend.store.past().apply(&mut plan, &attempt).await?, None),
+        None => (None, checked),
+    };
+    let changes = plan.keys.into_iter().map(|(change, fate)| encode(change, Some(fate))).collect();
+    Ok(response::json(&ChangePage { changes, next: plan.next, undo, checked, ..ChangePage::default() }))
+}
+
+/// Returns the name for the snapshot before the first change, or `None` for a dry run.
+fn undo_name(request: &Request) -> Result<Option<String>> {
+    if request.flag("dry-run")? {
+        return Ok(None);
     }
-    Ok(encode_plan(plan))
+    if let Some(checked) = request.query.get("checked") {
+        return Err(Error::invalid_argument("Only a dry run takes this parameter", "checked", checked));
+    }
+    chosen_name(request.bucket(), request.required("undo")?).map(Some)
 }
 
 /// Which keys a request is about, whose other parameters are `others`.
@@ -97,11 +129,6 @@ fn selection(request: &Request, others: &[&str]) -> Result<KeySelection> {
     let text = |name| request.query.get(name).map(str::to_owned);
     let limit = request.limit("max-keys", PAGE_SIZE)?.max(1).into();
     Ok(KeySelection::Page { prefix: text("prefix").unwrap_or_default(), after: text("after"), limit })
-}
-
-fn encode_plan(plan: Plan) -> Response {
-    let changes = plan.keys.into_iter().map(|(change, fate)| encode(change, Some(fate))).collect();
-    response::json(&ChangePage { changes, next: plan.next, ..ChangePage::default() })
 }
 
 fn encode(ChangedKey { key, before, after }: ChangedKey, fate: Option<Fate>) -> Change {

@@ -111,6 +111,7 @@ fn choose_for_service(Call { method, query, .. }: &Call<'_>) -> Result<Operation
     match method.as_str() {
         "GET" if query.has("stonecrop-hello") => Ok(Operation::GreetPeer),
         "GET" if query.has("stonecrop-sites") => Ok(Operation::ListSites),
+        "GET" if query.has("stonecrop-keys") => Ok(Operation::ListKeyUsage),
         "GET" => Ok(Operation::ListBuckets),
         "POST" if query.has("stonecrop-sites") => Ok(Operation::ChangeSite),
         "POST" if query.has("stonecrop-cluster") => Ok(Operation::AskCluster),

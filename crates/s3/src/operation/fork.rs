@@ -56,6 +56,8 @@ pub(super) async fn create(
 /// `POST ?stonecrop-remove`.
 pub(super) async fn remove_bucket(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&[])?;
+    frontend.check_removal(&request)?;
     frontend.store.buckets().remove(request.found()).await?;
+    frontend.store.past().forget(request.found()).await;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }

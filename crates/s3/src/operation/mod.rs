@@ -7,6 +7,7 @@ mod annotation;
 mod bucket;
 mod bucket_configuration;
 mod bucket_tags;
+mod change_checks;
 mod changes;
 mod choice;
 mod complete_upload;
@@ -20,6 +21,7 @@ pub(crate) mod fuzzing;
 mod get_object;
 mod get_part;
 mod inventory;
+mod key_usage;
 mod lifecycle;
 mod list_buckets;
 mod list_objects;
@@ -215,6 +217,7 @@ operations! {
     ReadChanges => events::read_changes, ReadChanges;
     RestoreBucket => changes::restore_bucket, RestoreBucket;
     MergeBucket => changes::merge_bucket, MergeBucket;
+    ListKeyUsage => key_usage::list_key_usage, GetEncryptionConfiguration;
 }
 
 impl Operation {
@@ -237,7 +240,7 @@ impl Operation {
 
     /// Whether it is about the whole cluster, and for its operator alone.
     pub(crate) fn needs_operator(self) -> bool {
-        matches!(self, Self::ListSites | Self::ChangeSite | Self::AskCluster)
+        matches!(self, Self::ListSites | Self::ChangeSite | Self::AskCluster | Self::ListKeyUsage)
     }
 
     /// Whether the operator may do it to the buckets of all accounts, whatever their policies say.

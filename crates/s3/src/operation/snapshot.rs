@@ -71,7 +71,8 @@ pub(super) async fn list_snapshots(frontend: &Frontend, request: Request) -> Res
         past.list(bucket).await?.iter().map(|snapshot| encode(frontend, snapshot, None)).collect()
     };
     let schedule = past.schedule(bucket).await?.map(|schedule| schedule.text().to_owned());
-    Ok(response::json(&SnapshotList { snapshots, schedule }))
+    let undo = past.undo_target(bucket).await?;
+    Ok(response::json(&SnapshotList { snapshots, schedule, undo }))
 }
 
 /// `POST ?stonecrop-lock`.

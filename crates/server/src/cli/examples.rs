@@ -110,6 +110,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("login", &["login https://s3.example.com:9001", "login --alias work", "login --export"]),
     ("key", &["key create photos --key-file /etc/stonecrop/keys.toml"]),
     ("key create", &["key create photos --key-file /etc/stonecrop/keys.toml"]),
+    ("key usage", &["key usage", "key usage photos --json"]),
     ("bench", &["bench create-bucket", "bench put --size 1048576 --count 1000", "bench get --seconds 30 --json"]),
     ("ls", &["ls", "ls s3://photos/2026/", "ls --recursive --json s3://photos"]),
     (

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use super::With;
+
 /// Named keys for encryption with `aws:kms`.
 #[derive(Debug, Args)]
 pub(crate) struct KeyArguments {
@@ -26,4 +28,12 @@ pub(crate) enum KeyAction {
         #[arg(long)]
         json: bool,
     },
+    /// List the buckets, forks and snapshots that need each key, and report missing keys.
+    Usage(Box<With<UsageArguments>>),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct UsageArguments {
+    /// List only what needs this key.
+    pub(crate) name: Option<String>,
 }

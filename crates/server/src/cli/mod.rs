@@ -81,7 +81,7 @@ pub(crate) enum Command {
     Admin(AdminArguments),
     /// Get temporary keys by logging in to the console: with OpenID Connect, LDAP or a key.
     Login(LoginArguments),
-    /// Make keys for encryption.
+    /// Create encryption keys, and list what needs them.
     Key(KeyArguments),
     /// Put a measured load on an S3 endpoint (this server or any other) and print how it answered.
     Bench(Box<BenchArguments>),
@@ -116,6 +116,10 @@ pub(crate) struct FsckArguments {
     /// All storage directories of the server.
     #[arg(value_name = "DISK", required = true)]
     pub(crate) disks: Vec<PathBuf>,
+
+    /// Check the encrypted objects against the named keys in this file.
+    #[arg(long, value_name = "FILE", env = "STONECROP_KEY_FILE")]
+    pub(crate) key_file: Option<PathBuf>,
 
     /// Print the whole report as one JSON object.
     #[arg(long)]

@@ -155,6 +155,15 @@ impl Keyring {
     }
 }
 
+/// Returns the master key of a stopped store, if a copy with the recorded fingerprint exists. Changes nothing.
+pub(crate) async fn stored_master_key(
+    env: &Env,
+    cluster: &Arc<Cluster>,
+) -> anyhow::Result<Option<encryption::MasterKey>> {
+    let keyring = Keyring { env: env.clone(), cluster: cluster.clone(), is_shared: false, installers: Arc::default() };
+    Ok(keyring.load(&crate::keys::MASTER).await?.current(&crate::keys::MASTER).cloned())
+}
+
 fn decode<T>(kind: &SecretFile<T>, bytes: &[u8]) -> anyhow::Result<T> {
     (kind.decode)(bytes).with_context(|| format!("the {} in the metadata cannot be read", kind.what))
 }

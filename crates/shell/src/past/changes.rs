@@ -21,6 +21,8 @@ pub(super) struct Pages<'a> {
     pub(super) has_ended: bool,
     /// Of the pages so far.
     pub(super) tally: Tally,
+    /// The snapshot that undoes them, if the server has named one.
+    pub(super) undo: Option<String>,
 }
 
 /// Numbers of keys.
@@ -36,7 +38,7 @@ pub(super) struct Tally {
 
 impl<'a> Pages<'a> {
     pub(super) fn new(bucket: &'a Remote, method: Method, name: &'static str, parameters: Parameters) -> Self {
-        Self { bucket, method, name, parameters, has_ended: false, tally: Tally::default() }
+        Self { bucket, method, name, parameters, has_ended: false, tally: Tally::default(), undo: None }
     }
 
     /// What turns the bucket `from` into `to`, among the keys that `to` names.
@@ -54,8 +56,10 @@ impl<'a> Pages<'a> {
 
     /// Counts a page, and goes on behind it.
     pub(super) fn take(&mut self, page: ChangePage) -> Vec<Change> {
-        self.has_ended = page.next.is_none();
-        self.parameters.retain(|(name, _)| *name != "after");
+        self.has_ended = page.next.is_none() && page.checked.is_none();
+        self.undo = page.undo.or(self.undo.take());
+        self.parameters.retain(|(name, _)| !matches!(*name, "after" | "checked"));
+        self.parameters.extend(page.checked.map(|checked| ("checked", checked)));
         self.parameters.extend(page.next.map(|after| ("after", after)));
         page.changes.iter().for_each(|change| self.tally.add(change));
         page.changes
@@ -121,7 +125,7 @@ impl Past {
     /// What is wrong with a name, and what the service says.
     pub async fn diff_changes(&self, first: &str, second: &str) -> Result<u64> {
         let (first, second) = self.folders_named(first, second)?;
-        Ok(self.tell_changes(Pages::diff(&first.bucket, &second), |_| true).await?.changed())
+        Ok(self.tell_changes(&mut Pages::diff(&first.bucket, &second), |_| true).await?.changed())
     }
 
     /// Whether `text` is the bare name of a snapshot, and no path that exists.
@@ -140,7 +144,7 @@ impl Past {
     }
 
     /// Goes through all pages, and tells the changes that are `wanted`.
-    pub(super) async fn tell_changes(&self, mut pages: Pages<'_>, wanted: fn(&Change) -> bool) -> Result<Tally> {
+    pub(super) async fn tell_changes(&self, pages: &mut Pages<'_>, wanted: fn(&Change) -> bool) -> Result<Tally> {
         while let Some(changes) = pages.next().await? {
             changes.iter().filter(|change| wanted(change)).try_for_each(|change| self.tell_change(change))?;
         }

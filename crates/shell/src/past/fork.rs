@@ -10,6 +10,17 @@ use crate::text::{count, number};
 use crate::usage::FolderSizes;
 use crate::{Error, Mode, Result};
 
+/// How to merge.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MergeOptions {
+    /// The side that wins a conflict: `source`, `target`, `newest`, or one of the two buckets.
+    pub conflicts: Option<String>,
+    /// Whether objects are merged although their encryption key is missing.
+    pub allows_unreadable: bool,
+    /// Whether anything changes at all.
+    pub mode: Mode,
+}
+
 impl Past {
     /// Makes a bucket with all that `source` has, or had in its snapshot `at`.
     ///
@@ -48,13 +59,13 @@ impl Past {
         Ok(())
     }
 
-    /// Gives `target` what has changed in a fork. `conflicts` is `source`, `target`, `newest`, or one of the two
-    /// buckets.
+    /// Gives `target` what has changed in a fork.
     ///
     /// # Errors
     ///
     /// [`Error::Conflicts`] if there are any and no side wins; what is wrong with a name, and what the service says.
-    pub async fn merge(&self, fork: &str, target: &str, conflicts: Option<String>, mode: Mode) -> Result<()> {
+    pub async fn merge(&self, fork: &str, target: &str, options: MergeOptions) -> Result<()> {
+        let MergeOptions { conflicts, allows_unreadable, mode } = options;
         let (fork, target) = self.buckets_named(fork, target)?;
         let conflicts = match conflicts.as_deref() {
             None | Some("source" | "target" | "newest") => conflicts,
@@ -64,29 +75,27 @@ impl Past {
         };
         let pages = |last| {
             let rule = conflicts.clone().map(|rule| ("conflicts", rule));
-            Pages::new(
-                &target,
-                Method::POST,
-                "merge",
-                [("from", fork.bucket.clone()), last].into_iter().chain(rule).collect(),
-            )
+            let allowance = allows_unreadable.then(|| ("allow-unreadable", String::new()));
+            let parameters = [("from", fork.bucket.clone()), last].into_iter().chain(rule).chain(allowance);
+            Pages::new(&target, Method::POST, "merge", parameters.collect())
         };
-        let (what, trial) = (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
+        let (what, mut trial) =
+            (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
         if mode == Mode::DryRun {
-            let tally = self.tell_changes(trial, |_| true).await?;
+            let tally = self.tell_changes(&mut trial, |_| true).await?;
             let event = json!({ "status": "would", "action": "merge", "keys": tally });
             return self.output.tell(&event, || {
                 format!("would merge {what}: {}, {}", tally.text(), count(tally.conflicts, "conflict"))
             });
         }
-        if conflicts.is_none()
-            && let keys @ 1.. = self.tell_changes(trial, is_left).await?.conflicts
-        {
+        // The dry run also has the server check all pages against policies, the quota and the encryption keys.
+        if let keys @ 1.. = self.tell_changes(&mut trial, is_left).await?.conflicts {
             return Err(Error::Conflicts { keys });
         }
         let undo = self.undo_name("merge");
-        let tally = self.tell_changes(pages(("undo", undo.clone())), is_left).await?;
-        let undo = (0 < tally.changed()).then_some(undo);
+        let mut pages = pages(("undo", undo.clone()));
+        let tally = self.tell_changes(&mut pages, is_left).await?;
+        let undo = pages.undo.or((0 < tally.changed()).then_some(undo));
         self.output.tell(&json!({ "status": "success", "action": "merge", "undo": undo, "keys": tally }), || {
             let mut text = format!("merged {what}: {}, {} kept", tally.text(), number(tally.kept));
             if undo.is_some() {

@@ -4,6 +4,7 @@ mod changes;
 mod deleted;
 mod feed;
 mod fork;
+mod key_usage;
 mod renames;
 mod report;
 mod restore;
@@ -18,6 +19,7 @@ use s3_wire::past::SnapshotList;
 use s3_wire::timestamp;
 use serde::de::DeserializeOwned;
 
+pub use self::fork::MergeOptions;
 pub use self::restore::RestoreOptions;
 pub(crate) use self::restore::read_time;
 use crate::place::{Place, Remote};

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use env::UnixMillis;
 use http::Method;
-use s3_wire::past::{ChangePage, Snapshot, UNDO};
+use s3_wire::past::{ChangePage, Snapshot, SnapshotList, UNDO};
 use s3_wire::timestamp;
 use serde_json::json;
 
 use super::changes::{Pages, is_left, selection};
-use super::{Consent, Past, decode, shown_time, snapshots_of};
+use super::{Consent, Parameters, Past, decode, shown_time, snapshots_of};
 use crate::place::Remote;
 use crate::text::{moment, printable};
 use crate::{Error, Mode, Result};
@@ -24,6 +24,8 @@ pub struct RestoreOptions {
     pub to: Option<String>,
     /// Whether lifecycle rules stay enabled.
     pub keeps_lifecycle: bool,
+    /// Whether objects are restored although their encryption key is missing.
+    pub allows_unreadable: bool,
     /// Whether anything changes at all.
     pub mode: Mode,
     /// Whether to ask first.
@@ -38,13 +40,19 @@ impl Past {
     /// What is wrong with a name, and what the service says.
     pub async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
         let target = self.keys_named(target)?;
-        let snapshot = choose(&target, snapshots_of(&target).await?.snapshots, options.to.as_deref())?;
+        let SnapshotList { snapshots, undo, .. } = snapshots_of(&target).await?;
+        let snapshot = choose(&target, snapshots, options.to.as_deref().or(undo.as_deref()))?;
+        let mut parameters = vec![("to", snapshot.name.clone())];
+        parameters.extend(selection(&target));
+        parameters.extend(options.keeps_lifecycle.then(|| ("keep-lifecycle", String::new())));
+        parameters.extend(options.allows_unreadable.then(|| ("allow-unreadable", String::new())));
         let past = target.with_bucket(&snapshot.bucket).at(&target.key);
         let mut diff = Pages::diff(&target.bucket, &past);
         let what = format!("{} to {} ({} UTC)", target.shown(), snapshot.name, shown_time(&snapshot.taken));
         let what = printable(&what);
         if options.mode == Mode::DryRun {
-            let tally = self.tell_changes(diff, |_| true).await?;
+            let tally = self.tell_changes(&mut diff, |_| true).await?;
+            self.check_restore(&target, parameters).await?;
             let event = json!({ "status": "would", "action": "restore", "to": snapshot.name, "keys": tally });
             return self.output.tell(&event, || format!("would restore {what}: {}", tally.text()));
         }
@@ -54,14 +62,27 @@ impl Past {
             let more = if diff.has_ended { "" } else { "at least " };
             options.consent.confirm(&format!("Restore {what}, with {more}{}?", diff.tally.text()))?;
         }
-        self.restore_to(&target, &snapshot.name, &what, options).await
+        self.check_restore(&target, parameters.clone()).await?;
+        self.restore_to(&target, &snapshot.name, &what, parameters).await
     }
 
-    async fn restore_to(&self, target: &Remote, name: &str, what: &str, options: &RestoreOptions) -> Result<()> {
+    /// Has the server check all pages, so that no later page is refused after an earlier one has changed keys.
+    async fn check_restore(&self, target: &Remote, mut parameters: Parameters) -> Result<()> {
+        parameters.push(("dry-run", String::new()));
+        let mut pages = Pages::new(target, Method::POST, "restore", parameters);
+        match self.tell_changes(&mut pages, |_| false).await {
+            // Release 0.6 does not know the parameter.
+            Err(Error::Service { source, .. }) if source.refusal().is_some_and(|it| it.code == "InvalidArgument") => {
+                self.output.notice("the server cannot check the quota and the encryption keys before a restore");
+                Ok(())
+            }
+            checked => checked.map(drop),
+        }
+    }
+
+    async fn restore_to(&self, target: &Remote, name: &str, what: &str, mut parameters: Parameters) -> Result<()> {
         let undo = self.undo_name("restore");
-        let mut parameters = vec![("to", name.to_owned()), ("undo", undo.clone())];
-        parameters.extend(selection(target));
-        parameters.extend(options.keeps_lifecycle.then(|| ("keep-lifecycle", String::new())));
+        parameters.push(("undo", undo.clone()));
         let first = match target.service.extension(Method::POST, &target.bucket, "restore", &parameters).await {
             // Only this command knows the name: the request was sent again after its answer was lost.
             Err(error) if error.refusal().is_some_and(|refusal| refusal.code == "BucketAlreadyOwnedByYou") => {
@@ -74,8 +95,8 @@ impl Past {
         let warning = first.warning.clone();
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
         pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.tell_change(change))?;
-        let tally = self.tell_changes(pages, is_left).await?;
-        let undo = (atomic || 0 < tally.changed()).then_some(undo);
+        let tally = self.tell_changes(&mut pages, is_left).await?;
+        let undo = pages.undo.or((atomic || 0 < tally.changed()).then_some(undo));
         let event = json!({
             "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
             "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally), "warning": warning,
@@ -101,7 +122,7 @@ impl Past {
     }
 }
 
-/// The snapshot that is called `to`, or the last one up to that time.
+/// The snapshot that is called `to`, or the last one up to that time. Release 0.6 names none for `--undo`.
 fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result<Snapshot> {
     let mut snapshots = snapshots.into_iter().rev();
     let (found, wanted) = match (to, to.and_then(read_time)) {

@@ -105,7 +105,7 @@ impl Past {
     /// What is wrong with a name, and what the service says.
     pub async fn schedule_snapshots(&self, bucket: &str, rules: &[String], consent: Consent) -> Result<()> {
         let (bucket, rules) = (self.bucket_named(bucket)?, rules.join(" "));
-        let SnapshotList { snapshots, mut schedule } = snapshots_of(&bucket).await?;
+        let SnapshotList { snapshots, mut schedule, .. } = snapshots_of(&bucket).await?;
         if !rules.is_empty() && schedule.as_ref() != Some(&rules) {
             if rules != "off" && snapshots.iter().any(|snapshot| snapshot.kind == "scheduled") {
                 consent.confirm("Scheduled snapshots that the new rules do not keep will be deleted. Go on?")?;

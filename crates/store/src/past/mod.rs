@@ -1,9 +1,16 @@
 //! [`Past`]: snapshots of buckets, and the restores and forks that are made of them. Each is one command, whatever the
 //! bucket holds. `keys` compares, restores and merges key by key; `schedule` says which snapshots to take and to keep,
-//! and `held` how much space they take.
+//! and `held` how much space they take. `effect` describes a restore or a merge for the checks before it. `run` carries
+//! it out and records it in the bucket's `journal`, which also has the merge `bases`.
 
+mod bases;
+mod effect;
 mod held;
+mod journal;
+mod key_usage;
 mod keys;
+mod range;
+mod run;
 mod schedule;
 
 use env::UnixMillis;
@@ -13,12 +20,16 @@ pub use meta::query::{ChangePage, ChangedKey, KeySelection};
 pub use meta::record::SnapshotKind;
 use meta::{Command, View, level, query};
 
+pub use self::effect::{Effect, EffectKind, Growth, MissingKeys, NewObject};
 pub use self::held::Held;
 pub(crate) use self::held::HeldCache;
+pub use self::journal::Attempt;
+pub use self::key_usage::KeyUsage;
 pub use self::keys::{Conflicts, Fate, Plan};
 pub use self::schedule::{Schedule, is_time_name, time_name};
 use crate::bucket::{Bucket, BucketId, NewBucket, SNAPSHOT_SEPARATOR, Usage};
 use crate::error::{Error, Result};
+use crate::keys::ObjectKeys;
 use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
 
@@ -74,6 +85,7 @@ pub struct Past<'a> {
     pub(crate) metadata: &'a Metadata,
     pub(crate) default_schedule: Option<&'a Schedule>,
     pub(crate) held: &'a HeldCache,
+    pub(crate) keys: &'a ObjectKeys,
 }
 
 impl Past<'_> {

@@ -192,6 +192,10 @@ pub(crate) struct RestoreArguments {
     #[arg(long)]
     pub(crate) keep_lifecycle: bool,
 
+    /// Restore objects even if their encryption key is missing. This skips the check of the keys.
+    #[arg(long)]
+    pub(crate) allow_unreadable: bool,
+
     /// Only tell what would change.
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -230,6 +234,10 @@ pub(crate) struct MergeArguments {
     /// nothing is merged then.
     #[arg(long, value_name = "SIDE")]
     pub(crate) conflicts: Option<String>,
+
+    /// Merge objects even if their encryption key is missing.
+    #[arg(long)]
+    pub(crate) allow_unreadable: bool,
 
     /// Only tell what would change.
     #[arg(long)]

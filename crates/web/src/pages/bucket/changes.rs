@@ -106,7 +106,8 @@ fn tools(visit: &Visit) -> Markup {
 pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
     let (name, what) = (visit.required("snapshot")?, scope_in_words(visit));
     visit.confirm(format!("Restore {what} to the snapshot {name}? What was added since then is deleted."))?;
-    let undo = format!("before-restore-{:.12}", visit.console.random_token());
+    check_restore(visit, name).await?;
+    let (undo, mut first_undo) = (format!("before-restore-{:.12}", visit.console.random_token()), None);
     let (mut after, mut skipped, mut is_changed, mut is_lifecycle_disabled) = (Some(String::new()), 0, false, false);
     let mut warning = String::new();
     while let Some(marker) = after {
@@ -116,8 +117,9 @@ pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
         is_changed |= page.atomic || !page.changes.is_empty();
         is_lifecycle_disabled |= page.lifecycle_disabled;
         warning.extend(page.warning.map(|text| format!(" {text}")));
-        after = page.next;
+        (after, first_undo) = (page.next, page.undo);
     }
+    let undo = first_undo.unwrap_or(undo);
     if 0 < skipped {
         return Err(Failure::invalid(format!(
             "Skipped {} that changed meanwhile. Restore again.",
@@ -135,6 +137,19 @@ pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
         "Nothing had changed.".to_owned()
     };
     visit.done_at(&url("time", &[("bucket", visit.parameter("bucket"))]), notice)
+}
+
+/// Has the server check all pages of a restore before the first one changes keys.
+async fn check_restore(visit: &Visit, name: &str) -> Result<()> {
+    let (mut after, mut checked) = (String::new(), String::new());
+    loop {
+        let call = visit.bucket(Method::POST, "stonecrop-restore")?.flag("dry-run").with(&scope(visit));
+        let page: ChangePage = call.with(&[("to", name), ("after", &after), ("checked", &checked)]).json().await?;
+        if page.next.is_none() && page.checked.is_none() {
+            return Ok(());
+        }
+        (after, checked) = (page.next.unwrap_or_default(), page.checked.unwrap_or_default());
+    }
 }
 
 pub(crate) async fn fork(visit: &Visit) -> Result<Response> {

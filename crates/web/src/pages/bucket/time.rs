@@ -19,7 +19,7 @@ pub(super) async fn snapshots(visit: &Visit) -> Result<SnapshotList> {
 }
 
 pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let SnapshotList { snapshots, schedule } = snapshots(visit).await?;
+    let SnapshotList { snapshots, schedule, .. } = snapshots(visit).await?;
     let (points, pager) =
         paged(visit, &snapshots, ROWS_SIZE_MAX, |snapshot| point(visit.parameter("bucket"), snapshot));
     let name =

@@ -1,0 +1,183 @@
+//! Explicit denials of S3 actions that also apply to the `stonecrop:` actions with the same effect.
+//!
+//! `s3:*` includes no `stonecrop:` action. Without these checks, a `Deny` of `s3:*` would not stop a merge from writing
+//! or the change feed from listing keys. An `Allow` of the S3 action is not required.
+
+use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
+use encryption::Method;
+use iam::condition::{ConditionKey, Context, Value, Values};
+use iam::{AccessRequest, Action, Decision, Denied, Resource, evaluate, may_exclude_objects};
+use store::past::{Effect, EffectKind, NewObject};
+
+use super::relative::UNLIKE_KEYS;
+use super::{BucketAccess, ConditionContext, header_of, resource_name};
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::request::Request;
+
+/// The actions that the effects of a restore or a merge are equivalent to.
+const CHANGING: [Action; 4] =
+    [Action::PutObject, Action::PutObjectTagging, Action::DeleteObject, Action::DeleteObjectVersion];
+
+/// The conditions of a request, as if it were the PUT of `object`, or else a DELETE.
+struct EffectContext<'a> {
+    request: &'a ConditionContext<'a>,
+    object: Option<&'a NewObject>,
+}
+
+impl Frontend {
+    /// Refuses an action that reveals keys if listing the bucket is explicitly denied. An export also reveals the
+    /// metadata of objects, so a denial of reading all of them refuses it too. The error is the reason, in words.
+    pub(super) fn decide_listing(
+        &self,
+        request: &Request,
+        access: &BucketAccess,
+        action: Action,
+    ) -> Result<(), String> {
+        let prefix = match action {
+            Action::RestoreBucket | Action::MergeBucket => request.query.get("key").or(request.query.get("prefix")),
+            Action::ReadChanges | Action::ExportBucket | Action::ForkBucket => None,
+            _ => return Ok(()),
+        };
+        let context = ConditionContext { prefix: prefix.or(Some("")), ..self.bucket_context(request, access) };
+        let check = |action: Action, key| {
+            denial(request, access, action, key, &context)
+                .map_or(Ok(()), |why| Err(format!("{why} of {}", action.name())))
+        };
+        check(Action::ListBucket, None)?;
+        check(Action::ListBucketVersions, None)?;
+        if action != Action::ExportBucket {
+            return Ok(());
+        }
+        let [one, other] = UNLIKE_KEYS.map(|key| check(Action::GetObject, Some(key)));
+        one.or(other)
+    }
+
+    /// Refuses the effects of a restore or a merge if a policy explicitly denies any of them.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`.
+    pub(crate) fn check_effects(&self, request: &Request, effects: &[Effect]) -> Result<()> {
+        let access = request.access();
+        let of_request = self.bucket_context(request, access);
+        for Effect { key, kind, .. } in effects {
+            let (actions, object): (&[Action], _) = match kind {
+                EffectKind::Put(object) if object.tags.is_empty() => (&[Action::PutObject], Some(object)),
+                EffectKind::Put(object) => (&[Action::PutObject, Action::PutObjectTagging], Some(object)),
+                EffectKind::Delete => (&[Action::DeleteObject], None),
+                EffectKind::DeleteVersion => (&[Action::DeleteObject, Action::DeleteObjectVersion], None),
+            };
+            let context = EffectContext { request: &of_request, object };
+            actions.iter().try_for_each(|action| refuse_denied(request, *action, Some(key), &context))?;
+        }
+        Ok(())
+    }
+
+    /// Whether [`Frontend::check_effects`] may refuse any effect in the bucket of `request`. In doubt it says yes.
+    pub(crate) fn may_deny_effects(&self, request: &Request) -> bool {
+        let policy = request.access().policies().policy;
+        CHANGING.into_iter().any(|action| {
+            self.may_exclude(request, action)
+                || request.caller.policies().needs(action, describes_object)
+                || policy.is_some_and(|policy| policy.needs(action, describes_object))
+        })
+    }
+
+    /// Refuses to remove a bucket with its objects if a policy denies deleting it, or may deny deleting an object.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`.
+    pub(crate) fn check_removal(&self, request: &Request) -> Result<()> {
+        refuse_denied(request, Action::DeleteBucket, None, &self.bucket_context(request, request.access()))?;
+        let of_versions = request.found().versioning.map(|_| Action::DeleteObjectVersion);
+        if [Action::DeleteObject].into_iter().chain(of_versions).any(|action| self.may_exclude(request, action)) {
+            let message = "This deletes all objects of the bucket, and a policy may keep you from deleting some.";
+            return Err(Error::with_message(ErrorCode::AccessDenied, message));
+        }
+        Ok(())
+    }
+
+    fn may_exclude(&self, request: &Request, action: Action) -> bool {
+        let (access, principal) = (request.access(), &request.caller.principal);
+        let (name, of_request) = (access.bucket.plain_name(), self.bucket_context(request, access));
+        let context = EffectContext { request: &of_request, object: None };
+        let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
+        may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
+    }
+
+    /// Returns the conditions of a request that is about a whole bucket.
+    pub(super) fn bucket_context<'a>(&'a self, request: &'a Request, access: &'a BucketAccess) -> ConditionContext<'a> {
+        ConditionContext {
+            request,
+            region: &self.config.region,
+            now: self.env.clock.now(),
+            prefix: None,
+            owner: Some(&access.bucket.owner),
+            object_tags: None,
+            bucket_tags: access.settings.deciding_tags(),
+        }
+    }
+}
+
+/// Returns the reason if a policy explicitly denies `action` on the bucket, or on `key` in it.
+fn denial(
+    request: &Request,
+    access: &BucketAccess,
+    action: Action,
+    key: Option<&str>,
+    context: &dyn Context,
+) -> Option<String> {
+    let (principal, resource) = (&request.caller.principal, resource_name(access.bucket.plain_name(), key));
+    let asked = AccessRequest { principal, action, resource: Resource::S3(&resource), context };
+    match evaluate(&asked, &request.caller.policies(), Some(&access.policies())) {
+        Decision::Denied(denied @ Denied::Explicitly { .. }) => Some(denied.explain(action)),
+        Decision::Denied(Denied::Unmentioned(_)) | Decision::Allowed(_) => None,
+    }
+}
+
+fn refuse_denied(request: &Request, action: Action, key: Option<&str>, context: &dyn Context) -> Result<()> {
+    let Some(reason) = denial(request, request.access(), action, key, context) else { return Ok(()) };
+    let resource = Resource::S3(&resource_name(request.bucket(), key)).arn();
+    let message = format!("This needs {} on \"{resource}\", which is refused {reason}", action.name());
+    Err(Error::with_message(ErrorCode::AccessDenied, message))
+}
+
+/// Whether the value of `key` depends on the object that is written. The sender's own headers must not supply it.
+fn describes_object(key: &ConditionKey) -> bool {
+    use ConditionKey as Key;
+    match key {
+        Key::UserAgent | Key::Referer | Key::ContentSha256 => false,
+        Key::RequestObjectTag(_) | Key::RequestObjectTagKeys | Key::ObjectCreationOperation => true,
+        Key::ObjectLockRemainingRetentionDays | Key::CopySource => true,
+        key => header_of(key).is_some(),
+    }
+}
+
+impl Context for EffectContext<'_> {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        use ConditionKey as Key;
+        if !describes_object(key) {
+            return self.request.values(key);
+        }
+        let Some(object) = self.object else { return Values::Missing };
+        Values::of_text(match (key, &object.encryption) {
+            (Key::ObjectCreationOperation, _) => return Values::One(Value::Flag(true)),
+            (Key::RequestObjectTagKeys, _) => {
+                return Values::Many(object.tags.keys().map(|name| Value::text(name)).collect());
+            }
+            (Key::RequestObjectTag(name), _) => object.tags.get(&**name).map(String::as_str),
+            (Key::StorageClass, _) => object.storage_class.as_deref(),
+            // Each key is copied on the condition that it has not changed since the plan.
+            (Key::IfMatch, _) => object.replaces.as_deref(),
+            (Key::IfNoneMatch, _) => object.replaces.is_none().then_some("*"),
+            (Key::ServerSideEncryption, Some(Method::S3)) => Some(S3_NAME),
+            (Key::ServerSideEncryption, Some(Method::Kms(_))) => Some(KMS_NAME),
+            (Key::ServerSideEncryption, Some(Method::Dual(_))) => Some(DUAL_NAME),
+            (Key::ServerSideEncryptionKmsKeyId, Some(Method::Kms(used) | Method::Dual(used))) => Some(&used.key_id),
+            (Key::ServerSideEncryptionCustomerAlgorithm, Some(Method::Customer)) => Some(S3_NAME),
+            _ => None,
+        })
+    }
+}

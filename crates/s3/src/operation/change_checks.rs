@@ -1,0 +1,88 @@
+//! What a restore or a merge checks before it changes anything: denials, the quota, and encryption keys.
+//!
+//! Each request checks its own page. A client checks all pages first with `dry-run`, and passes `checked` from each
+//! response to the next request.
+
+use store::bucket::Bucket;
+use store::past::{Growth, MissingKeys, Plan};
+
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::request::Request;
+
+/// Pages of 1,000 versions that one request checks of an atomic restore.
+const PAGE_COUNT_MAX: usize = 100;
+
+/// How a whole bucket is restored.
+pub(super) enum Whole {
+    /// In one step. The cursor, if any, is where a dry run continues its check.
+    Atomic(Option<String>),
+    /// Key by key, because a policy denies or may deny what the atomic restore would do.
+    ByKey,
+}
+
+/// Checks one page of keys. Returns `checked` for the next page, if the bucket has a quota.
+pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan: &Plan) -> Result<Option<String>> {
+    frontend.check_effects(request, plan.effects())?;
+    let earlier = request.query.get("checked").map(parse_growth).transpose()?.unwrap_or_default();
+    let excess = plan.excess(earlier);
+    if excess.is_positive() {
+        let amounts = [(excess.bytes, "bytes"), (excess.objects, "objects")].into_iter();
+        let amounts: Vec<_> = amounts.filter(|it| 0 < it.0).map(|(amount, unit)| format!("{amount} {unit}")).collect();
+        let message = format!("This would exceed the quota of the bucket by at least {}", amounts.join(" and "));
+        return Err(Error::with_message(ErrorCode::BucketQuotaExceeded, message));
+    }
+    if !request.flag("allow-unreadable")? {
+        let mut missing = MissingKeys::default();
+        frontend.store.past().find_missing_keys(request.found(), plan.effects(), &mut missing).await?;
+        refuse_missing(missing)?;
+    }
+    let Growth { bytes, objects } = plan.growth(earlier);
+    Ok((plan.next.is_some() && request.found().quota.is_some()).then(|| format!("{bytes},{objects}")))
+}
+
+/// Checks the restore of a whole bucket to `snapshot`, and decides how it is made.
+pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snapshot: &Bucket) -> Result<Whole> {
+    let (checks_keys, may_deny) = (!request.flag("allow-unreadable")?, frontend.may_deny_effects(request));
+    if !checks_keys && !may_deny {
+        return Ok(Whole::Atomic(None));
+    }
+    let (past, bucket, mut missing) = (frontend.store.past(), request.found().clone(), MissingKeys::default());
+    let mut cursor = request.query.get("checked").map(str::to_owned);
+    for _ in 0..PAGE_COUNT_MAX {
+        let (effects, next) = past.whole_effects(&bucket, snapshot, cursor).await?;
+        if may_deny && frontend.check_effects(request, &effects).is_err() {
+            return Ok(Whole::ByKey);
+        }
+        if checks_keys {
+            past.find_missing_keys(&bucket, &effects, &mut missing).await?;
+        }
+        cursor = next;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    // A denial must not depend on the client's dry run.
+    if may_deny && cursor.is_some() {
+        return Ok(Whole::ByKey);
+    }
+    refuse_missing(missing)?;
+    Ok(Whole::Atomic(cursor))
+}
+
+fn refuse_missing(MissingKeys { names, first_object, .. }: MissingKeys) -> Result<()> {
+    let Some(object) = first_object else { return Ok(()) };
+    let names = Vec::from_iter(names).join(", ");
+    let message = format!(
+        "This would put unreadable objects into the bucket, such as {object}. The server is missing these encryption \
+         keys: {names}. Give it the keys, or pass --allow-unreadable"
+    );
+    Err(Error::with_message(ErrorCode::KmsNotFound, message))
+}
+
+fn parse_growth(text: &str) -> Result<Growth> {
+    let parse =
+        |(bytes, objects): (&str, &str)| Some(Growth { bytes: bytes.parse().ok()?, objects: objects.parse().ok()? });
+    let growth = text.split_once(',').and_then(parse);
+    growth.ok_or_else(|| Error::invalid_argument("Must be the value of the previous response", "checked", text))
+}

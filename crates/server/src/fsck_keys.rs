@@ -1,0 +1,80 @@
+//! The part of `stonecrop fsck` that checks the keys of encrypted objects.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::path::Path;
+
+use encryption::MASTER_KEY_NAME;
+use env::Env;
+use serde::Serialize;
+use store::past::KeyUsage;
+
+use crate::config::{KeyServiceConfig, KeysConfig};
+use crate::keyring::stored_master_key;
+use crate::keys::{MASTER, envelopes};
+use crate::stack::Stack;
+use crate::terminal::plain;
+
+/// The keys that stored objects need and that the check did not have.
+#[derive(Default, Serialize)]
+pub(crate) struct KeyReport {
+    /// The buckets, forks and snapshots with versions that cannot be decrypted.
+    missing_keys: Vec<KeyUsage>,
+    /// Named keys that are needed, if no key file was given.
+    unchecked_keys: BTreeSet<String>,
+}
+
+impl KeyReport {
+    /// Tries the stored master key and the keys of `key_file` on every encrypted version.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the key file or the metadata cannot be read.
+    pub(crate) async fn check(stack: &Stack, key_file: Option<&Path>) -> anyhow::Result<Self> {
+        let env = Env::real();
+        // A random key decrypts nothing, so all that needs the lost one is reported.
+        let master = stored_master_key(&env, &stack.cluster).await?.unwrap_or_else(|| (MASTER.generate)(&env));
+        let service = key_file.map(|path| KeyServiceConfig::File(path.to_owned()));
+        let config = KeysConfig { service, s3_key: None, lost_keys: Vec::new() };
+        stack.store.keys().unlock(envelopes(&env, master, &config, &[])?);
+        let (mut rows, mut next) = (BTreeMap::<_, KeyUsage>::new(), Some(String::new()));
+        while let Some(cursor) = next {
+            let (page, rest) = stack.store.past().key_usage(&cursor).await?;
+            for row in page {
+                let entry = rows.entry((row.key.clone(), row.bucket.clone()));
+                let sum = entry.or_insert_with(|| KeyUsage { versions: 0, unreadable: 0, ..row.clone() });
+                sum.versions += row.versions;
+                sum.unreadable += row.unreadable;
+            }
+            next = rest;
+        }
+        let mut report = Self::default();
+        for row in rows.into_values().filter(|row| 0 < row.unreadable) {
+            if key_file.is_some() || row.key == MASTER_KEY_NAME {
+                report.missing_keys.push(row);
+            } else {
+                report.unchecked_keys.insert(row.key);
+            }
+        }
+        Ok(report)
+    }
+
+    /// Whether no key is known to be missing.
+    pub(crate) fn is_clean(&self) -> bool {
+        self.missing_keys.is_empty()
+    }
+
+    /// Returns a line for each finding.
+    pub(crate) fn text(&self) -> Result<String, std::fmt::Error> {
+        let mut text = String::new();
+        for KeyUsage { key, bucket, kind, unreadable, .. } in &self.missing_keys {
+            let (key, bucket, versions) = (plain(key), plain(bucket), shell::count(*unreadable, "version"));
+            writeln!(text, "the key {key} is missing: {versions} in the {kind} {bucket} cannot be decrypted")?;
+        }
+        for key in &self.unchecked_keys {
+            let advice = "pass --key-file, or run `stonecrop key usage` on the running server";
+            writeln!(text, "the key {} is needed and was not checked: {advice}", plain(key))?;
+        }
+        Ok(text)
+    }
+}

@@ -1,0 +1,105 @@
+//! Merge bases: for each key of a bucket, the snapshot of a fork from which that key was last merged.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use serde::{Deserialize, Serialize};
+
+use super::range::{KeyRange, successor};
+use crate::bucket::BucketId;
+
+/// Stands for the fork's first snapshot. Ids ascend with time, and no snapshot has this one.
+pub(super) const FORKED: BucketId = BucketId(0);
+
+/// An interval map. Each entry is the base of the keys from its own up to that of the next entry. Keys below the first
+/// entry have the base [`FORKED`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Bases(BTreeMap<String, BucketId>);
+
+/// The keys that one page of a restore or a merge has dealt with.
+pub(super) struct Settled<'a> {
+    pub(super) range: &'a KeyRange,
+    /// Keys of the range that were skipped, or are unresolved conflicts.
+    pub(super) except: BTreeSet<&'a str>,
+}
+
+/// The bases of one fork in one bucket, and in each snapshot of that bucket.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct BaseHistory {
+    pub(super) current: Bases,
+    /// The bases of the bucket's snapshots up to each id, in ascending order. Later snapshots have the current bases.
+    past: Vec<(BucketId, Bases)>,
+}
+
+impl Bases {
+    /// Returns the base of `key`.
+    pub(super) fn at(&self, key: &str) -> BucketId {
+        let below = self.0.range::<str, _>((Bound::Unbounded, Bound::Included(key))).next_back();
+        below.map_or(FORKED, |(_, base)| *base)
+    }
+
+    /// Returns the bases of all keys in `range`.
+    pub(super) fn within(&self, range: &KeyRange) -> BTreeSet<BucketId> {
+        let inside = self.0.iter().filter(|(start, _)| range.contains(start)).map(|(_, base)| *base);
+        inside.chain([self.at(&range.start)]).collect()
+    }
+
+    /// Returns these bases with those of `other` for the settled keys.
+    fn with(&self, other: &Self, Settled { range, except }: &Settled<'_>) -> Self {
+        let mut bounds: BTreeSet<String> = self.0.keys().chain(other.0.keys()).chain(&range.end).cloned().collect();
+        bounds.insert(range.start.clone());
+        bounds.extend(except.iter().flat_map(|key| [(*key).to_owned(), successor(key)]));
+        let (mut bases, mut previous) = (BTreeMap::new(), FORKED);
+        for start in bounds {
+            let is_settled = range.contains(&start) && !except.contains(start.as_str());
+            let base = if is_settled { other.at(&start) } else { self.at(&start) };
+            if base != previous {
+                bases.insert(start, base);
+                previous = base;
+            }
+        }
+        Self(bases)
+    }
+}
+
+impl BaseHistory {
+    /// Records a merge from the fork's snapshot `source`. A base never moves to an older snapshot. `newest` is the
+    /// newest snapshot of the bucket.
+    pub(super) fn advance(&mut self, source: BucketId, settled: &Settled<'_>, newest: Option<BucketId>) {
+        let starts = self.current.0.keys().cloned().chain([String::new()]);
+        let advanced = starts.map(|start| (self.current.at(&start).max(source), start));
+        let advanced = Bases(advanced.map(|(base, start)| (start, base)).collect());
+        self.set(self.current.with(&advanced, settled), newest);
+    }
+
+    /// Records a restore to the bucket's snapshot `snapshot`: the keys get the bases that they had in it.
+    pub(super) fn rewind(&mut self, snapshot: BucketId, settled: &Settled<'_>, newest: Option<BucketId>) {
+        let former = self.past.iter().find(|(last, _)| snapshot <= *last).map_or(&self.current, |(_, bases)| bases);
+        self.set(self.current.with(former, settled), newest);
+    }
+
+    /// Forgets the bases that none of the bucket's `snapshots` has.
+    pub(super) fn prune(&mut self, snapshots: &BTreeSet<BucketId>) {
+        let mut previous = None;
+        self.past.retain(|(last, _)| {
+            let below = previous.replace(*last);
+            below < snapshots.range(..=*last).next_back().copied()
+        });
+    }
+
+    /// Whether the fork's snapshot `base` is the base of any key, now or after a restore.
+    pub(super) fn uses(&self, base: BucketId) -> bool {
+        let all = self.past.iter().map(|(_, bases)| bases).chain([&self.current]);
+        all.flat_map(|bases| bases.0.values()).any(|used| *used == base)
+    }
+
+    fn set(&mut self, bases: Bases, newest: Option<BucketId>) {
+        let former = std::mem::replace(&mut self.current, bases);
+        if let Some(newest) = newest
+            && former != self.current
+            && self.past.last().is_none_or(|(last, _)| *last < newest)
+        {
+            self.past.push((newest, former));
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! [`Effect`]: what a restore or a merge would do to a key. Policies, quotas and encryption keys are checked against
+//! the effects before anything changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use encryption::{Envelope, KeyCheck, Method};
+use meta::query::{Annotations, VersionKey};
+use meta::record::{ObjectRecord, VersionName, VersionRecord, Versioning};
+use meta::{View, query};
+
+use super::Past;
+use crate::bucket::{Bucket, BucketId};
+use crate::error::{Error, Result};
+
+/// Versions that are compared in one step.
+pub(super) const VERSION_COUNT_MAX: usize = 1000;
+
+/// One change that a restore or a merge would make.
+#[derive(Clone, Debug)]
+pub struct Effect {
+    /// The key.
+    pub key: String,
+    /// The equivalent S3 operation.
+    pub kind: EffectKind,
+    /// Zero unless the change counts against a quota.
+    pub(super) growth: Growth,
+}
+
+/// The S3 operation that an [`Effect`] is equivalent to.
+#[derive(Clone, Debug)]
+pub enum EffectKind {
+    /// PutObject.
+    Put(NewObject),
+    /// DeleteObject without a version id.
+    Delete,
+    /// DeleteObject with a version id.
+    DeleteVersion,
+}
+
+/// An object that a restore or a merge would put.
+#[derive(Clone, Debug)]
+pub struct NewObject {
+    /// Its tags.
+    pub tags: BTreeMap<String, String>,
+    /// Its storage class, unless that is the standard one.
+    pub storage_class: Option<String>,
+    /// How it is encrypted.
+    pub encryption: Option<Method>,
+    /// The entity tag of the object that it replaces.
+    pub replaces: Option<String>,
+    envelopes: Vec<Envelope>,
+}
+
+/// An amount that is added to a bucket, or removed from it if negative.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Growth {
+    /// Bytes of all versions and annotations.
+    pub bytes: i64,
+    /// Current objects.
+    pub objects: i64,
+}
+
+/// Collects the encryption keys that effects need and this server cannot use.
+#[derive(Default)]
+pub struct MissingKeys {
+    /// The names of the keys.
+    pub names: BTreeSet<String>,
+    /// The key of the first object that needs one of them.
+    pub first_object: Option<String>,
+    check: KeyCheck,
+}
+
+impl Past<'_> {
+    /// Returns one page of the effects of restoring all versions of `bucket`, and the cursor of the next page.
+    ///
+    /// # Errors
+    ///
+    /// As [`Past::diff`]; `InvalidRequest` for a malformed cursor.
+    pub async fn whole_effects(
+        self,
+        bucket: &Bucket,
+        from: &Bucket,
+        cursor: Option<String>,
+    ) -> Result<(Vec<Effect>, Option<String>)> {
+        let after = cursor.as_deref().map(parse_cursor).transpose()?;
+        let (sides, is_versioned) = ([bucket.id, from.id], bucket.versioning.is_some());
+        let page = self.ask_of([bucket, from], move |view| {
+            let page = query::changed_versions(view, sides, [after.as_ref(), None], VERSION_COUNT_MAX)?;
+            let next = page.rest.and(page.changes.keys().next_back().map(format_cursor));
+            let mut effects = Vec::new();
+            for ((key, _), found) in page.changes {
+                let [before, after] = found.map(|version| version.map(|version| version.record));
+                let kind = match after {
+                    Some(VersionRecord::Object(object)) => {
+                        put(view, sides[1], &key, object, before.and_then(VersionRecord::object).as_ref())?
+                    }
+                    None if is_versioned => EffectKind::DeleteVersion,
+                    Some(VersionRecord::Marker(_)) | None => EffectKind::Delete,
+                };
+                effects.push(Effect { key, kind, growth: Growth::default() });
+            }
+            Ok((effects, next))
+        });
+        page.await
+    }
+
+    /// Adds to `missing` the keys that the objects of `effects` need in `bucket` and this server cannot use.
+    ///
+    /// # Errors
+    ///
+    /// `Key` if the key service does not answer.
+    pub async fn find_missing_keys(self, bucket: &Bucket, effects: &[Effect], missing: &mut MissingKeys) -> Result<()> {
+        for effect in effects {
+            let EffectKind::Put(object) = &effect.kind else { continue };
+            for (name, is_usable) in self.keys.check(&mut missing.check, &object.envelopes, bucket.origin).await? {
+                if !is_usable {
+                    missing.names.insert(name);
+                    missing.first_object.get_or_insert_with(|| effect.key.clone());
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Effect {
+    /// Returns the effect of copying `key` from `source` to `target`, where it differs.
+    pub(super) fn of_copy(view: &dyn View, source: BucketId, target: &Bucket, key: &str) -> meta::Result<Self> {
+        let after = query::object_without_body(view, source, key)?;
+        let before = query::object_without_body(view, target.id, key)?;
+        let mut growth = Growth::default();
+        if target.quota.is_some() {
+            // Unless versioning is enabled, a PUT or a DELETE removes the null version.
+            let removed = match target.versioning {
+                None => before.clone(),
+                Some(Versioning::Enabled) => None,
+                Some(Versioning::Suspended) => query::version_without_body(view, target.id, key, VersionName::Null)?
+                    .and_then(VersionRecord::object),
+            };
+            growth.objects = i64::from(after.is_some()) - i64::from(before.is_some());
+            growth.bytes = size(view, source, key, after.as_ref())? - size(view, target.id, key, removed.as_ref())?;
+            // A new key is copied in the second phase, where the space that it frees may come too late for other keys.
+            if 0 < growth.objects {
+                growth.bytes = growth.bytes.max(0);
+            }
+        }
+        let kind = match after {
+            Some(object) => put(view, source, key, object, before.as_ref())?,
+            None => EffectKind::Delete,
+        };
+        Ok(Self { key: key.to_owned(), kind, growth })
+    }
+}
+
+impl Growth {
+    /// Whether anything is added.
+    pub fn is_positive(self) -> bool {
+        0 < self.bytes || 0 < self.objects
+    }
+
+    pub(super) fn plus(self, other: Self) -> Self {
+        Self { bytes: self.bytes.saturating_add(other.bytes), objects: self.objects.saturating_add(other.objects) }
+    }
+}
+
+/// Returns the envelope of a version, and one for each further set of keys that its annotations use.
+pub(super) fn envelopes(
+    view: &dyn View,
+    bucket: BucketId,
+    key: &str,
+    object: &ObjectRecord,
+) -> meta::Result<Vec<Envelope>> {
+    let (annotations, mut envelopes) = (annotations(view, bucket, key, object)?, Vec::<Envelope>::new());
+    for envelope in std::iter::once(object).chain(&annotations).filter_map(envelope_of) {
+        if !envelopes.iter().any(|known| known.key_names().eq(envelope.key_names())) {
+            envelopes.push(envelope);
+        }
+    }
+    Ok(envelopes)
+}
+
+/// Returns a version as text, after which a scan continues.
+pub(super) fn format_cursor((key, version): &VersionKey) -> String {
+    format!("{version}/{key}")
+}
+
+/// Reads what [`format_cursor`] writes.
+pub(super) fn parse_cursor(text: &str) -> Result<VersionKey> {
+    let parsed = text.split_once('/').and_then(|(version, key)| Some((key.to_owned(), VersionName::parse(version)?)));
+    parsed.ok_or(Error::InvalidRequest("The cursor is not one that this server has returned"))
+}
+
+/// Converts a count or a size. None has 63 bits, but a quota may.
+pub(super) fn signed(amount: u64) -> i64 {
+    i64::try_from(amount).unwrap_or(i64::MAX)
+}
+
+fn put(
+    view: &dyn View,
+    source: BucketId,
+    key: &str,
+    object: ObjectRecord,
+    replaced: Option<&ObjectRecord>,
+) -> meta::Result<EffectKind> {
+    Ok(EffectKind::Put(NewObject {
+        envelopes: envelopes(view, source, key, &object)?,
+        encryption: envelope_of(&object).map(|envelope| envelope.method),
+        replaces: replaced.map(|replaced| replaced.etag.to_string()),
+        tags: object.tags,
+        storage_class: object.storage_class,
+    }))
+}
+
+fn envelope_of(record: &ObjectRecord) -> Option<Envelope> {
+    Envelope::decode(&record.encryption.as_ref()?.envelope).ok()
+}
+
+/// Returns the bytes that a version and its annotations count in a quota.
+fn size(view: &dyn View, bucket: BucketId, key: &str, object: Option<&ObjectRecord>) -> meta::Result<i64> {
+    let Some(object) = object else { return Ok(0) };
+    let annotations = annotations(view, bucket, key, object)?;
+    Ok(signed(object.size + annotations.iter().map(|annotation| annotation.size).sum::<u64>()))
+}
+
+fn annotations(view: &dyn View, bucket: BucketId, key: &str, object: &ObjectRecord) -> meta::Result<Vec<ObjectRecord>> {
+    if object.annotations == 0 {
+        return Ok(Vec::new());
+    }
+    let all = Annotations { key, version: object.version.into(), prefix: "", after: None, limit: usize::MAX };
+    Ok(query::list_annotations(view, bucket, &all)?.into_iter().map(|(_, annotation)| annotation).collect())
+}

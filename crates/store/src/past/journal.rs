@@ -1,0 +1,198 @@
+//! [`Journal`]: the document that records a bucket's restores and merges between requests (decision 0038).
+//!
+//! It has the runs, from which `--undo` chooses its snapshot, and the merge bases of each fork.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use meta::{View, query};
+use serde::{Deserialize, Serialize};
+
+use super::bases::{BaseHistory, Bases};
+use super::range::KeyRange;
+use super::{KeySelection, Snapshot, SnapshotKind};
+use crate::bucket::{Bucket, BucketId};
+
+/// First byte of the document.
+const VERSION: u8 = 1;
+/// Runs that are remembered. Only the last run, unfinished runs and repeated runs count.
+const RUN_COUNT_MAX: usize = 100;
+
+/// The restores and merges of one bucket.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Journal {
+    /// In the order of their last requests.
+    runs: Vec<Run>,
+    /// By fork.
+    pub(super) forks: BTreeMap<BucketId, BaseHistory>,
+}
+
+/// A restore or a merge, with all attempts to complete it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Run {
+    source: BucketId,
+    scope: KeyRange,
+    /// The name of the undo snapshot of each attempt, the oldest first. An attempt that changes nothing takes none.
+    attempts: Vec<String>,
+    /// The snapshot of the fork that all pages of the last attempt merge.
+    pub(super) pinned: Option<BucketId>,
+    /// Whether the last attempt has skipped a key.
+    has_skipped: bool,
+    pub(super) is_finished: bool,
+}
+
+/// Identifies the run and the attempt to which a request belongs.
+#[derive(Clone, Debug)]
+pub struct Attempt {
+    source: BucketId,
+    scope: KeyRange,
+    pub(super) undo: String,
+    is_first_page: bool,
+}
+
+impl Attempt {
+    /// Describes a request that restores or merges `selection` from `source`, and names its undo snapshot `undo`.
+    pub fn new(source: &Bucket, selection: &KeySelection, undo: String) -> Self {
+        let is_first_page = !matches!(selection, KeySelection::Page { after: Some(_), .. });
+        Self { source: source.id, scope: KeyRange::scope(selection), undo, is_first_page }
+    }
+}
+
+impl Journal {
+    /// Returns the name of the document of `bucket`.
+    pub(super) fn name(bucket: BucketId) -> String {
+        format!("restores/{}", bucket.0)
+    }
+
+    /// Returns the journal of `bucket`, and the version of its document if there is one.
+    pub(super) fn read(view: &dyn View, bucket: BucketId) -> meta::Result<(Self, Option<u64>)> {
+        let Some(document) = query::document(view, &Self::name(bucket))? else { return Ok((Self::default(), None)) };
+        let journal = Self::decode(&document.value);
+        Ok((journal.ok_or(meta::Error::Inconsistent("a journal of restores cannot be read"))?, Some(document.version)))
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        postcard::from_bytes(bytes.strip_prefix(&[VERSION])?).ok()
+    }
+
+    pub(super) fn encode(&self) -> Vec<u8> {
+        postcard::to_extend(self, vec![VERSION]).expect("a journal can always be encoded")
+    }
+
+    /// Returns the current merge bases of `fork`.
+    pub(super) fn bases(&self, fork: BucketId) -> Bases {
+        self.forks.get(&fork).map(|history| history.current.clone()).unwrap_or_default()
+    }
+
+    /// Whether a merge needs the snapshot `base` of a fork.
+    pub(super) fn uses(&self, base: BucketId) -> bool {
+        self.runs.iter().any(|run| run.pinned == Some(base)) || self.forks.values().any(|history| history.uses(base))
+    }
+
+    /// Returns the run of which `attempt` is the last attempt.
+    pub(super) fn run(&self, attempt: &Attempt) -> Option<&Run> {
+        self.runs.iter().rfind(|run| run.is_for(attempt) && run.attempts.last() == Some(&attempt.undo))
+    }
+
+    /// Records a request, and returns its run. An unfinished run with the same source and scope is continued.
+    pub(super) fn enter(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) -> &mut Run {
+        let is_last = |run: &Run| run.attempts.last() == Some(&attempt.undo);
+        let index = self.runs.iter().rposition(|run| run.is_for(attempt) && (!run.is_finished || is_last(run)));
+        let mut run = index.map_or_else(|| Run::new(attempt), |index| self.runs.remove(index));
+        if !is_last(&run) {
+            run.attempts.retain(|name| undo_snapshot(snapshots, name).is_some());
+            run.attempts.push(attempt.undo.clone());
+            run.pinned = None;
+        }
+        run.has_skipped &= !attempt.is_first_page;
+        run.is_finished = false;
+        self.runs.push(run);
+        self.runs.last_mut().expect("a run was just added")
+    }
+
+    /// Lets `attempt` continue the last run although that is finished, if it has the same source and scope.
+    pub(super) fn reopen(&mut self, attempt: &Attempt) {
+        if let Some(run) = self.runs.last_mut().filter(|run| run.is_for(attempt)) {
+            run.is_finished = false;
+        }
+    }
+
+    /// Records that `attempt` has skipped a key, so that its run stays unfinished.
+    pub(super) fn skip(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
+        self.enter(attempt, snapshots).has_skipped = true;
+    }
+
+    /// Records the last page of `attempt`. A complete attempt finishes all runs within its scope.
+    pub(super) fn finish(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
+        if !self.enter(attempt, snapshots).has_skipped {
+            for run in self.runs.iter_mut().filter(|run| attempt.scope.covers(&run.scope)) {
+                (run.is_finished, run.pinned) = (true, None);
+            }
+        }
+    }
+
+    /// Returns the snapshot that `--undo` restores.
+    pub(super) fn undo_target<'a>(&self, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
+        let newest = snapshots.iter().rfind(|snapshot| snapshot.kind == SnapshotKind::Undo)?;
+        // The journal omits earlier runs of one attempt, and the runs of older releases.
+        if !self.runs.iter().flat_map(|run| &run.attempts).any(|name| name == newest.name()) {
+            return Some(newest);
+        }
+        let (run, first) = self.runs.iter().rev().find_map(|run| Some((run, run.first_snapshot(snapshots)?)))?;
+        // An interrupted undo is repeated. It is not undone in turn.
+        let is_undone = |snapshot: &&Snapshot| snapshot.bucket.id == run.source && snapshot.kind == SnapshotKind::Undo;
+        snapshots.iter().find(is_undone).filter(|_| !run.is_finished).or(Some(first))
+    }
+
+    /// Forgets what no later request can need.
+    pub(super) fn prune(&mut self, snapshots: &[Snapshot]) {
+        self.runs.retain(|run| !run.is_finished || run.first_snapshot(snapshots).is_some());
+        let last = self.runs.pop();
+        self.runs.retain(|run| !run.is_finished || 1 < run.attempts.len());
+        self.runs.extend(last);
+        self.runs.drain(..self.runs.len().saturating_sub(RUN_COUNT_MAX));
+        let ids: BTreeSet<BucketId> = snapshots.iter().map(|snapshot| snapshot.bucket.id).collect();
+        self.forks.values_mut().for_each(|history| history.prune(&ids));
+    }
+}
+
+impl Run {
+    fn new(attempt: &Attempt) -> Self {
+        let (source, scope) = (attempt.source, attempt.scope.clone());
+        Self { source, scope, attempts: Vec::new(), pinned: None, has_skipped: false, is_finished: false }
+    }
+
+    /// Returns the state before the first attempt that has changed anything.
+    pub(super) fn first_snapshot<'a>(&self, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
+        self.attempts.iter().find_map(|name| undo_snapshot(snapshots, name))
+    }
+
+    fn is_for(&self, attempt: &Attempt) -> bool {
+        self.source == attempt.source && self.scope == attempt.scope
+    }
+}
+
+/// Returns the undo snapshot called `name`.
+pub(super) fn undo_snapshot<'a>(snapshots: &'a [Snapshot], name: &str) -> Option<&'a Snapshot> {
+    snapshots.iter().find(|snapshot| snapshot.kind == SnapshotKind::Undo && snapshot.name() == name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::bases::Settled;
+    use super::*;
+
+    #[test]
+    fn golden_journal() {
+        let scope = KeyRange { start: "a/".to_owned(), end: Some("a0".to_owned()) };
+        let attempt = Attempt { source: BucketId(2), scope, undo: "u".to_owned(), is_first_page: true };
+        let mut journal = Journal::default();
+        journal.enter(&attempt, &[]).pinned = Some(BucketId(4));
+        journal.skip(&attempt, &[]);
+        let settled = Settled { range: &attempt.scope, except: BTreeSet::new() };
+        journal.forks.entry(BucketId(2)).or_default().advance(BucketId(4), &settled, Some(BucketId(5)));
+        assert_eq!(Journal::decode(&journal.encode()), Some(journal.clone()));
+        let mut samples = golden::Samples::new("document-restores");
+        samples.add(7, &Journal::name(BucketId(1)), journal.encode());
+        samples.check();
+    }
+}

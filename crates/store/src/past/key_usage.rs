@@ -1,0 +1,202 @@
+//! [`KeyUsage`]: which buckets, forks and snapshots need which encryption key.
+//!
+//! The scan takes one range of keys at a time through all states of a bucket. Each state is read as its difference from
+//! the state before it, so a snapshot costs only what has changed.
+
+use std::collections::BTreeMap;
+
+use encryption::{Envelope, KeyCheck};
+use meta::query::{ListUploads, UploadEntry, VersionKey};
+use meta::record::UploadId;
+use meta::{Reading, View, query};
+use serde::Serialize;
+
+use super::Past;
+use super::effect::{VERSION_COUNT_MAX, envelopes, format_cursor, parse_cursor};
+use crate::bucket::BucketId;
+use crate::error::Result;
+
+/// A page ends after about this many versions.
+const PAGE_COST_MAX: usize = 50_000;
+/// The cost of one comparison of two states, in versions.
+const COMPARISON_COST: usize = 20;
+/// An id that no bucket has. Its tree is empty.
+const NO_BUCKET: BucketId = BucketId(u64::MAX);
+
+/// The use of one key in one bucket, fork or snapshot. The counts of all pages add up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KeyUsage {
+    /// The name of the key.
+    pub key: String,
+    /// The name of the bucket or fork, or the full name of the snapshot.
+    pub bucket: String,
+    /// `bucket`, `fork` or `snapshot`.
+    pub kind: &'static str,
+    /// Versions and unfinished uploads that need the key.
+    pub versions: u64,
+    /// Those of them that this server cannot decrypt with it.
+    pub unreadable: u64,
+}
+
+/// The envelopes of a version, and 1 if a state has gained that version or -1 if it has lost it.
+type Delta = (i64, Vec<Envelope>);
+
+/// Numbers of versions and of unreadable versions, by the name of their key.
+type Counts = BTreeMap<String, [i64; 2]>;
+
+/// The work on one page.
+struct Scan<'a> {
+    past: Past<'a>,
+    reading: Reading,
+    check: KeyCheck,
+    cost: usize,
+    /// By key and bucket.
+    rows: BTreeMap<(String, String), KeyUsage>,
+}
+
+impl Past<'_> {
+    /// Returns one page of the use of keys in all buckets, and the cursor of the next page. The first cursor is empty.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidRequest` for a malformed cursor; `Key` if the key service does not answer.
+    pub async fn key_usage(self, cursor: &str) -> Result<(Vec<KeyUsage>, Option<String>)> {
+        let reading = self.metadata.read().await?;
+        let mut scan = Scan { past: self, reading, check: KeyCheck::default(), cost: 0, rows: BTreeMap::new() };
+        let mut next = Some(cursor.to_owned());
+        while let Some(cursor) = next.take_if(|_| scan.cost < PAGE_COST_MAX) {
+            next = scan.step(&cursor).await?;
+        }
+        Ok((scan.rows.into_values().collect(), next))
+    }
+}
+
+impl Scan<'_> {
+    /// Counts one range of keys. A cursor is the name of a bucket that is done, or that of one that is begun and the
+    /// last version that was counted in it.
+    async fn step(&mut self, cursor: &str) -> Result<Option<String>> {
+        let (name, after) = match cursor.split_once('/') {
+            Some((name, version)) => (name.to_owned(), Some(parse_cursor(version)?)),
+            None => (cursor.to_owned(), None),
+        };
+        let metadata = self.past.metadata;
+        let range = metadata.ask(self.reading.clone(), move |view| Range::next(view, &name, after)).await?;
+        let Some(Range { bucket, snapshots, after, until }) = range else { return Ok(None) };
+        let origin = bucket.record.origin.unwrap_or(bucket.id);
+        let (mut counts, mut previous) = (Counts::new(), NO_BUCKET);
+        for state in snapshots.iter().chain([&bucket]) {
+            let (sides, bounds) = ([previous, state.id], [after.clone(), until.clone()]);
+            let deltas = metadata.ask(self.reading.clone(), move |view| differences(view, sides, &bounds)).await?;
+            self.count(&mut counts, origin, deltas).await?;
+            self.add_rows(state, &counts);
+            previous = state.id;
+        }
+        if let Some(until) = until {
+            return Ok(Some(format!("{}/{}", bucket.record.name, format_cursor(&until))));
+        }
+        let (id, mut counts, mut next) = (bucket.id, Counts::new(), Some((String::new(), None)));
+        while let Some(marker) = next {
+            let (deltas, rest) = metadata.ask(self.reading.clone(), move |view| uploads(view, id, &marker)).await?;
+            self.count(&mut counts, origin, deltas).await?;
+            next = rest;
+        }
+        self.add_rows(&bucket, &counts);
+        Ok(Some(bucket.record.name))
+    }
+
+    async fn count(&mut self, counts: &mut Counts, origin: BucketId, deltas: Vec<Delta>) -> Result<()> {
+        self.cost += COMPARISON_COST + deltas.len();
+        for (sign, envelopes) in deltas {
+            for (name, is_usable) in self.past.keys.check(&mut self.check, &envelopes, origin).await? {
+                let [versions, unreadable] = counts.entry(name).or_default();
+                *versions += sign;
+                *unreadable += if is_usable { 0 } else { sign };
+            }
+        }
+        Ok(())
+    }
+
+    fn add_rows(&mut self, state: &query::Bucket, counts: &Counts) {
+        let kind = match (state.record.snapshot_of, state.record.origin) {
+            (Some(_), _) => "snapshot",
+            (None, Some(_)) => "fork",
+            (None, None) => "bucket",
+        };
+        for (key, [versions, unreadable]) in counts.iter().filter(|(_, [versions, _])| 0 < *versions) {
+            let (key, bucket) = (key.clone(), state.record.name.clone());
+            let entry = self.rows.entry((key.clone(), bucket.clone()));
+            let row = entry.or_insert(KeyUsage { key, bucket, kind, versions: 0, unreadable: 0 });
+            row.versions += versions.unsigned_abs();
+            row.unreadable += unreadable.unsigned_abs();
+        }
+    }
+}
+
+/// Versions of one bucket in which no two consecutive states have more differences than one step compares.
+struct Range {
+    bucket: query::Bucket,
+    /// The oldest first.
+    snapshots: Vec<query::Bucket>,
+    after: Option<VersionKey>,
+    /// `None` is the end of the bucket.
+    until: Option<VersionKey>,
+}
+
+impl Range {
+    /// Returns the range behind `after` in the bucket called `name`, or else the first range of the next bucket.
+    fn next(view: &dyn View, name: &str, after: Option<VersionKey>) -> meta::Result<Option<Self>> {
+        let begun = if after.is_some() { query::bucket(view, name)? } else { None };
+        let (bucket, after) = match begun {
+            Some(bucket) => (bucket, after),
+            None => match query::list_buckets_and_deleted(view, name, 1)?.buckets.pop() {
+                Some(bucket) => (bucket, None),
+                None => return Ok(None),
+            },
+        };
+        let snapshots: Vec<_> = query::snapshots_by_age(view, bucket.id)?.into_iter().map(|it| it.bucket).collect();
+        let (mut previous, mut until) = (NO_BUCKET, None);
+        for state in snapshots.iter().chain([&bucket]) {
+            let bounds = [after.as_ref(), until.as_ref()];
+            let mut page = query::changed_versions(view, [previous, state.id], bounds, VERSION_COUNT_MAX)?;
+            if page.rest.is_some() {
+                until = page.changes.pop_last().map(|(last, _)| last);
+            }
+            previous = state.id;
+        }
+        Ok(Some(Self { bucket, snapshots, after, until }))
+    }
+}
+
+fn differences(view: &dyn View, sides: [BucketId; 2], bounds: &[Option<VersionKey>; 2]) -> meta::Result<Vec<Delta>> {
+    let page = query::changed_versions(view, sides, bounds.each_ref().map(Option::as_ref), usize::MAX)?;
+    if page.rest.is_some() {
+        return Err(meta::Error::Inconsistent("a range of versions has grown in one state"));
+    }
+    let mut deltas = Vec::new();
+    for ((key, _), found) in page.changes {
+        for ((version, side), sign) in found.into_iter().zip(sides).zip([-1, 1]) {
+            let Some(version) = version else { continue };
+            let needed = version.record.object().map(|object| envelopes(view, side, &key, &object)).transpose()?;
+            deltas.push((sign, needed.unwrap_or_default()));
+        }
+    }
+    Ok(deltas)
+}
+
+/// The key and the upload after which a listing of uploads continues.
+type UploadMarker = (String, Option<UploadId>);
+
+fn uploads(
+    view: &dyn View,
+    bucket: BucketId,
+    marker: &UploadMarker,
+) -> meta::Result<(Vec<Delta>, Option<UploadMarker>)> {
+    let (key_marker, upload_marker) = (marker.0.as_str(), marker.1);
+    let request = ListUploads { key_marker, upload_marker, limit: VERSION_COUNT_MAX, ..ListUploads::default() };
+    let page = query::list_uploads(view, bucket, &request)?;
+    let envelope = |entry: &UploadEntry| match entry {
+        UploadEntry::Upload { record, .. } => Envelope::decode(&record.encryption.as_ref()?.envelope).ok(),
+        UploadEntry::CommonPrefix(_) => None,
+    };
+    Ok((page.entries.iter().map(|entry| (1, Vec::from_iter(envelope(entry)))).collect(), page.next))
+}

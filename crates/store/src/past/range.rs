@@ -1,0 +1,57 @@
+//! [`KeyRange`]: the keys that a restore or a merge is about.
+
+use serde::{Deserialize, Serialize};
+
+use super::KeySelection;
+
+/// The keys from `start` up to, and not including, `end`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct KeyRange {
+    pub(super) start: String,
+    /// `None` is above all keys.
+    pub(super) end: Option<String>,
+}
+
+impl KeyRange {
+    /// Returns the keys of all pages of `selection`.
+    pub(super) fn scope(selection: &KeySelection) -> Self {
+        match selection {
+            KeySelection::Key(key) => Self { start: key.clone(), end: Some(successor(key)) },
+            KeySelection::Page { prefix, .. } => Self { start: prefix.clone(), end: prefix_end(prefix) },
+        }
+    }
+
+    /// Returns the keys of the page of `selection` that ends with the key `last`, or at the end of the scope.
+    pub(super) fn page(selection: &KeySelection, last: Option<&str>) -> Self {
+        let Self { mut start, end } = Self::scope(selection);
+        if let KeySelection::Page { after: Some(after), .. } = selection {
+            start = start.max(successor(after));
+        }
+        Self { start, end: last.map(successor).or(end) }
+    }
+
+    pub(super) fn contains(&self, key: &str) -> bool {
+        self.start.as_str() <= key && self.end.as_deref().is_none_or(|end| key < end)
+    }
+
+    /// Whether all keys of `other` are in this range.
+    pub(super) fn covers(&self, other: &Self) -> bool {
+        self.start <= other.start && (self.end.is_none() || other.end.is_some() && other.end <= self.end)
+    }
+}
+
+/// Returns the smallest key above `key`.
+pub(super) fn successor(key: &str) -> String {
+    format!("{key}\0")
+}
+
+/// Returns the smallest key above all keys that start with `prefix`. UTF-8 sorts as its code points do.
+fn prefix_end(prefix: &str) -> Option<String> {
+    let mut end = prefix.to_owned();
+    loop {
+        if let Some(next) = (end.pop()?..=char::MAX).nth(1) {
+            end.push(next);
+            return Some(end);
+        }
+    }
+}

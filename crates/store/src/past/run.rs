@@ -1,0 +1,288 @@
+//! Carrying out restores and merges together with their entries in the [`Journal`].
+//!
+//! The journal records an attempt before its first change, and moves the merge bases after the changes of each page.
+
+use std::collections::BTreeSet;
+
+use meta::command::{DocumentState, DropReason, DropSnapshot, SetDocument, SetDocuments};
+use meta::{Command, Refusal, query};
+
+use super::bases::Settled;
+use super::journal::{Attempt, Journal, undo_snapshot};
+use super::keys::NO_BASE;
+use super::range::KeyRange;
+use super::{Fate, Past, Plan, Snapshot, SnapshotKind, SnapshotTerm, TakeSnapshot};
+use crate::bucket::{Bucket, BucketId};
+use crate::error::{Error, ProposeError, Result};
+use crate::lifecycle::Lifecycle;
+
+/// Tries of one compare-and-swap. Each failure means that a concurrent restore of the same bucket has made progress.
+const TRY_COUNT_MAX: usize = 256;
+/// Size of a journal from which on it takes no further unresolved conflicts, each of which splits a range of bases.
+const JOURNAL_SIZE_BYTES_MAX: usize = 256 * 1024;
+
+/// A journal and the snapshots of its bucket, the oldest first, from one state of the metadata.
+struct State {
+    journal: Journal,
+    version: Option<u64>,
+    snapshots: Vec<Snapshot>,
+}
+
+impl State {
+    /// Returns the snapshot that undoes the run of `attempt`.
+    fn undo(&self, attempt: &Attempt) -> Option<&Snapshot> {
+        self.journal.run(attempt)?.first_snapshot(&self.snapshots)
+    }
+}
+
+impl Past<'_> {
+    /// Returns the name of the snapshot that undoes the last restore or merge of `bucket`.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn undo_target(self, bucket: &Bucket) -> Result<Option<String>> {
+        let State { journal, snapshots, .. } = self.load(bucket.id).await?;
+        Ok(journal.undo_target(&snapshots).map(|snapshot| snapshot.name().to_owned()))
+    }
+
+    /// As [`Past::restore`], with the journal. Returns the name of the snapshot that undoes the run.
+    ///
+    /// # Errors
+    ///
+    /// As [`Past::restore`].
+    pub async fn restore_whole(
+        self,
+        bucket: &Bucket,
+        from: &Bucket,
+        attempt: &Attempt,
+        lifecycle: Option<Lifecycle>,
+    ) -> Result<Option<String>> {
+        let state = self.load(bucket.id).await?;
+        if state.snapshots.iter().any(|snapshot| snapshot.name() == attempt.undo) {
+            // A request that is sent again completes what its first copy has left.
+            let is_open = state.journal.run(attempt).is_some_and(|run| !run.is_finished);
+            if is_open && undo_snapshot(&state.snapshots, &attempt.undo).is_some() {
+                self.finish_whole(bucket, from, attempt).await?;
+            }
+            return Err(Error::BucketExists);
+        }
+        let (id, from_id) = (bucket.id, from.id);
+        let differs = self.metadata.query(move |view| query::differ(view, id, from_id)).await?;
+        let enter = |journal: &mut Journal, snapshots: &[Snapshot]| {
+            // The client of a finished restore may have been interrupted before it got the response.
+            if !differs {
+                journal.reopen(attempt);
+            }
+            journal.enter(attempt, snapshots);
+        };
+        self.update(id, enter).await?;
+        self.restore(bucket, from, &attempt.undo, lifecycle).await?;
+        self.prolong_undo(id, attempt).await?;
+        self.finish_whole(bucket, from, attempt).await
+    }
+
+    async fn finish_whole(self, bucket: &Bucket, from: &Bucket, attempt: &Attempt) -> Result<Option<String>> {
+        let settled = Settled { range: &KeyRange::default(), except: BTreeSet::new() };
+        let finish = |journal: &mut Journal, snapshots: &[Snapshot]| {
+            journal.forks.values_mut().for_each(|history| history.rewind(from.id, &settled, newest(snapshots)));
+            journal.finish(attempt, snapshots);
+        };
+        Ok(self.update(bucket.id, finish).await?.undo(attempt).map(|undo| undo.name().to_owned()))
+    }
+
+    /// Returns the snapshot that `attempt` merges into `bucket`: `from` itself, or one that the first page takes of it.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `TooManySnapshots`; `InvalidRequest` unless `from` is a related fork or a snapshot.
+    pub async fn pin_source(self, bucket: &Bucket, from: &Bucket, attempt: &Attempt) -> Result<Bucket> {
+        if from.snapshot_of.is_some() {
+            return Ok(from.clone());
+        }
+        if from.origin != bucket.origin {
+            return Err(Refusal::Unrelated.into());
+        }
+        if from.origin == from.id {
+            return Err(Error::InvalidRequest(NO_BASE));
+        }
+        let pinned = self.load(bucket.id).await?.journal.run(attempt).and_then(|run| run.pinned);
+        if let Some(snapshot) = self.list(from).await?.into_iter().find(|snapshot| Some(snapshot.bucket.id) == pinned) {
+            return Ok(snapshot.bucket);
+        }
+        let name = format!("{}{:012x}", base_prefix(bucket.id), self.metadata.new_write_id().0 & 0xffff_ffff_ffff);
+        self.take(TakeSnapshot { kind: SnapshotKind::ForkBase, ..TakeSnapshot::manual(from.id, name.clone()) }).await?;
+        let snapshot = self.find(from, &name).await?.bucket;
+        let pin = |journal: &mut Journal, snapshots: &[Snapshot]| {
+            journal.enter(attempt, snapshots).pinned = Some(snapshot.id);
+        };
+        self.update(bucket.id, pin).await?;
+        self.drop_unused_bases(bucket.id, from.id).await?;
+        Ok(snapshot)
+    }
+
+    /// Carries out one page of `attempt`. The first page that decides a key takes the undo snapshot. Returns the name
+    /// of the snapshot that undoes the run, if there is one.
+    ///
+    /// # Errors
+    ///
+    /// As [`Past::carry_out`]; `TooManySnapshots`; `InvalidRequest` for too many unresolved conflicts.
+    pub async fn apply(self, plan: &mut Plan, attempt: &Attempt) -> Result<Option<String>> {
+        let bucket = plan.target;
+        let enter = |journal: &mut Journal, snapshots: &[Snapshot]| {
+            journal.enter(attempt, snapshots);
+        };
+        let state = self.update(bucket, enter).await?;
+        if plan.has(Fate::Conflict) && JOURNAL_SIZE_BYTES_MAX < state.journal.encode().len() {
+            return Err(Error::InvalidRequest("Too many conflicts are unresolved. Choose a side with 'conflicts'"));
+        }
+        // A conflict that is decided for the target moves its base, and so may a restore of equal objects.
+        let mut after = state.journal.clone();
+        record_page(&mut after, &state.snapshots, plan, attempt);
+        let rewinds = plan.fork.is_none() && after.forks != state.journal.forks;
+        if plan.has(Fate::Copied) || plan.has(Fate::Kept) || rewinds {
+            match self.take(TakeSnapshot::undo(bucket, attempt.undo.clone())).await {
+                Ok(()) => self.prolong_undo(bucket, attempt).await?,
+                Err(Error::BucketExists) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.carry_out(plan).await?;
+        let plan = &*plan;
+        let state = self.update(bucket, |journal, snapshots| record_page(journal, snapshots, plan, attempt)).await?;
+        if let Some(fork) = plan.fork.filter(|_| plan.next.is_none()) {
+            self.drop_unused_bases(bucket, fork).await?;
+        }
+        Ok(state.undo(attempt).map(|undo| undo.name().to_owned()))
+    }
+
+    /// Removes the journal of a bucket that was just deleted, and its merge bases unless it has left other snapshots.
+    /// A failure is only logged: the journal is small, and the merge bases of a deleted fork expire.
+    pub async fn forget(self, bucket: &Bucket) {
+        let forgotten = async {
+            let State { version, snapshots, .. } = self.load(bucket.id).await?;
+            if version.is_some() {
+                self.write_journal(bucket.id, DocumentState::Any, None).await?;
+            }
+            if snapshots.iter().all(|snapshot| snapshot.kind == SnapshotKind::ForkBase) {
+                for snapshot in &snapshots {
+                    self.drop_unless_locked(snapshot.bucket.id).await?;
+                }
+            }
+            Ok::<(), Error>(())
+        };
+        if let Err(error) = forgotten.await {
+            tracing::warn!(bucket = bucket.name, %error, "cannot remove the merge records of a deleted bucket");
+        }
+    }
+
+    /// Keeps the undo snapshot of a run's first attempt for as long as that of its last attempt.
+    async fn prolong_undo(self, bucket: BucketId, attempt: &Attempt) -> Result<()> {
+        let state = self.load(bucket).await?;
+        let Some((first, last)) = state.undo(attempt).zip(undo_snapshot(&state.snapshots, &attempt.undo)) else {
+            return Ok(());
+        };
+        if first.expires.is_some() && first.expires < last.expires {
+            let expiry_millis = TakeSnapshot::undo(bucket, String::new()).expiry_millis;
+            self.set_term(&first.bucket, SnapshotTerm::Expiry(expiry_millis)).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the snapshots that merges into `bucket` have taken of `fork`, and that its journal no longer uses.
+    async fn drop_unused_bases(self, bucket: BucketId, fork: BucketId) -> Result<()> {
+        let unused = self.metadata.query(move |view| {
+            let (journal, _) = Journal::read(view, bucket)?;
+            let mut unused = Vec::new();
+            for snapshot in query::snapshots_by_age(view, fork)? {
+                let snapshot = Snapshot::of(snapshot, 0);
+                let is_own =
+                    snapshot.kind == SnapshotKind::ForkBase && snapshot.name().starts_with(&base_prefix(bucket));
+                unused.extend((is_own && !journal.uses(snapshot.bucket.id)).then_some(snapshot.bucket.id));
+            }
+            Ok(unused)
+        });
+        for snapshot in unused.await? {
+            self.drop_unless_locked(snapshot).await?;
+        }
+        Ok(())
+    }
+
+    async fn drop_unless_locked(self, snapshot: BucketId) -> Result<()> {
+        match self.propose(Command::DropSnapshot(DropSnapshot { snapshot, reason: DropReason::Requested })).await {
+            Err(Error::NoSuchBucket | Error::SnapshotLocked) => Ok(()),
+            dropped => dropped,
+        }
+    }
+
+    /// Reads the journal of `bucket`, without the bases of deleted forks.
+    async fn load(self, bucket: BucketId) -> Result<State> {
+        let reading = self.metadata.read().await?;
+        let found_at = reading.index;
+        let loaded = self.metadata.ask(reading, move |view| {
+            let (mut journal, version) = Journal::read(view, bucket)?;
+            for fork in journal.forks.keys().copied().collect::<Vec<_>>() {
+                if query::bucket_by_id(view, fork)?.is_none() {
+                    journal.forks.remove(&fork);
+                }
+            }
+            let snapshots = query::snapshots_by_age(view, bucket)?.into_iter();
+            Ok(State { journal, version, snapshots: snapshots.map(|found| Snapshot::of(found, found_at)).collect() })
+        });
+        loaded.await
+    }
+
+    /// Changes the journal of `bucket` by compare-and-swap, and returns the result. `change` must be idempotent.
+    async fn update(self, bucket: BucketId, change: impl Fn(&mut Journal, &[Snapshot])) -> Result<State> {
+        for _ in 0..TRY_COUNT_MAX {
+            let mut state = self.load(bucket).await?;
+            let before = state.journal.clone();
+            change(&mut state.journal, &state.snapshots);
+            state.journal.prune(&state.snapshots);
+            if state.journal == before {
+                return Ok(state);
+            }
+            let expected = state.version.map_or(DocumentState::Absent, DocumentState::Version);
+            match self.write_journal(bucket, expected, Some(state.journal.encode())).await {
+                Err(ProposeError::Refused(Refusal::VersionChanged { .. })) => {}
+                written => return written.map(|()| state).map_err(Error::from),
+            }
+        }
+        Err(Error::ConcurrentChange)
+    }
+
+    async fn write_journal(
+        self,
+        bucket: BucketId,
+        expected: DocumentState,
+        value: Option<Vec<u8>>,
+    ) -> Result<(), ProposeError> {
+        let documents = vec![SetDocument { name: Journal::name(bucket), expected, value }];
+        self.metadata.propose(Command::SetDocuments(SetDocuments { documents })).await.map(drop)
+    }
+}
+
+/// Moves the bases of the keys that `plan` has settled, and finishes the run after its last page.
+fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attempt: &Attempt) {
+    let left = plan.keys.iter().filter(|(_, fate)| matches!(fate, Fate::Conflict | Fate::Skipped));
+    let settled = Settled { range: &plan.range, except: left.map(|(change, _)| change.key.as_str()).collect() };
+    match plan.fork {
+        Some(fork) => journal.forks.entry(fork).or_default().advance(plan.source, &settled, newest(snapshots)),
+        None => journal.forks.values_mut().for_each(|history| history.rewind(plan.source, &settled, newest(snapshots))),
+    }
+    if plan.has(Fate::Skipped) {
+        journal.skip(attempt, snapshots);
+    }
+    if plan.next.is_none() {
+        journal.finish(attempt, snapshots);
+    }
+}
+
+fn newest(snapshots: &[Snapshot]) -> Option<BucketId> {
+    snapshots.last().map(|snapshot| snapshot.bucket.id)
+}
+
+/// Returns the start of the names of the snapshots that merges into `bucket` take of a fork.
+fn base_prefix(bucket: BucketId) -> String {
+    format!("merged-{}-", bucket.0)
+}
