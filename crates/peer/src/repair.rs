@@ -14,6 +14,7 @@ use crate::send::Sender;
 /// Requests with which one round advances an incomplete inspection.
 const REQUESTS_PER_ROUND_MAX: usize = 16;
 const NO_GOOD_COPY: &str = "there is no good copy of this version";
+const COMPLIANCE: &str = "a retention in compliance mode forbids replacing it";
 
 /// Whether the versions of a bucket can be read. Only [`Verdict::Readable`] may be called proven.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -145,11 +146,18 @@ impl<S: Source> Mirror<'_, S> {
         for ((name, cause), found) in unreadable.into_iter().zip(theirs) {
             let good = self.source.find(&name).await?.filter(Record::is_readable);
             match found.record.zip(good).and_then(|(had, good)| write(had, &good, cause)) {
+                Some(Write::Put(had, _)) if self.is_irreplaceable(&had) => failed.push((name, COMPLIANCE.to_owned())),
                 Some(write) => writes.push(write),
                 None => failed.push((name, NO_GOOD_COPY.to_owned())),
             }
         }
         Ok((writes, failed))
+    }
+
+    /// Whether the replica would refuse a replacement, after receiving all its bytes.
+    fn is_irreplaceable(&self, had: &Record) -> bool {
+        let retention = had.object.as_ref().and_then(|object| object.retention);
+        retention.is_some_and(|retention| retention.is_compliance && self.env.clock.now().0 < retention.until)
     }
 }
 

@@ -1,8 +1,8 @@
 //! [`Records`]: the versions of a bucket as canonical records, for sites and backups.
 //!
 //! This file reads them, `receive` writes them, `pair` has what only paired buckets need, `convert` translates, and
-//! `payload` cuts the bytes of a request into pieces. `inspect` finds unreadable versions, `scan` caches its result, and
-//! `repair` restores their shards from a good copy. `settings` reads what else is copied of a bucket.
+//! `payload` cuts the bytes of a request into pieces. `inspect` finds unreadable versions, `scan` caches its result,
+//! and `repair` restores their shards from a good copy. `settings` reads what else is copied of a bucket.
 //! `lead` refuses version ids from the future.
 
 mod convert;
