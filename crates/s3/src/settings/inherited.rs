@@ -124,8 +124,9 @@ impl<'a> Heir<'a> {
             self.state.is_promoting = true;
             self.save().await?;
         }
+        let applies_offer = trust == Trust::Operator && self.state.offer.is_some();
         // The first write after the promotion must get its encryption and its retention.
-        if trust == Trust::Operator && self.state.offer.is_some() && self.binding.is_some() {
+        if applies_offer && self.binding.is_some() {
             self.restrict().await?;
         }
         self.frontend.store.records().promote(&self.bucket).await?;
@@ -133,13 +134,13 @@ impl<'a> Heir<'a> {
         let mut changes = Changes::new();
         for (kind, _) in KINDS {
             match self.state.set_aside.get(&kind) {
-                _ if trust == Trust::Operator => changes.push((kind, self.outcome(kind).await.value)),
+                _ if applies_offer => changes.push((kind, self.outcome(kind).await.value)),
                 Some(value) if !self.is_own(kind) => changes.push((kind, Some(value.clone()))),
                 _ => {}
             }
         }
         self.apply(changes).await?;
-        if trust == Trust::Operator || self.state.offer.is_none() {
+        if applies_offer || self.state.offer.is_none() {
             self.forget().await?;
             return Ok(comparison);
         }
@@ -183,6 +184,7 @@ impl<'a> Heir<'a> {
         obstacles: &[u8],
         rules: LifecycleRules,
     ) -> Result<()> {
+        self.frontend.store.records().require_level()?;
         let (previous, mut changes, mut undo) = (self.state.clone(), Changes::new(), Changes::new());
         let source = claim.binding.source;
         self.state = Inheritance { source, offer, is_takeover: true, is_promoting: false, ..previous.clone() };

@@ -14,7 +14,8 @@ use crate::frontend::Frontend;
 
 /// The default encryption of a replica that lacks the key of its source.
 pub(super) const SSE_S3: &str = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>\
-    <SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>";
+    <SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>\
+    </ServerSideEncryptionConfiguration>";
 const RETENTION_YEARS_MAX: u32 = 100;
 
 /// The offered value as `bucket` would store it. Only a policy changes, because it names its bucket.
