@@ -1,6 +1,8 @@
 //! Samples of what clusters of different releases say to each other, and of the digest that they compare.
 
 use canonical::protocol::*;
+use canonical::readability::*;
+use canonical::settings::*;
 use canonical::*;
 use golden::{Samples, variants};
 
@@ -36,6 +38,15 @@ fn messages_between_clusters_are_as_they_were() {
         quota: Some((Some(6), None)),
     };
     let put = || Write::Put(Box::new(record()), record().pieces_beyond(None));
+    let position = || Position { after: Some(name()), partial: Some((name(), 5)) };
+    let omitted = || vec!["other".to_owned()];
+    let offer = || Offer {
+        bucket: "name".to_owned(),
+        versioning: Versioning::Enabled,
+        settings: settings(),
+        omitted: omitted(),
+    };
+    let claim = Claim { expected: None, binding, versioning: Versioning::Locked, overwrites: true };
     let mut samples = Samples::new("peer-messages");
     let exports = variants!(Export {
         Describe: [Export::Describe],
@@ -47,18 +58,29 @@ fn messages_between_clusters_are_as_they_were() {
         Read: [Export::Read(hold, vec![Excerpt { name: name(), piece: Piece::Body, range: 1..300 }])],
         Pairing: [Export::Pairing],
         Find: [Export::Find(Some(hold), vec![name()])],
+        Inspect: [Export::Inspect(position(), Depth::Index), Export::Inspect(Position::default(), Depth::Bytes)],
+        Readability: [Export::Readability],
+        CompareSettings: [Export::CompareSettings],
+        Current: [Export::Current(hold, vec!["key".to_owned()])],
     });
-    let since =
-        |name: &str| if ["Pairing", "Find", "Pair", "Keep"].iter().any(|new| name.ends_with(new)) { 6 } else { 5 };
+    let since = |name: &str| match name.split([':', '.']).nth(2).unwrap() {
+        "Pairing" | "Find" | "Pair" | "Keep" => 6,
+        "Inspect" | "Readability" | "CompareSettings" | "Current" => 7,
+        "Offer" | "PromoteWithSettings" | "ClaimForRestore" => 7,
+        _ => 5,
+    };
     exports.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
     let orders = variants!(Receive {
-        Claim: [Receive::Claim(Claim { expected: None, binding, versioning: Versioning::Locked, overwrites: true })],
+        Claim: [Receive::Claim(claim)],
         Write: [Receive::Write(binding, vec![Write::Remove(name()), put()])],
         Promote: [Receive::Promote],
         Protect: [Receive::Protect(settings())],
         Finish: [Receive::Finish(settings(), LifecycleRules::Kept)],
         Pair: [Receive::Pair(PairClaim { expected: None, binding, site: 300, versioning: Versioning::Enabled })],
         Keep: [Receive::Keep(binding, vec![2])],
+        Offer: [Receive::Offer(binding, offer())],
+        PromoteWithSettings: [Receive::PromoteWithSettings],
+        ClaimForRestore: [Receive::ClaimForRestore(claim, None, LifecycleRules::Disabled)],
     });
     orders.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
     let questions = variants!(Cluster {
@@ -85,5 +107,23 @@ fn messages_between_clusters_are_as_they_were() {
     samples.add_postcard(6, "Swap", &Write::Swap(Box::new(swap)));
     samples.add_postcard(6, "Pairing", &Pairing { description, is_paired: true, holds: vec![2], receipts: 300 });
     samples.add_postcard(6, "Lookup", &Lookup { record: None, has_receipt: true });
+    let marker = Record { name: name(), place: None, modified: 5, object: None, local: Local::default() };
+    samples.add_postcard(7, "Repair", &Write::Repair(Box::new(marker), vec![(Piece::Body, 6)]));
+    let unreadable = Vec::from([Cause::ShardsLost, Cause::KeyMissing, Cause::Unavailable].map(|cause| (name(), cause)));
+    samples.add_postcard(7, "Inspection", &Inspection { unreadable, next: Some(position()) });
+    let answers = [Readability::Readable, Readability::Inspecting, Readability::Unreadable(Vec::new())];
+    samples.add_postcard(7, "Readability", &answers);
+    let difference = Difference { setting: "name".to_owned(), is_pending: true, note: "other".to_owned() };
+    samples.add_postcard(7, "Comparison", &Comparison { stamp: Some([9; 16]), differences: vec![difference] });
+    let inheritance = Inheritance {
+        source: 3,
+        offer: Some(offer()),
+        adopted: [[9; 16]].into(),
+        set_aside: settings().values(),
+        is_takeover: true,
+        is_promoting: false,
+    };
+    samples.add_postcard(7, "Inheritance", &inheritance);
+    samples.add(7, "stamp-of-Value", Value::Document("policy".to_owned()).stamp(1));
     samples.check();
 }
