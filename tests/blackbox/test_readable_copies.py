@@ -1,0 +1,264 @@
+"""A replica or a restored bucket is called proven only if it can be read, and is repaired from the good copy otherwise."""
+
+import datetime
+import os
+import random
+import subprocess
+
+import pytest
+from botocore.exceptions import BotoCoreError, ClientError
+
+from member_tour import CUSTOMER
+from old_store import MIB
+from stonecrop import Server, binary, body, wait_until
+from test_sites import SEEDS, Side
+from test_time_travel import contents, write
+from two_sites import RandomChanges, add_site, observe, versions
+
+OLDER = os.environ.get("STONECROP_OLDER_BINARY")
+COMPLIANCE = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": datetime.datetime(2090, 1, 1)}
+KMS = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "photos"}
+
+
+def is_readable(side, bucket):
+    try:
+        observe(side.s3, bucket)
+    except (BotoCoreError, ClientError):
+        return False
+    return True
+
+
+def without_metadata(server):
+    """The three of six disks that hold no copy of the metadata: one more than the parity."""
+    found = [index for index, disk in enumerate(server.disks) if not (disk / "meta").exists()]
+    assert len(found) == 3
+    return found
+
+
+def lose_disks(server, indices=None):
+    server.stop()
+    for index in without_metadata(server) if indices is None else indices:
+        server.blank_disk(index)
+    server.start()
+
+
+def with_vault(side):
+    side.run.environment["STONECROP_BACKUP_KEY_FILE"] = "vault.key"
+    side.run("backup", "init", "vault")
+    return side
+
+
+def linked(make_server, **target):
+    here, there = Side(make_server().start()), Side(make_server(**target).start())
+    add_site(here.run, "tokyo", there.server.endpoint)
+    return here, there
+
+
+def key_flags(folder):
+    for file, name in (("with", "photos"), ("without", "other")):
+        subprocess.run([binary(), "key", "create", name, "--key-file", folder / file], check=True, capture_output=True)
+    return ["--key-file", folder / "with"]
+
+
+def retire_key(server):
+    server.stop()
+    server.flags[1] = server.flags[1].with_name("without")
+    server.start()
+
+
+def fill_locked(s3, bucket):
+    """Versions of every layout, under a retention that nobody can lift."""
+    s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    write(s3, bucket, {"inline": b"small", "plain": body(2 * MIB + 1)}, **COMPLIANCE)
+    write(s3, bucket, {"encrypted": body(2 * MIB + 70_000)}, ServerSideEncryption="AES256", **COMPLIANCE)
+    s3.put_object_annotation(Bucket=bucket, Key="inline", AnnotationName="note", AnnotationPayload=body(20_000).hex())
+    named = {"Bucket": bucket, "Key": "parts"}
+    named["UploadId"] = s3.create_multipart_upload(**named, ServerSideEncryption="AES256", **COMPLIANCE)["UploadId"]
+    parts = [{"PartNumber": n, "ETag": s3.upload_part(**named, PartNumber=n, Body=body(size))["ETag"]} for n, size in ((1, 5 * MIB), (4, 9))]
+    s3.complete_multipart_upload(**named, MultipartUpload={"Parts": parts})
+
+
+def test_a_restore_repairs_locked_versions_and_their_snapshots_in_place(make_server):
+    side = with_vault(Side(make_server(disks=6).start()))
+    fill_locked(side.s3, "locked")
+    side.s3.create_bucket(Bucket="locked--at-before")
+    before = observe(side.s3, "locked")
+    side.run("backup", "run", "vault", "locked")
+    lose_disks(side.server)
+    assert not is_readable(side, "locked")
+    assert "repaired 4 versions of locked" in side.run("backup", "restore", "vault", "locked")
+    assert observe(side.s3, "locked") == before and contents(side.s3, "locked--at-before") == contents(side.s3, "locked")
+    assert "found locked" in side.run("backup", "restore", "vault", "locked")
+    side.server.stop()
+    assert side.server.fsck().returncode == 0
+
+
+def test_a_restore_finds_silent_damage_and_keeps_newer_objects(make_server):
+    side = with_vault(Side(make_server(disks=6).start()))
+    saved = {"old": body(100_000)}
+    bucket = side.bucket(saved)
+    side.run("backup", "run", "vault", bucket)
+    side.server.stop()
+    for path in (path for disk in side.server.disks for path in (disk / "extents").rglob("*") if path.is_file()):
+        content = path.read_bytes()
+        for start in (0, 25_000, 50_000):
+            piece = saved["old"][start + 100 : start + 132]
+            if piece in content:
+                path.write_bytes(content.replace(piece, bytes(32)))
+    side.server.start()
+    assert "repaired 1 version" in side.run("backup", "restore", "vault", bucket)
+    assert contents(side.s3, bucket) == saved
+
+    write(side.s3, bucket, {"unsaved": body(100_000, 1), "small": b"newer"})
+    lose_disks(side.server)
+    side.run("backup", "restore", "vault", bucket, code=1, said="repaired 1 version, and 1 version cannot be read")
+    assert len(versions(side.s3, bucket)) == 3
+    write(side.s3, bucket, {"unsaved": None})
+    assert contents(side.s3, bucket) == saved | {"small": b"newer"}
+
+
+def test_a_restore_replaces_versions_whose_key_is_missing_unless_they_are_locked(make_server, tmp_path):
+    side = with_vault(Side(make_server(flags=key_flags(tmp_path)).start()))
+    objects, bucket = {"inline": b"small", "striped": body(50_000)}, side.bucket(is_versioned=True)
+    rules = [{"ID": "old", "Status": "Enabled", "Filter": {"Prefix": ""}, "Expiration": {"Days": 9}}]
+    side.s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
+    default = {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "photos"}
+    side.s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [{"ApplyServerSideEncryptionByDefault": default}]})
+    write(side.s3, bucket, objects)
+    side.s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    write(side.s3, "locked", {"kept": b"small"}, **KMS, **COMPLIANCE)
+    before = versions(side.s3, bucket)
+    side.run("backup", "run", "vault", bucket, "locked")
+    retire_key(side.server)
+    assert "repaired 2 versions" in side.run("backup", "restore", "vault", bucket)
+    assert contents(side.s3, bucket) == objects and versions(side.s3, bucket) == before
+    assert side.s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"] == rules
+    assert side.s3.get_bucket_encryption(Bucket=bucket)["ServerSideEncryptionConfiguration"]["Rules"][0]["ApplyServerSideEncryptionByDefault"] == default
+    assert "proven" not in side.run("backup", "restore", "vault", "locked", code=1, said="its encryption key is missing")
+    write(side.s3, "locked", {"writable": b"again"})
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_proven_replica_is_readable_after_any_history_of_lost_disks(make_server, seed):
+    here, there = linked(make_server, disks=6)
+    dice, history = random.Random(seed), RandomChanges(here.s3, here.bucket({"fixed": body(50_000)}), seed)
+    here.run("replicate", history.bucket, "tokyo")
+    for count in (3, dice.randint(1, 3)):
+        for _ in range(15):
+            history.step()
+        here.wait(history.bucket)
+        lose_disks(there.server, dice.sample(without_metadata(there.server), count))
+        here.wait(history.bucket)
+        assert observe(there.s3, history.bucket) == observe(here.s3, history.bucket)
+
+
+def test_disks_that_are_away_are_reported_and_nothing_is_sent(make_server):
+    here, there = linked(make_server, disks=6)
+    bucket = here.bucket({"key": body(100_000)})
+    here.run("replicate", bucket, "tokyo")
+    here.wait(bucket)
+    sent = here.server.metrics()["stonecrop_replication_sent_bytes_total"]
+    away = [there.server.disks[index] for index in without_metadata(there.server)]
+    for disk in away:
+        disk.rename(disk.with_suffix(".away"))
+    here.wait(bucket, "failing", saying="are unavailable")
+    failed = here.server.metrics()["stonecrop_replication_failed_rounds_total"]
+    wait_until(lambda: failed < here.server.metrics()["stonecrop_replication_failed_rounds_total"])
+    there.server.stop()
+    for disk in away:
+        disk.with_suffix(".away").rename(disk)
+    there.server.start()
+    here.wait(bucket)
+    assert contents(there.s3, bucket) == {"key": body(100_000)}
+    assert here.server.metrics()["stonecrop_replication_sent_bytes_total"] == sent
+
+
+def test_a_replica_without_its_key_is_failing_until_its_versions_can_be_replaced(make_server, tmp_path):
+    here, there = linked(make_server, flags=key_flags(tmp_path))
+    # The affected version lies beyond the first page of an inspection.
+    bucket = there.bucket(name=here.bucket())
+    here.run("bench", "put", "--endpoint", here.server.endpoint, "--bucket", bucket, "--count", "300", "--size", "10")
+    here.run("replicate", bucket, "tokyo")
+    here.wait(bucket)
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "photos"}}
+    there.s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    write(here.s3, bucket, {"~last": b"secret"})
+    here.wait(bucket)
+    retire_key(there.server)
+    here.wait(bucket, "failing", saying="~last")
+    there.s3.delete_bucket_encryption(Bucket=bucket)
+    here.wait(bucket)
+    found = there.s3.get_object(Bucket=bucket, Key="~last")
+    assert (found["Body"].read(), found["ServerSideEncryption"]) == (b"secret", "AES256")
+
+
+def test_a_failback_repairs_the_old_site_and_keeps_what_was_never_replicated(make_server):
+    home, tokyo = Side(make_server(disks=6).start()), Side(make_server().start())
+    add_site(home.run, "tokyo", tokyo.server.endpoint)
+    bucket = home.bucket({"large": body(100_000), "gone": b"1"})
+    home.s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
+    home.run("replicate", bucket, "tokyo")
+    home.wait(bucket, "incomplete")
+    tokyo.run("replicate", "promote", bucket, "--yes")
+    write(tokyo.s3, bucket, {"gone": None})
+    lose_disks(home.server)
+    add_site(tokyo.run, "home", home.server.endpoint)
+    tokyo.run("replicate", bucket, "home", "--overwrite", "--yes")
+    assert not tokyo.wait(bucket)["exact"]
+    assert [version["Key"] for version in versions(home.s3, bucket)] == ["large", "sealed"]
+    assert home.s3.get_object(Bucket=bucket, Key="large")["Body"].read() == body(100_000)
+    assert home.s3.get_object(Bucket=bucket, Key="sealed", **CUSTOMER)["Body"].read() == b"secret"
+
+
+def test_a_pair_with_an_unreadable_side_is_not_proven(make_server):
+    here, there = linked(make_server, disks=6)
+    bucket = here.bucket({"key": body(100_000)}, is_versioned=True)
+    here.run("replicate", bucket, "tokyo", "--two-way")
+    here.wait(bucket)
+
+    base = here.snapshots(bucket)[0]
+    here.run("rb", f"s3://{base}", code=2, said="come back")
+    here.run("snapshot", "delete", bucket, base.rpartition("--at-")[2], code=2, said="come back")
+    lose_disks(there.server)
+    here.wait(bucket, "failing", saying="cannot be read")
+
+
+def test_a_target_that_serves_a_newer_kept_version_is_not_proven(make_server):
+    here, there = linked(make_server)
+    bucket = here.bucket({"a": b"good", "b": b"good"}, is_versioned=True)
+    rule = {"Priority": 1, "Status": "Enabled", "Filter": {}, "DeleteMarkerReplication": {"Status": "Enabled"}}
+    configuration = {"Role": "", "Rules": [rule | {"Destination": {"Bucket": f"arn:aws:s3:::{bucket}"}}]}
+    here.s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration=configuration)
+    here.s3.create_bucket(Bucket=f"{bucket}--at-good")
+    write(here.s3, bucket, {"a": b"ransom", "b": None, "note": b"pay"})
+    here.wait(bucket)
+    here.run("restore", bucket, "--to", "good", "--yes")
+    assert here.wait(bucket, "incomplete")["diverged"] == ["a", "b"]
+    assert "serves other current versions" in here.run("replicate", "status", bucket, code=1)
+
+    here.server.restart()
+    write(here.s3, bucket, {"a": b"good", "other": b"new"})
+    assert here.wait(bucket, "incomplete")["diverged"] == ["b"]
+    write(here.s3, bucket, {"b": b"good"})
+    here.wait(bucket)
+    assert contents(there.s3, bucket) == contents(here.s3, bucket) | {"note": b"pay"}
+
+
+@pytest.mark.older_binary
+@pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
+def test_an_older_site_is_compared_and_never_proven(make_server, tmp_path):
+    here, older = with_vault(Side(make_server().start())), Server(tmp_path / "older", binary=OLDER).start()
+    try:
+        if "plain" in add_site(here.run, "tokyo", older.endpoint):
+            pytest.skip("this release has no sites")
+        there, bucket = Side(older), here.bucket({"key": b"1"})
+        here.run("replicate", bucket, "tokyo", "--keep-deleted")
+        assert "older release" in here.run("replicate", "status", bucket, "--wait", "3m")
+        assert here.status(bucket)["state"] == "compared"
+        assert "older release" in there.run("replicate", "promote", bucket, "--yes")
+        here.run("backup", "run", "vault", bucket)
+        for flags in ([], ["--into", "copy"]):
+            assert not here.run.json("backup", "restore", "vault", bucket, *flags, "--endpoint", older.endpoint)[-1]["proven"]
+        assert contents(there.s3, "copy") == {"key": b"1"}
+    finally:
+        older.kill()

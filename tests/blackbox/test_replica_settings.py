@@ -1,0 +1,176 @@
+"""The settings of a bucket reach its replica and its restored copy, and grant nothing before the operator is told."""
+
+import json
+import subprocess
+import urllib.error
+import urllib.request
+
+import pytest
+
+from stonecrop import Server, admin, binary, body
+from test_backup import flip, packs
+from test_identities import allow, code, deny, policy
+from test_readable_copies import with_vault
+from test_sites import Side
+from test_time_travel import contents, write
+from two_sites import add_site
+
+RULES = [{"ID": "old", "Status": "Enabled", "Filter": {"Prefix": ""}, "Expiration": {"Days": 9}}]
+LOCK = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}}
+BLOCK = {"BlockPublicAcls": True, "IgnorePublicAcls": True, "BlockPublicPolicy": True, "RestrictPublicBuckets": True}
+
+
+@pytest.fixture(scope="module")
+def sites(tmp_path_factory):
+    """Two servers that know each other as `home` and `tokyo`. Only the first has the key `photos`."""
+    folder = tmp_path_factory.mktemp("settings")
+    subprocess.run([binary(), "key", "create", "photos", "--key-file", folder / "keys"], check=True, capture_output=True)
+    here, there = Side(Server(folder / "here", flags=["--key-file", folder / "keys"]).start()), Side(Server(folder / "there").start())
+    add_site(here.run, "tokyo", there.server.endpoint)
+    add_site(there.run, "home", here.server.endpoint)
+    yield with_vault(here), there
+    for side in (here, there):
+        side.server.stop()
+        assert "panicked" not in side.server.log()
+
+
+def visit(side, path):
+    try:
+        with urllib.request.urlopen(f"{side.server.endpoint}/{path}") as answer:
+            return answer.status
+    except urllib.error.HTTPError as error:
+        return error.code
+
+
+def publish(side, bucket, but="private"):
+    statements = [allow("s3:GetObject", f"arn:aws:s3:::{bucket}/*", Principal="*"), deny("s3:GetObject", f"arn:aws:s3:::{bucket}/{but}", Principal="*")]
+    side.s3.put_bucket_policy(Bucket=bucket, Policy=policy(*statements))
+
+
+def encrypt(side, bucket, **default):
+    side.s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [{"ApplyServerSideEncryptionByDefault": default}]})
+
+
+def protect(side, bucket):
+    side.s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration=LOCK)
+    side.s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": RULES})
+    admin(side.server.admin_port, "bucket", "quota", bucket, "--bytes", "1000").check_returncode()
+
+
+def rule_status(side, bucket):
+    return side.s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"][0]["Status"]
+
+
+def is_full(side, bucket):
+    return code(side.s3.put_object, Bucket=bucket, Key="more", Body=body(2000)) is not None
+
+
+def promote(side, bucket):
+    return {entry["setting"]: entry for entry in side.run.json("replicate", "promote", bucket, "--yes")[0]["settings"]}
+
+
+def test_restrictions_apply_at_once_and_the_rest_at_promotion(sites):
+    here, there = sites
+    bucket = here.bucket({"open": b"1", "private": b"2"}, is_versioned=True)
+    copy = f"{bucket}-copy"
+    here.run("replicate", bucket, "tokyo", "--to", copy)
+    here.wait(bucket)
+    publish(here, bucket)
+    protect(here, bucket)
+    encrypt(here, bucket, SSEAlgorithm="AES256")
+    here.s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    here.run("snapshot", "schedule", bucket, "daily:7")
+    assert here.wait(bucket)["notes"] == []
+    assert there.s3.get_bucket_tagging(Bucket=copy)["TagSet"] == [{"Key": "a", "Value": "b"}]
+    assert (visit(there, f"{copy}/open"), code(there.s3.get_object, Bucket=copy, Key="private")) == (403, "AccessDenied")
+    assert rule_status(there, copy) == "Disabled"
+    here.s3.delete_bucket_tagging(Bucket=bucket)
+    here.wait(bucket)
+    assert code(there.s3.get_bucket_tagging, Bucket=copy) == "NoSuchTagSet"
+
+    there.run("replicate", "promote", copy, code=2, said="policy: will be applied (it allows public access)")
+    assert visit(there, f"{copy}/open") == 403
+    told = promote(there, copy)
+    assert {name for name, entry in told.items() if entry["applied"]} == set(told) == {"policy", "quota", "snapshot schedule", "lifecycle rules"}
+    assert (visit(there, f"{copy}/open"), visit(there, f"{copy}/private")) == (200, 403)
+    write(there.s3, copy, {"new": b"3"})
+    found = there.s3.head_object(Bucket=copy, Key="new")
+    assert (found["ObjectLockMode"], found["ServerSideEncryption"], "Expiration" in found) == ("GOVERNANCE", "AES256", True)
+    assert is_full(there, copy) and "daily:7" in there.run("snapshot", "schedule", copy)
+    assert promote(there, copy) == {}
+
+
+def test_own_and_unusable_settings_are_listed_and_never_weakened(sites):
+    here, there = sites
+    bucket = there.bucket(name=here.bucket({"open": b"1"}))
+    there.s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=BLOCK)
+    there.run("snapshot", "schedule", bucket, "daily:30")
+    here.run("snapshot", "schedule", bucket, "daily:1")
+    publish(here, bucket)
+    encrypt(here, bucket, SSEAlgorithm="aws:kms", KMSMasterKeyID="photos")
+    here.run("replicate", bucket, "tokyo")
+    assert len(here.wait(bucket)["notes"]) == 4
+    told = promote(there, bucket)
+    assert {name for name, entry in told.items() if not entry["applied"]} == {"public access block", "policy", "default encryption", "snapshot schedule"}
+    assert visit(there, f"{bucket}/open") == 403 and "daily:30" in there.run("snapshot", "schedule", bucket)
+    assert there.s3.put_object(Bucket=bucket, Key="new", Body=b"2")["ServerSideEncryption"] == "AES256"
+
+
+def test_a_failback_brings_the_settings_that_were_changed_meanwhile(sites):
+    here, there = sites
+    bucket = here.bucket({"a": b"1", "b": b"2"}, is_versioned=True)
+    publish(here, bucket, but="a")
+    protect(here, bucket)
+    here.run("replicate", bucket, "tokyo")
+    here.wait(bucket)
+    promote(there, bucket)
+    publish(there, bucket, but="b")
+    there.run("replicate", bucket, "home", "--overwrite", "--yes")
+    there.wait(bucket)
+    assert rule_status(here, bucket) == "Disabled"
+    promote(here, bucket)
+    assert (visit(here, f"{bucket}/a"), visit(here, f"{bucket}/b"), rule_status(here, bucket)) == (200, 403, "Enabled")
+
+
+def test_only_the_root_user_makes_offered_settings_take_effect(sites):
+    here, there = sites
+    user = there.root.user("site", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))
+    add_site(here.run, "limited", there.server.endpoint, keys=(user.access_key, user.secret_key))
+    bucket = here.bucket({"open": b"1"})
+    publish(here, bucket)
+    here.run("replicate", bucket, "limited")
+    here.wait(bucket)
+    told = there.run("replicate", "promote", bucket, "--yes", AWS_ACCESS_KEY_ID=user.access_key, AWS_SECRET_ACCESS_KEY=user.secret_key)
+    assert "policy: differs from the source" in told and code(there.s3.get_bucket_policy, Bucket=bucket) == "NoSuchBucketPolicy"
+    assert promote(there, bucket)["policy"]["applied"] and visit(there, f"{bucket}/open") == 200
+
+
+def test_an_emptied_bucket_is_restored_whatever_its_settings(sites):
+    here, _ = sites
+    objects = {"large": body(5000)}
+    bucket = here.bucket(objects, is_versioned=True)
+    here.run("backup", "run", "vault", bucket)
+    here.run("rm", "--recursive", "--versions", "--force", f"s3://{bucket}")
+    other = here.bucket(is_versioned=True)
+    for name, flags in ((bucket, []), (other, ["--into", other])):
+        protect(here, name)
+        encrypt(here, name, SSEAlgorithm="aws:kms", KMSMasterKeyID="retired")
+        assert "proven" in here.run("backup", "restore", "vault", bucket, *flags)
+        assert contents(here.s3, name) == objects and rule_status(here, name) == "Disabled"
+        assert here.s3.get_object_lock_configuration(Bucket=name)["ObjectLockConfiguration"] == LOCK
+        assert "retired" in json.dumps(here.s3.get_bucket_encryption(Bucket=name)["ServerSideEncryptionConfiguration"])
+        here.s3.delete_bucket_encryption(Bucket=name)
+        assert is_full(here, name)
+
+
+def test_an_incomplete_restore_names_its_missing_settings_and_the_promotion_applies_them(sites):
+    here, there = sites
+    bucket = here.bucket({"large": body(100_000)}, is_versioned=True)
+    protect(here, bucket)
+    here.run("backup", "run", "vault", bucket)
+    flip(packs(here.run)[-1])
+    said = "not restored yet: default retention, quota, lifecycle rules"
+    here.run("backup", "restore", "vault", bucket, "--endpoint", there.server.endpoint, code=1, said=said)
+    assert set(promote(there, bucket)) == {"default retention", "quota", "lifecycle rules"}
+    assert there.s3.get_object_lock_configuration(Bucket=bucket)["ObjectLockConfiguration"] == LOCK
+    assert is_full(there, bucket) and rule_status(there, bucket) == "Disabled"
