@@ -63,12 +63,14 @@ def test_a_full_run_keeps_the_backup_of_a_version_that_cannot_be_read(make_serve
     keys.write_text(without_lost)
     server.restart()
 
-    older = packs(run)
+    older, complete = packs(run), server.client().list_buckets(Prefix="docs--at-")["Buckets"]
     errors = [line["error"] for line in run.json("backup", "run", "vault", "docs", "--full", code=1) if "error" in line]
     assert [error.split(": ")[:2] for error in errors] == [
         ["docs/saved", "cannot be read, so its previous backup is kept"],
         ["docs/unsaved", "cannot be read, so it is missing from this point"],
     ]
+    # The cluster dates the last complete backup by this snapshot.
+    assert server.client().list_buckets(Prefix="docs--at-")["Buckets"] == complete != []
     for path in [*older, run.folder / "vault/points/0000000001"]:
         path.unlink()
     run("backup", "prune", "vault", ONLY_THE_NEWEST)

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use canonical::message;
+use canonical::protocol::Hold;
 use env::Env;
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
@@ -124,6 +125,11 @@ impl Repository {
 }
 
 impl Points {
+    /// Returns the snapshot of the newest complete backup of `bucket`.
+    pub(crate) fn last_hold(&self, bucket: &str) -> Option<Hold> {
+        self.intact.iter().rev().find_map(|point| point.buckets.get(bucket)?.hold)
+    }
+
     /// The newest point of each series, the newest first. Runs build on these, and pruning keeps them.
     pub(crate) fn heads(&self) -> Vec<&Point> {
         let mut seen = BTreeSet::new();

@@ -76,8 +76,12 @@ impl Repository {
             _ => true,
         };
         for source in sources.iter().filter(|_| releases) {
-            let newest = point.as_ref().map_or(&output.last, |point| &point.buckets).get(&source.bucket);
-            drop(source.release(self.holder, newest.and_then(|saved| saved.hold)).await);
+            let kept = match point.as_ref().map(|point| point.buckets.get(&source.bucket)) {
+                Ok(None) => None,
+                // The snapshot of the last complete backup stays, so that the cluster notices when it is overdue.
+                saved => saved.ok().flatten().and_then(|saved| saved.hold).or_else(|| points.last_hold(&source.bucket)),
+            };
+            drop(source.release(self.holder, kept).await);
         }
         let point = point?;
         let added = output.data.written + output.pages.written;
