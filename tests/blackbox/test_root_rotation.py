@@ -4,6 +4,7 @@ import hashlib
 import hmac
 import json
 import random
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -34,7 +35,7 @@ def test_a_configured_secret_is_replaced_and_never_stored(make_server, tmp_path)
     new = file.read_text().strip()
     assert file.stat().st_mode & 0o077 == 0
     assert accepts(server, ACCESS_KEY, new) and not accepts(server, ACCESS_KEY, SECRET_KEY)
-    assert "already use the secret" in rotate(server, (ACCESS_KEY, new), file, code=1)
+    assert "had this secret already" in rotate(server, (ACCESS_KEY, new), file)
     server.stop()
     assert not (server.disks[0] / ROOT).exists() and new not in server.log()
     assert "another root secret key" in refusal(server)
@@ -54,6 +55,18 @@ def test_a_bad_file_or_a_missing_proof_changes_nothing(make_server, tmp_path):
     file.write_text("saved-by-an-editor\n", encoding="utf-8-sig", newline="\r\n")
     rotate(server, (ACCESS_KEY, "the-new-secret"), file)
     assert accepts(server, ACCESS_KEY, "saved-by-an-editor")
+
+
+def test_of_concurrent_rotations_under_one_secret_only_one_succeeds(make_server):
+    server, secrets = make_server().start(), [f"new-secret-{number}" for number in range(8)]
+
+    def status(secret):
+        proof = hmac.new(SECRET_KEY.encode(), secret.encode(), hashlib.sha256).hexdigest()
+        return ask(server, "PUT", "/admin/v2/root-secret", {"secret_key": secret, "proof": proof})[0]
+
+    with ThreadPoolExecutor(len(secrets)) as pool:
+        [winner] = [secret for secret, answer in zip(secrets, pool.map(status, secrets)) if answer == 200]
+    assert [secret for secret in secrets if accepts(server, ACCESS_KEY, secret)] == [winner]
 
 
 def test_all_nodes_of_a_cluster_change_the_secret_or_none(make_server, tmp_path):

@@ -15,10 +15,11 @@ pub fn rotation_proof(current: &str, new: &SecretKey) -> String {
 }
 
 impl Directory {
-    /// Returns whether `proof` is the [`rotation_proof`] of this node's root secret. Compares in constant time.
-    pub fn is_rotation_proof(&self, proof: &str, new: &SecretKey) -> bool {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, self.root().credential.secret_key.expose().as_bytes());
-        hex::decode(proof).is_ok_and(|tag| hmac::verify(&key, new.expose().as_bytes(), &tag).is_ok())
+    /// Returns this node's root secret if `proof` is its [`rotation_proof`]. Compares in constant time.
+    pub fn proven_root_secret(&self, proof: &str, new: &SecretKey) -> Option<SecretKey> {
+        let current = self.root().credential.secret_key.clone();
+        let key = hmac::Key::new(hmac::HMAC_SHA256, current.expose().as_bytes());
+        hmac::verify(&key, new.expose().as_bytes(), &hex::decode(proof).ok()?).ok().map(|()| current)
     }
 
     /// Loads the sealing key into memory, so that the keys of users keep working during a rotation. Creates the seal
@@ -36,10 +37,10 @@ impl Directory {
     ///
     /// # Errors
     ///
-    /// [`Error::OtherRootSecret`](crate::Error::OtherRootSecret) if this node's secret is no longer valid;
+    /// [`Error::OtherRootSecret`](crate::Error::OtherRootSecret) if `proven` is no longer the valid secret;
     /// [`Error::Meta`](crate::Error::Meta).
-    pub async fn commit_rotation(&self, new: &SecretKey) -> Result<()> {
-        self.documents.rewrap(&self.root().credential.secret_key, new).await
+    pub async fn commit_rotation(&self, proven: &SecretKey, new: &SecretKey) -> Result<()> {
+        self.documents.rewrap(proven, new).await
     }
 
     /// Accepts only `new` as the root secret on this node from now on. Returns whether the node had another secret.

@@ -13,8 +13,8 @@ use iam::SecretKey;
 use super::{AdminState, Answer, Sent};
 use crate::refused::Refused;
 
-/// Rotates the root secret on all nodes. An error says why the rotation was not committed.
-pub type RootRotator = Arc<dyn Fn(SecretKey) -> BoxFuture<'static, Result<Rotation, String>> + Send + Sync>;
+/// Replaces the first root secret by the second on all nodes. An error says why the rotation was not committed.
+pub type RootRotator = Arc<dyn Fn(SecretKey, SecretKey) -> BoxFuture<'static, Result<Rotation, String>> + Send + Sync>;
 
 /// Replaces the root secret on all nodes, without a restart.
 ///
@@ -31,10 +31,10 @@ pub(crate) async fn rotate_root_secret(
     Sent(new): Sent<NewRootSecret>,
 ) -> Answer<Rotation> {
     let secret = SecretKey::parse(&new.secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
-    if !state.directory.is_rotation_proof(&new.proof, &secret) {
+    let Some(proven) = state.directory.proven_root_secret(&new.proof, &secret) else {
         let message = "the request does not prove the current root secret: a session cannot rotate it";
         return Err(Refused::new(StatusCode::FORBIDDEN, "AccessDenied".to_owned().into(), message));
-    }
+    };
     let unavailable = |message: String| Refused::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message);
-    Ok(Json((state.rotate_root)(secret).await.map_err(unavailable)?))
+    Ok(Json((state.rotate_root)(proven, secret).await.map_err(unavailable)?))
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use admin_api::root::{NewRootSecret, NodeRotation, Rotation};
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use env::{Env, OpenMode};
 use http::Method;
 use iam::SecretKey;
@@ -31,12 +31,11 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
     } else {
         terminal::print(&nodes.iter().map(|node| describe(node, file)).collect::<String>());
     }
-    if nodes.iter().any(|node| node.error.is_some()) {
-        bail!(
-            "a node may still accept the former secret: repeat the command with the new secret, or restart that node"
-        );
+    let advice = "the rotation is incomplete: repeat the command with this file, signed with the new secret";
+    ensure!(nodes.iter().all(|node| node.error.is_none()), advice);
+    if !arguments.json && !nodes.iter().any(|node| node.changed) {
+        terminal::print("All nodes had this secret already. Name a new file to get a new secret.\n");
     }
-    ensure!(nodes.iter().any(|node| node.changed), "all nodes already use the secret in {file:?}: name a new file");
     Ok(ExitCode::SUCCESS)
 }
 

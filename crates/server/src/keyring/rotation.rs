@@ -34,23 +34,23 @@ pub(crate) fn rotator(keyring: Keyring, directory: Arc<Directory>, origin: Origi
         }
         .boxed()
     }));
-    Arc::new(move |secret| {
+    Arc::new(move |proven, secret| {
         let (coordinator, (sender, receiver)) = (participant.clone(), oneshot::channel());
         // A client that disconnects must not stop the rotation after its commit.
-        let rotate = async move { drop(sender.send(coordinator.rotate(&secret).await)) };
+        let rotate = async move { drop(sender.send(coordinator.rotate(&proven, &secret).await)) };
         drop(participant.keyring.env.spawn.task("rotation", Box::pin(rotate)));
         async move { receiver.await.map_err(|error| error.to_string())?.map_err(|error| format!("{error:#}")) }.boxed()
     })
 }
 
 impl Participant {
-    async fn rotate(&self, secret: &SecretKey) -> anyhow::Result<Rotation> {
+    async fn rotate(&self, proven: &SecretKey, secret: &SecretKey) -> anyhow::Result<Rotation> {
         for NodeRotation { node, error, .. } in self.take_step_everywhere(None).await {
             if let Some(error) = error {
                 bail!("the root secret is unchanged, because node {node} cannot take part: {error}");
             }
         }
-        self.directory.commit_rotation(secret).await.context("the rotation may not have been committed")?;
+        self.directory.commit_rotation(proven, secret).await.context("the rotation may not have been committed")?;
         Ok(Rotation { nodes: self.take_step_everywhere(Some(secret)).await })
     }
 
