@@ -212,7 +212,7 @@ def attempt_read(side, bucket, key):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize(("is_full_here", "bursts"), [(False, 1), *(pytest.param(it, 5, marks=pytest.mark.nightly) for it in (False, True))])
+@pytest.mark.parametrize(("is_full_here", "bursts"), [(False, 2), *(pytest.param(it, 5, marks=pytest.mark.nightly) for it in (False, True))])
 def test_other_changes_travel_both_ways_while_more_than_1000_versions_fail(here, there, link, is_full_here, bursts, seed):
     dice, expected = random.Random(seed), {f"small/{number}": b"0" for number in range(8)}
     bucket = pair(here, here.bucket(expected), ANY_WINS)
@@ -257,3 +257,46 @@ def test_a_restore_that_the_rules_of_the_partner_may_undo_is_refused_or_warns(he
     assert "warning: Another site has paired" in there.run(*restore)
     link.cut()
     assert f"tokyo/{bucket} could not be checked" in here.run.json(*restore)[-1]["warning"]
+
+
+def test_a_loser_that_is_locked_before_it_is_replaced_stays(here, there):
+    bucket = there.bucket({"key": b"old"})
+    here.bucket({"key": b"newer, and too large"}, bucket)
+    for side in here, there:
+        enable_versioning(side, bucket)
+    here.s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    set_quota(there, bucket, "--bytes", "5")
+    here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
+    wait_until(lambda: (status := here.status(bucket))["failed"] and status["twoWay"]["received"])
+    there.s3.put_object_legal_hold(Bucket=bucket, Key="key", LegalHold={"Status": "ON"})
+    set_quota(there, bucket, "--none")
+    here.wait(bucket)
+    assert contents(here.s3, bucket) == contents(there.s3, bucket) == {"key": b"old"}
+
+
+def test_a_retention_that_has_ended_is_replaced_by_the_default(here, there):
+    bucket = there.bucket(name=here.bucket(is_versioned=True), is_versioned=True)
+    set_default(here, bucket, "COMPLIANCE", 30)
+    there.s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
+    there.s3.put_object(Bucket=bucket, Key="key", Body=b"1", ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=until)
+    wait_until(lambda: until < datetime.datetime.now(datetime.UTC))
+    pair(here, bucket)
+    assert retention(here, bucket, "key") == ("COMPLIANCE", 30)
+
+
+def test_no_default_retention_is_dated_by_a_wrong_clock(make_server, tmp_path):
+    here, there = Side(make_server().start()), Side(make_server().start())
+    add_site(here.run, "tokyo", there.server.endpoint)
+    bucket = there.bucket(name=here.bucket({"key": b"1"}, is_versioned=True), is_versioned=True)
+    set_default(there, bucket, "COMPLIANCE", 30)
+    environment, clock = here.server.environment, machine_clock(tmp_path, ahead_seconds=40 * 86400)
+    here.server.environment = environment | clock
+    here.server.restart()
+    here.run("replicate", bucket, "tokyo", "--two-way", **clock)
+    wait_until(lambda: "clocks of the sites differ" in here.run.start("replicate", "status", bucket, **clock).communicate()[0].decode())
+    assert versions(there.s3, bucket) == []
+    here.server.environment = environment
+    here.server.restart()
+    here.wait(bucket)
+    assert retention(there, bucket, "key") == ("COMPLIANCE", 30)

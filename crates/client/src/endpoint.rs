@@ -95,6 +95,11 @@ impl Endpoint {
         Self { skew: Some(Skew::default()), ..self }
     }
 
+    /// The server's time when ours is `now`. Signatures succeed within 15 minutes, so it may be wrong by as much.
+    pub fn its_time(&self, now: env::UnixMillis) -> env::UnixMillis {
+        self.skew.as_ref().map_or(now, |skew| skew.applied_to(now))
+    }
+
     /// The path of a bucket.
     pub fn bucket_path(bucket: &str) -> String {
         crate::service::bucket_path(bucket)

@@ -29,6 +29,8 @@ pub struct Config {
     pub bucket_log_delivery: Duration,
     /// The targets that notification rules may name, each `NAME:kind`.
     pub notification_targets: Vec<String>,
+    /// Most versions that may fail in a pass of a pair which ends. Only simulations lower it.
+    pub pair_failures_max: usize,
     /// Limits of time and size.
     pub limits: Limits,
 }
@@ -47,6 +49,7 @@ impl Default for Config {
             lifecycle_day: Duration::from_secs(24 * 3600),
             bucket_log_delivery: Duration::from_secs(300),
             notification_targets: Vec::new(),
+            pair_failures_max: sites::Sites::PAIR_FAILURES_MAX,
             limits: Limits::default(),
         }
     }

@@ -86,7 +86,8 @@ impl Frontend {
         let queries = Queries::new(limits);
         let settings = SettingsCache::default();
         let check = |record: &_| operation::check_record(record).map_err(|error| error.message().to_owned());
-        let sites = Arc::new(Sites::new(env.clone(), store.clone(), directory.clone(), &config.authorities, check));
+        let sites = Sites::new(env.clone(), store.clone(), directory.clone(), &config.authorities, check);
+        let sites = Arc::new(sites.with_pair_failures_max(config.pair_failures_max));
         let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
         let iam_api = IamApi::new(env.clone(), directory.clone(), issuers, config.region.clone());
         let tag_changes = tokio::sync::Mutex::default();

@@ -59,3 +59,20 @@ fn sites_end_the_same_and_their_status_is_true_at_each_step() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "3", "--seconds", "12", "--sites"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
 }
+
+#[test]
+fn nightly_pairs_lose_and_revive_nothing_in_return_passes() {
+    let (mut returned, mut failed) = (0, Vec::new());
+    // Every third world replicates one way.
+    for seed in (1..=60).filter(|seed| seed % 3 != 0) {
+        let (output, text) = simulate(&["--seed", &seed.to_string(), "--seconds", "30", "--sites", "--trace"]);
+        // The status has this error only after a return pass has ended.
+        returned += usize::from(text.contains("versions fail, the first being"));
+        if !output.status.success() {
+            println!("{text}\n{}", String::from_utf8_lossy(&output.stderr));
+            failed.push(seed);
+        }
+    }
+    println!("{returned} worlds had a return pass");
+    assert!(failed.is_empty() && 10 <= returned, "failed: {failed:?}; {returned} worlds had a return pass");
+}

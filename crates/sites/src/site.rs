@@ -36,6 +36,8 @@ pub struct Sites {
     pub(crate) store: Store,
     /// Refuses what no PutObject here could have stored.
     pub(crate) check_record: RecordCheck,
+    /// Most versions that may fail in a pass of a pair which ends.
+    pub(crate) pair_failures_max: usize,
     directory: Arc<Directory>,
     authorities: Arc<[u8]>,
     connections: Mutex<BTreeMap<String, Arc<Connection>>>,
@@ -70,6 +72,9 @@ impl Connection {
 }
 
 impl Sites {
+    /// The default of [`Sites::with_pair_failures_max`].
+    pub const PAIR_FAILURES_MAX: usize = 1000;
+
     /// The sites of `store`. `directory` seals their secrets; `authorities` (PEM) may vouch for them besides those of
     /// the machine.
     pub fn new(
@@ -79,7 +84,22 @@ impl Sites {
         authorities: &[u8],
         check_record: RecordCheck,
     ) -> Self {
-        Self { env, store, check_record, directory, authorities: authorities.into(), connections: Mutex::default() }
+        let (authorities, connections) = (authorities.into(), Mutex::default());
+        Self {
+            env,
+            store,
+            check_record,
+            pair_failures_max: Self::PAIR_FAILURES_MAX,
+            directory,
+            authorities,
+            connections,
+        }
+    }
+
+    /// Changes how many versions may fail in a pass of a pair before it needs a return pass.
+    #[must_use]
+    pub fn with_pair_failures_max(self, pair_failures_max: usize) -> Self {
+        Self { pair_failures_max, ..self }
     }
 
     /// Adds a site once it has answered, or replaces the one of this name.

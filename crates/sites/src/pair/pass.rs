@@ -23,8 +23,7 @@ use crate::stored::Stored;
 
 /// How often a version is merged anew because the target's has changed meanwhile.
 const ATTEMPTS_MAX: usize = 4;
-/// Most versions that may fail in a pass which ends, and their size in the pair's document.
-const FAILED_COUNT_MAX: usize = 1000;
+/// Most bytes that the failed versions of a pass which ends take in the pair's document.
 const FAILED_SIZE_MAX: usize = 1 << 20;
 
 /// Names, and what the snapshot of each side has under them, as far as that is known.
@@ -63,12 +62,12 @@ pub(super) struct Unfinished {
 }
 
 /// The versions that have failed in a pass.
-#[derive(Default)]
 pub(super) struct Failures {
     pub(super) count: usize,
     /// As many as fit into the pair's document, and at least the first.
     pub(super) listed: Vec<Undelivered>,
     size: usize,
+    count_max: usize,
 }
 
 /// One attempt at a pass.
@@ -106,7 +105,7 @@ impl<'a> Pass<'a> {
             Side::Here => BySide::new(own, other),
             Side::There => BySide::new(other, own),
         });
-        let (returns, written, failed) = (None, 0, Failures::default());
+        let (returns, written, failed) = (None, 0, Failures::new(buckets));
         Self { buckets, pair, source, snapshot, base, previous, returns, binding, retried, reached, written, failed }
     }
 
@@ -125,7 +124,7 @@ impl<'a> Pass<'a> {
             if self.reached.readable() == sum.readable() {
                 return Ok((self.written, self.failed));
             }
-            self.failed = Failures::default();
+            self.failed = Failures::new(self.buckets);
         }
         self.compare(Scope::All).await?;
         Ok((self.written, self.failed))
@@ -288,7 +287,7 @@ impl<'a> Pass<'a> {
             }
             let (had, failure) = (found.record, news.failure.take());
             let expected = had.as_ref().map(Record::stamp);
-            let merged = merge(news.base.as_ref(), news.source.as_ref(), had.as_ref());
+            let merged = merge(news.trusted_base(had.as_ref()), news.source.as_ref(), had.as_ref());
             let is_as_tried = failure.as_ref().is_some_and(|(tried, _)| *tried == expected);
             let failure = failure.filter(|_| is_as_tried || attempt == ATTEMPTS_MAX).map(|it| it.1);
             let obstacle = news.source.as_ref().zip(had.as_ref()).and_then(|both| self.obstacle(both, &merged.losers));
@@ -405,9 +404,13 @@ impl<'a> Pass<'a> {
 }
 
 impl Failures {
+    fn new(buckets: &Buckets<'_>) -> Self {
+        Self { count: 0, listed: Vec::new(), size: 0, count_max: buckets.sites.pair_failures_max }
+    }
+
     /// Whether the pair's document can hold them all.
     pub(super) fn fit(&self) -> bool {
-        self.count <= FAILED_COUNT_MAX && self.size <= FAILED_SIZE_MAX
+        self.count <= self.count_max && self.size <= FAILED_SIZE_MAX
     }
 
     fn add(&mut self, mut version: Undelivered) {
@@ -421,6 +424,15 @@ impl Failures {
 }
 
 impl News {
+    /// The base, unless it would let one body replace a locked one. No client can do that, so the base is the loser of
+    /// a conflict that a client has locked since. That conflict is decided again.
+    fn trusted_base(&self, had: Option<&Record>) -> Option<&Record> {
+        let base = self.base.as_ref()?;
+        let Some((source, had)) = self.source.as_ref().zip(had) else { return Some(base) };
+        let is_locked_loser = |record: &Record| record.is_locked() && record.has_same_body(base);
+        (source.has_same_body(had) || !(is_locked_loser(source) || is_locked_loser(had))).then_some(base)
+    }
+
     fn undelivered(&self, reason: String) -> Undelivered {
         Undelivered { name: self.name.clone(), base: self.base.clone(), reason }
     }

@@ -3,7 +3,7 @@
 //! A pass may end anywhere. It is noted before it changes anything, and repeated until it is through.
 //!
 //! A pass with too many failures never ends. Its target answers it with a return pass, whose snapshot becomes the base
-//! (decision 0037). The pair's document does not note a return pass: the rounds of both buckets identify it.
+//! (decision 0037). The pair's document notes a return pass by a [`masked`] name of the open snapshot.
 
 use canonical::protocol::{Binding, Hold, PairClaim};
 use canonical::{Span, Sum};
@@ -74,7 +74,8 @@ impl Round<'_> {
     fn doubt(&mut self, found: &Found) {
         let progress = &mut self.pair.value.progress;
         let (source, target) = (progress.turn, progress.turn.other());
-        let (open, returned) = (progress.open.map(|(open, _)| open), progress.return_snapshot(found));
+        let (open, is_returning) = (progress.open.map(|(open, _)| open), progress.unfinished(found).is_some());
+        let returned = found.binding(target).filter(|_| is_returning).map(return_snapshot);
         let is_of_open_pass = |side| is_of_pass(found.binding(side), open);
         let is_of_return = |side| is_of_pass(found.binding(side), returned);
         let is_site_known = found.binding(Side::There).is_some_and(|binding| {
@@ -83,12 +84,14 @@ impl Round<'_> {
         });
         let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
         // Nothing tells what a pass has brought whose snapshot is gone.
-        let has_open = progress.open.is_none_or(|(open, _)| found.has(source, open) || !is_of_open_pass(target));
-        let has_return = returned.is_none_or(|returned| found.has(target, returned) || !is_of_return(source));
-        if !(has_base && has_open && has_return && is_site_known && found.binding(Side::Here).is_some()) {
+        let has_open = match returned {
+            Some(returned) => found.has(target, returned),
+            None => open.is_none_or(|open| found.has(source, open) || !is_of_open_pass(target)),
+        };
+        if !(has_base && has_open && is_site_known && found.binding(Side::Here).is_some()) {
             *progress = Progress::default();
         }
-        progress.open.take_if(|(open, _)| !found.has(source, *open));
+        progress.open.take_if(|(open, _)| !is_returning && !found.has(source, *open));
         progress.last[source].take_if(|last| !found.has(source, last.snapshot));
         progress.earlier.take_if(|earlier| !found.has(target, *earlier));
         progress.site_round = found.binding(Side::There).map_or(0, |binding| binding.round);
@@ -130,6 +133,9 @@ impl Round<'_> {
         }
         let seconds = self.buckets.connection.site.options.hold_seconds;
         self.buckets.hold(target, return_snapshot(bindings[target]), seconds).await?;
+        let progress = &mut self.pair.value.progress;
+        (progress.open, progress.site_round) = (Some((masked(snapshot), taken)), bindings[Side::There].round);
+        self.save().await?;
         self.return_pass(found, (snapshot, taken), bindings).await?;
         let (count, Undelivered { name, reason, .. }) = (failed.count, first(failed));
         Err(Error::ManyFailures { count, key: name.key, reason })
@@ -137,9 +143,8 @@ impl Round<'_> {
 
     /// The open pass and the rounds of both buckets, if its return pass has begun. The open pass must not write again.
     fn begun_return(&self, found: &Found) -> Option<((Hold, u64), BySide<Binding>)> {
-        let progress = &self.pair.value.progress;
-        progress.return_snapshot(found).filter(|snapshot| found.has(progress.turn.other(), *snapshot))?;
-        Some((progress.open?, BySide::new(found.binding(Side::Here)?, found.binding(Side::There)?)))
+        let open = self.pair.value.progress.unfinished(found)?;
+        Some((open, BySide::new(found.binding(Side::Here)?, found.binding(Side::There)?)))
     }
 
     /// Merges the target of the `open` pass into its source, and abandons that pass. The target keeps its round, and
@@ -254,11 +259,18 @@ impl Round<'_> {
 }
 
 impl Progress {
-    /// The snapshot that a return pass of the open pass has, or would have now.
-    fn return_snapshot(&self, found: &Found) -> Option<Hold> {
-        let binding = found.binding(self.turn.other());
-        binding.filter(|_| is_of_pass(binding, self.open.map(|(open, _)| open))).map(return_snapshot)
+    /// The snapshot of the open pass and its time, if the document notes a return pass.
+    fn unfinished(&self, found: &Found) -> Option<(Hold, u64)> {
+        self.open.map(|(open, taken)| (masked(open), taken)).filter(|(open, _)| found.has(self.turn, *open))
     }
+}
+
+/// Converts between the name of an open snapshot and its name during a return pass.
+///
+/// The masked name belongs to the same pass, but no snapshot has it. A leader of release 0.6 therefore starts from an
+/// empty base. If it repeated the open pass, it would trust a base that lacks the writes of the return pass.
+fn masked(snapshot: Hold) -> Hold {
+    Hold { tag: snapshot.tag ^ STEP_MASK, ..snapshot }
 }
 
 /// The snapshot of a return pass is named for the round of its source. A further write of the unfinished pass needs

@@ -28,6 +28,7 @@ pub(super) const SECRET_KEY: &str = "simulated-root-secret";
 /// What a machine answers other sites with.
 pub(in crate::world) struct Front {
     dice: Dice,
+    pair_failures_max: usize,
     pub(super) link: Mutex<Link>,
     /// Whether a second scheduler starts now and then, as that of a leader which does not know that it was deposed.
     pub(super) has_rival: AtomicBool,
@@ -45,9 +46,9 @@ pub(super) enum Link {
 }
 
 impl Front {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u64, pair_failures_max: usize) -> Self {
         let (link, has_rival) = (Mutex::new(Link::Sound), AtomicBool::new(false));
-        Self { dice: Dice::new(seed), link, has_rival, sites: Mutex::new(None) }
+        Self { dice: Dice::new(seed), pair_failures_max, link, has_rival, sites: Mutex::new(None) }
     }
 
     /// The replication of the node that runs now.
@@ -60,7 +61,8 @@ impl Front {
         let (access_key, secret_key) = (AccessKey::parse(ACCESS_KEY)?, SecretKey::parse(SECRET_KEY)?);
         let root = Credential { access_key, secret_key, account: Account::root() };
         let directory = Arc::new(Directory::open(env.clone(), node.cluster.consensus(), root, None).await?);
-        let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, s3::Config::default()));
+        let config = s3::Config { pair_failures_max: self.pair_failures_max, ..s3::Config::default() };
+        let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, config));
         *self.sites.lock() = Some(frontend.sites.clone());
         let listener = env.net.listen(format!("0.0.0.0:{PORT}")).await?;
         drop(env.spawn.task("sites", frontend.sites.clone().run()));

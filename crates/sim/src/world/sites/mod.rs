@@ -64,11 +64,13 @@ impl Sides {
 pub(super) fn run(world: World, sim: &mut turmoil::Sim<'_>, history: &Arc<Mutex<History>>) -> Result<(), Violation> {
     let dice = Dice::new(world.seed);
     let mode = [Mode::OneWay, Mode::Versioned, Mode::LastWriterWins][usize::try_from(world.seed % 3).expect("below 3")];
+    // A pass with more failures needs a return pass.
+    let failures_max = [0, 1000, 0, 1, 2][usize::try_from(world.seed / 3 % 5).expect("below 5")];
     let mut machines = Vec::new();
     for side in [HOME, SITE] {
         let machine =
             Arc::new(Machine::new(side + 1, 1, Profile::default_for(1, 1), Release::NEWEST, dice.below(u64::MAX)));
-        machine.front.get_or_init(|| Arc::new(Front::new(dice.below(u64::MAX))));
+        machine.front.get_or_init(|| Arc::new(Front::new(dice.below(u64::MAX), failures_max)));
         machine.clock.set_skew(dice.pick(&[0, -20_000, 20_000]));
         machine.take_role(Role::Alone);
         machines.push(machine.clone());
