@@ -183,6 +183,10 @@ def test_a_second_merge_copies_only_what_has_changed_since_the_first(server, run
     for source in [fork, fork, f"{fork}--at-early"]:
         run("merge", source, bucket)
         assert contents(s3, bucket) == {"config": b"old"}
+    run("fork", bucket, f"{bucket}-copy")
+    run("merge", fork, f"{bucket}-copy")
+    assert contents(s3, f"{bucket}-copy") == {"config": b"old"}
+    s3.delete_bucket(Bucket=f"{fork}--at-{snapshot_names(server, fork)[-1]}")
     for name in snapshot_names(server, bucket):
         s3.delete_bucket(Bucket=f"{bucket}--at-{name}")
     run("merge", fork, bucket)

@@ -45,11 +45,13 @@ pub(super) async fn create(
     fork.configurations.entry(kind).or_insert(enforced);
     // What is merged back must not be the only plain text in an encrypted bucket.
     fork.configurations.extend(source.settings.encryption.as_ref().map(stored));
+    let name = fork.name.clone();
     match frontend.store.past().fork(&source.bucket, fork).await {
         Err(store::Error::BucketExists) => {
             Err(Error::with_message(ErrorCode::BucketAlreadyExists, "There is a bucket with the name of the fork."))
         }
-        made => Ok(made?),
+        Err(error) => Err(error.into()),
+        Ok(()) => Ok(frontend.store.past().inherit_bases(&source.bucket, &name).await?),
     }
 }
 

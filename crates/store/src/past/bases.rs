@@ -74,8 +74,12 @@ impl BaseHistory {
 
     /// Records a restore to the bucket's snapshot `snapshot`: the keys get the bases that they had in it.
     pub(super) fn rewind(&mut self, snapshot: BucketId, settled: &Settled<'_>, newest: Option<BucketId>) {
-        let former = self.past.iter().find(|(last, _)| snapshot <= *last).map_or(&self.current, |(_, bases)| bases);
-        self.set(self.current.with(former, settled), newest);
+        self.set(self.current.with(self.in_snapshot(snapshot), settled), newest);
+    }
+
+    /// Returns the history of a new fork of the bucket, or of its snapshot `snapshot`.
+    pub(super) fn inherited(&self, snapshot: Option<BucketId>) -> Self {
+        Self { current: snapshot.map_or(&self.current, |id| self.in_snapshot(id)).clone(), past: Vec::new() }
     }
 
     /// Forgets the bases that none of the bucket's `snapshots` has.
@@ -91,6 +95,10 @@ impl BaseHistory {
     pub(super) fn uses(&self, base: BucketId) -> bool {
         let all = self.past.iter().map(|(_, bases)| bases).chain([&self.current]);
         all.flat_map(|bases| bases.0.values()).any(|used| *used == base)
+    }
+
+    fn in_snapshot(&self, snapshot: BucketId) -> &Bases {
+        self.past.iter().find(|(last, _)| snapshot <= *last).map_or(&self.current, |(_, bases)| bases)
     }
 
     fn set(&mut self, bases: Bases, newest: Option<BucketId>) {

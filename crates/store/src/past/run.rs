@@ -156,6 +156,24 @@ impl Past<'_> {
         Ok(state.undo(attempt).map(|undo| undo.name().to_owned()))
     }
 
+    /// Gives the new fork called `name` the merge bases of the bucket or snapshot `from`, whose objects it has.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn inherit_bases(self, from: &Bucket, name: &str) -> Result<()> {
+        let forks = self.load(from.snapshot_of.unwrap_or(from.id)).await?.journal.forks;
+        if forks.is_empty() {
+            return Ok(());
+        }
+        let (name, snapshot) = (name.to_owned(), from.snapshot_of.map(|_| from.id));
+        let Some(fork) = self.metadata.query(move |view| query::bucket(view, &name)).await? else { return Ok(()) };
+        let inherit = |journal: &mut Journal, _: &[Snapshot]| {
+            journal.forks = forks.iter().map(|(id, history)| (*id, history.inherited(snapshot))).collect();
+        };
+        self.update(fork.id, inherit).await.map(drop)
+    }
+
     /// Removes the journal of a bucket that was just deleted, and its merge bases unless it has left other snapshots.
     /// A failure is only logged: the journal is small, and the merge bases of a deleted fork expire.
     pub async fn forget(self, bucket: &Bucket) {
