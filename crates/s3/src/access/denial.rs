@@ -25,99 +25,100 @@ struct EffectContext<'a> {
     object: Option<&'a NewObject>,
 }
 
-impl Frontend {
-    /// Refuses an action that reveals keys if listing the bucket is explicitly denied. An export also reveals the
-    /// metadata of objects, so a denial of reading all of them refuses it too. The error is the reason, in words.
-    pub(super) fn decide_listing(
-        &self,
-        request: &Request,
-        access: &BucketAccess,
-        action: Action,
-    ) -> Result<(), String> {
-        let prefix = match action {
-            Action::RestoreBucket | Action::MergeBucket => request.query.get("key").or(request.query.get("prefix")),
-            Action::ReadChanges | Action::ExportBucket | Action::ForkBucket => None,
-            _ => return Ok(()),
+/// Refuses an action that reveals keys if listing the bucket is explicitly denied. An export also reveals the
+/// metadata of objects, so a denial of reading all of them refuses it too. The error is the reason, in words.
+pub(super) fn decide_listing(
+    frontend: &Frontend,
+    request: &Request,
+    access: &BucketAccess,
+    action: Action,
+) -> Result<(), String> {
+    let prefix = match action {
+        Action::RestoreBucket | Action::MergeBucket => request.query.get("key").or(request.query.get("prefix")),
+        Action::ReadChanges | Action::ExportBucket | Action::ForkBucket => None,
+        _ => return Ok(()),
+    };
+    let context = ConditionContext { prefix: prefix.or(Some("")), ..bucket_context(frontend, request, access) };
+    let check = |action: Action, key| {
+        denial(request, access, action, key, &context).map_or(Ok(()), |why| Err(format!("{why} of {}", action.name())))
+    };
+    check(Action::ListBucket, None)?;
+    check(Action::ListBucketVersions, None)?;
+    if action != Action::ExportBucket {
+        return Ok(());
+    }
+    let [one, other] = UNLIKE_KEYS.map(|key| check(Action::GetObject, Some(key)));
+    one.or(other)
+}
+
+/// Refuses the effects of a restore or a merge if a policy explicitly denies any of them.
+///
+/// # Errors
+///
+/// `AccessDenied`.
+pub(crate) fn check_effects(frontend: &Frontend, request: &Request, effects: &[Effect]) -> Result<()> {
+    let access = request.access();
+    let of_request = bucket_context(frontend, request, access);
+    for Effect { key, kind, .. } in effects {
+        let (actions, object): (&[Action], _) = match kind {
+            EffectKind::Put(object) if object.tags.is_empty() => (&[Action::PutObject], Some(object)),
+            EffectKind::Put(object) => (&[Action::PutObject, Action::PutObjectTagging], Some(object)),
+            EffectKind::Delete => (&[Action::DeleteObject], None),
+            EffectKind::DeleteVersion => (&[Action::DeleteObject, Action::DeleteObjectVersion], None),
         };
-        let context = ConditionContext { prefix: prefix.or(Some("")), ..self.bucket_context(request, access) };
-        let check = |action: Action, key| {
-            denial(request, access, action, key, &context)
-                .map_or(Ok(()), |why| Err(format!("{why} of {}", action.name())))
-        };
-        check(Action::ListBucket, None)?;
-        check(Action::ListBucketVersions, None)?;
-        if action != Action::ExportBucket {
-            return Ok(());
-        }
-        let [one, other] = UNLIKE_KEYS.map(|key| check(Action::GetObject, Some(key)));
-        one.or(other)
+        let context = EffectContext { request: &of_request, object };
+        actions.iter().try_for_each(|action| refuse_denied(request, *action, Some(key), &context))?;
     }
+    Ok(())
+}
 
-    /// Refuses the effects of a restore or a merge if a policy explicitly denies any of them.
-    ///
-    /// # Errors
-    ///
-    /// `AccessDenied`.
-    pub(crate) fn check_effects(&self, request: &Request, effects: &[Effect]) -> Result<()> {
-        let access = request.access();
-        let of_request = self.bucket_context(request, access);
-        for Effect { key, kind, .. } in effects {
-            let (actions, object): (&[Action], _) = match kind {
-                EffectKind::Put(object) if object.tags.is_empty() => (&[Action::PutObject], Some(object)),
-                EffectKind::Put(object) => (&[Action::PutObject, Action::PutObjectTagging], Some(object)),
-                EffectKind::Delete => (&[Action::DeleteObject], None),
-                EffectKind::DeleteVersion => (&[Action::DeleteObject, Action::DeleteObjectVersion], None),
-            };
-            let context = EffectContext { request: &of_request, object };
-            actions.iter().try_for_each(|action| refuse_denied(request, *action, Some(key), &context))?;
-        }
-        Ok(())
+/// Whether [`check_effects`] may refuse any effect in the bucket of `request`. In doubt it says yes.
+pub(crate) fn may_deny_effects(frontend: &Frontend, request: &Request) -> bool {
+    let policy = request.access().policies().policy;
+    CHANGING.into_iter().any(|action| {
+        may_exclude(frontend, request, action)
+            || request.caller.policies().needs(action, describes_object)
+            || policy.is_some_and(|policy| policy.needs(action, describes_object))
+    })
+}
+
+/// Refuses to remove a bucket with its objects if a policy denies deleting it, or may deny deleting an object.
+///
+/// # Errors
+///
+/// `AccessDenied`.
+pub(crate) fn check_removal(frontend: &Frontend, request: &Request) -> Result<()> {
+    refuse_denied(request, Action::DeleteBucket, None, &bucket_context(frontend, request, request.access()))?;
+    let of_versions = request.found().versioning.map(|_| Action::DeleteObjectVersion);
+    if [Action::DeleteObject].into_iter().chain(of_versions).any(|action| may_exclude(frontend, request, action)) {
+        let message = "This deletes all objects of the bucket, and a policy may keep you from deleting some.";
+        return Err(Error::with_message(ErrorCode::AccessDenied, message));
     }
+    Ok(())
+}
 
-    /// Whether [`Frontend::check_effects`] may refuse any effect in the bucket of `request`. In doubt it says yes.
-    pub(crate) fn may_deny_effects(&self, request: &Request) -> bool {
-        let policy = request.access().policies().policy;
-        CHANGING.into_iter().any(|action| {
-            self.may_exclude(request, action)
-                || request.caller.policies().needs(action, describes_object)
-                || policy.is_some_and(|policy| policy.needs(action, describes_object))
-        })
-    }
+fn may_exclude(frontend: &Frontend, request: &Request, action: Action) -> bool {
+    let (access, principal) = (request.access(), &request.caller.principal);
+    let (name, of_request) = (access.bucket.plain_name(), bucket_context(frontend, request, access));
+    let context = EffectContext { request: &of_request, object: None };
+    let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
+    may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
+}
 
-    /// Refuses to remove a bucket with its objects if a policy denies deleting it, or may deny deleting an object.
-    ///
-    /// # Errors
-    ///
-    /// `AccessDenied`.
-    pub(crate) fn check_removal(&self, request: &Request) -> Result<()> {
-        refuse_denied(request, Action::DeleteBucket, None, &self.bucket_context(request, request.access()))?;
-        let of_versions = request.found().versioning.map(|_| Action::DeleteObjectVersion);
-        if [Action::DeleteObject].into_iter().chain(of_versions).any(|action| self.may_exclude(request, action)) {
-            let message = "This deletes all objects of the bucket, and a policy may keep you from deleting some.";
-            return Err(Error::with_message(ErrorCode::AccessDenied, message));
-        }
-        Ok(())
-    }
-
-    fn may_exclude(&self, request: &Request, action: Action) -> bool {
-        let (access, principal) = (request.access(), &request.caller.principal);
-        let (name, of_request) = (access.bucket.plain_name(), self.bucket_context(request, access));
-        let context = EffectContext { request: &of_request, object: None };
-        let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
-        may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
-    }
-
-    /// Returns the conditions of a request that is about a whole bucket.
-    pub(super) fn bucket_context<'a>(&'a self, request: &'a Request, access: &'a BucketAccess) -> ConditionContext<'a> {
-        ConditionContext {
-            request,
-            region: &self.config.region,
-            now: self.env.clock.now(),
-            prefix: None,
-            owner: Some(&access.bucket.owner),
-            object_tags: None,
-            bucket_tags: access.settings.deciding_tags(),
-        }
+/// Returns the conditions of a request that is about a whole bucket.
+pub(super) fn bucket_context<'a>(
+    frontend: &'a Frontend,
+    request: &'a Request,
+    access: &'a BucketAccess,
+) -> ConditionContext<'a> {
+    ConditionContext {
+        request,
+        region: &frontend.config.region,
+        now: frontend.env.clock.now(),
+        prefix: None,
+        owner: Some(&access.bucket.owner),
+        object_tags: None,
+        bucket_tags: access.settings.deciding_tags(),
     }
 }
 

@@ -8,7 +8,7 @@
 mod acceleration;
 mod added_actions;
 mod condition_context;
-mod denial;
+pub(crate) mod denial;
 mod object_facts;
 mod operator;
 mod relative;
@@ -359,7 +359,7 @@ impl Frontend {
             self.decide(request, ResourceContext { access, object: Some(today) }, action, resource)?;
         }
         if let Some(access) = access {
-            self.decide_listing(request, access, action)?;
+            denial::decide_listing(self, request, access, action)?;
         }
         let context = ConditionContext {
             request,

@@ -59,7 +59,7 @@ impl Frontend {
             self.check(request, resource_context, Action::GetObjectVersion, &resource_name(&bucket.name, Some(key)))?;
         }
         let name = bucket.plain_name();
-        let context = self.bucket_context(request, access);
+        let context = super::denial::bucket_context(self, request, access);
         let principal = &request.caller.principal;
         let is_partial = [Action::GetObject, Action::GetObjectVersion].into_iter().any(|action| {
             let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };

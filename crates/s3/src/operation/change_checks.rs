@@ -6,6 +6,7 @@
 use store::bucket::Bucket;
 use store::past::{Growth, MissingKeys, Plan};
 
+use crate::access::denial::{check_effects, may_deny_effects};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
@@ -23,7 +24,7 @@ pub(super) enum Whole {
 
 /// Checks one page of keys. Returns `checked` for the next page, if the bucket has a quota.
 pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan: &Plan) -> Result<Option<String>> {
-    frontend.check_effects(request, plan.effects())?;
+    check_effects(frontend, request, plan.effects())?;
     let earlier = request.query.get("checked").map(parse_growth).transpose()?.unwrap_or_default();
     let excess = plan.excess(earlier);
     if excess.is_positive() {
@@ -43,7 +44,7 @@ pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
 
 /// Checks the restore of a whole bucket to `snapshot`, and decides how it is made.
 pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snapshot: &Bucket) -> Result<Whole> {
-    let (checks_keys, may_deny) = (!request.flag("allow-unreadable")?, frontend.may_deny_effects(request));
+    let (checks_keys, may_deny) = (!request.flag("allow-unreadable")?, may_deny_effects(frontend, request));
     if !checks_keys && !may_deny {
         return Ok(Whole::Atomic(None));
     }
@@ -51,7 +52,7 @@ pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
     let mut cursor = request.query.get("checked").map(str::to_owned);
     for _ in 0..PAGE_COUNT_MAX {
         let (effects, next) = past.whole_effects(&bucket, snapshot, cursor).await?;
-        if may_deny && frontend.check_effects(request, &effects).is_err() {
+        if may_deny && check_effects(frontend, request, &effects).is_err() {
             return Ok(Whole::ByKey);
         }
         if checks_keys {

@@ -5,7 +5,7 @@ use iam::ObjectOwnership;
 use s3_wire::is_valid_bucket_name;
 use store::bucket::{NewBucket, SNAPSHOT_SEPARATOR};
 
-use crate::access::BucketAccess;
+use crate::access::{BucketAccess, denial};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::operation::bucket::stored;
@@ -58,7 +58,7 @@ pub(super) async fn create(
 /// `POST ?stonecrop-remove`.
 pub(super) async fn remove_bucket(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&[])?;
-    frontend.check_removal(&request)?;
+    denial::check_removal(frontend, &request)?;
     frontend.store.buckets().remove(request.found()).await?;
     frontend.store.past().forget(request.found()).await;
     Ok(response::empty(StatusCode::NO_CONTENT))
