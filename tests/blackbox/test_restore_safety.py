@@ -74,12 +74,24 @@ def test_a_deny_of_unencrypted_objects_judges_each_merged_object(run, s3, bucket
     assert contents(s3, bucket) == {"encrypted": b"1"}
 
 
-def test_a_restore_removes_no_version_that_a_deny_protects(run, s3, bucket):
+def test_a_deny_of_other_acls_and_storage_classes_admits_a_merge(run, s3, bucket):
+    fork = f"{bucket}-fork"
+    run("fork", bucket, fork)
+    for name, value in [("acl", "private"), ("acl", "bucket-owner-full-control"), ("storage-class", "STANDARD")]:
+        forbid(s3, bucket, "s3:PutObject", "/*", Condition={"StringNotEquals": {f"s3:x-amz-{name}": value}})
+        write(s3, fork, {value: b"1"})
+        run("merge", fork, bucket)
+    assert contents(s3, bucket) == contents(s3, fork)
+
+
+@pytest.mark.parametrize("names_version", [False, True])
+def test_a_restore_removes_no_version_that_a_deny_protects(run, s3, bucket, names_version):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     write(s3, bucket, {"key": b"old"})
     run("snapshot", "create", bucket, "--name", "good")
     version = s3.put_object(Bucket=bucket, Key="key", Body=b"new")["VersionId"]
-    forbid(s3, bucket, "s3:DeleteObjectVersion", "/*")
+    condition = {"Condition": {"StringEquals": {"s3:VersionId": version}}} if names_version else {}
+    forbid(s3, bucket, "s3:DeleteObjectVersion", "/*", **condition)
     assert not run.json("restore", bucket, "--to", "good", "--yes")[0]["atomic"]
     assert contents(s3, bucket) == {"key": b"old"}
     assert s3.get_object(Bucket=bucket, Key="key", VersionId=version)["Body"].read() == b"new"

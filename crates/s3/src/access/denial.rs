@@ -7,7 +7,7 @@ use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
 use encryption::Method;
 use iam::condition::{ConditionKey, Context, Value, Values};
 use iam::{AccessRequest, Action, Decision, Denied, Resource, evaluate, may_exclude_objects};
-use store::past::{Effect, EffectKind, NewObject};
+use store::past::{Effect, EffectKind};
 
 use super::relative::UNLIKE_KEYS;
 use super::{BucketAccess, ConditionContext, header_of, resource_name};
@@ -19,10 +19,12 @@ use crate::request::Request;
 const CHANGING: [Action; 4] =
     [Action::PutObject, Action::PutObjectTagging, Action::DeleteObject, Action::DeleteObjectVersion];
 
-/// The conditions of a request, as if it were the PUT of `object`, or else a DELETE.
+/// The conditions of a request, as if it were the S3 operation that `effect` is equivalent to.
 struct EffectContext<'a> {
     request: &'a ConditionContext<'a>,
-    object: Option<&'a NewObject>,
+    effect: &'a EffectKind,
+    /// The canned ACL. A copied object belongs to the bucket's owner alone, which a PUT can say in several ways.
+    acl: Option<&'static str>,
 }
 
 /// Refuses an action that reveals keys if listing the bucket is explicitly denied. An export also reveals the
@@ -60,14 +62,17 @@ pub(crate) fn check_effects(frontend: &Frontend, request: &Request, effects: &[E
     let access = request.access();
     let of_request = bucket_context(frontend, request, access);
     for Effect { key, kind, .. } in effects {
-        let (actions, object): (&[Action], _) = match kind {
-            EffectKind::Put(object) if object.tags.is_empty() => (&[Action::PutObject], Some(object)),
-            EffectKind::Put(object) => (&[Action::PutObject, Action::PutObjectTagging], Some(object)),
-            EffectKind::Delete => (&[Action::DeleteObject], None),
-            EffectKind::DeleteVersion => (&[Action::DeleteObject, Action::DeleteObjectVersion], None),
+        let actions: &[Action] = match kind {
+            EffectKind::Put(object) if object.tags.is_empty() => &[Action::PutObject],
+            EffectKind::Put(_) => &[Action::PutObject, Action::PutObjectTagging],
+            EffectKind::Delete => &[Action::DeleteObject],
+            EffectKind::DeleteVersion(_) => &[Action::DeleteObject, Action::DeleteObjectVersion],
         };
-        let context = EffectContext { request: &of_request, object };
-        actions.iter().try_for_each(|action| refuse_denied(request, *action, Some(key), &context))?;
+        let check = |acl: Option<&'static str>| {
+            let context = EffectContext { request: &of_request, effect: kind, acl };
+            actions.iter().try_for_each(|action| refuse_denied(request, *action, Some(key), &context))
+        };
+        check(None).or_else(|_| check(Some("private"))).or_else(|_| check(Some("bucket-owner-full-control")))?;
     }
     Ok(())
 }
@@ -100,7 +105,7 @@ pub(crate) fn check_removal(frontend: &Frontend, request: &Request) -> Result<()
 fn may_exclude(frontend: &Frontend, request: &Request, action: Action) -> bool {
     let (access, principal) = (request.access(), &request.caller.principal);
     let (name, of_request) = (access.bucket.plain_name(), bucket_context(frontend, request, access));
-    let context = EffectContext { request: &of_request, object: None };
+    let context = EffectContext { request: &of_request, effect: &EffectKind::Delete, acl: None };
     let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
     may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
 }
@@ -151,7 +156,7 @@ fn describes_object(key: &ConditionKey) -> bool {
     match key {
         Key::UserAgent | Key::Referer | Key::ContentSha256 => false,
         Key::RequestObjectTag(_) | Key::RequestObjectTagKeys | Key::ObjectCreationOperation => true,
-        Key::ObjectLockRemainingRetentionDays | Key::CopySource => true,
+        Key::ObjectLockRemainingRetentionDays | Key::CopySource | Key::VersionId => true,
         key => header_of(key).is_some(),
     }
 }
@@ -162,14 +167,21 @@ impl Context for EffectContext<'_> {
         if !describes_object(key) {
             return self.request.values(key);
         }
-        let Some(object) = self.object else { return Values::Missing };
+        let object = match (self.effect, key) {
+            (EffectKind::Put(object), _) => object,
+            (EffectKind::DeleteVersion(version), Key::VersionId) => {
+                return Values::One(Value::Text(version.to_string().into()));
+            }
+            _ => return Values::Missing,
+        };
         Values::of_text(match (key, &object.encryption) {
             (Key::ObjectCreationOperation, _) => return Values::One(Value::Flag(true)),
             (Key::RequestObjectTagKeys, _) => {
                 return Values::Many(object.tags.keys().map(|name| Value::text(name)).collect());
             }
             (Key::RequestObjectTag(name), _) => object.tags.get(&**name).map(String::as_str),
-            (Key::StorageClass, _) => object.storage_class.as_deref(),
+            (Key::Acl, _) => self.acl,
+            (Key::StorageClass, _) => object.storage_class.as_deref().or(Some("STANDARD")),
             // Each key is copied on the condition that it has not changed since the plan.
             (Key::IfMatch, _) => object.replaces.as_deref(),
             (Key::IfNoneMatch, _) => object.replaces.is_none().then_some("*"),

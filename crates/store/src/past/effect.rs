@@ -34,7 +34,7 @@ pub enum EffectKind {
     /// DeleteObject without a version id.
     Delete,
     /// DeleteObject with a version id.
-    DeleteVersion,
+    DeleteVersion(VersionName),
 }
 
 /// An object that a restore or a merge would put.
@@ -88,13 +88,13 @@ impl Past<'_> {
             let page = query::changed_versions(view, sides, [after.as_ref(), None], VERSION_COUNT_MAX)?;
             let next = page.rest.and(page.changes.keys().next_back().map(format_cursor));
             let mut effects = Vec::new();
-            for ((key, _), found) in page.changes {
+            for ((key, name), found) in page.changes {
                 let [before, after] = found.map(|version| version.map(|version| version.record));
                 let kind = match after {
                     Some(VersionRecord::Object(object)) => {
                         put(view, sides[1], &key, object, before.and_then(VersionRecord::object).as_ref())?
                     }
-                    None if is_versioned => EffectKind::DeleteVersion,
+                    None if is_versioned => EffectKind::DeleteVersion(name),
                     Some(VersionRecord::Marker(_)) | None => EffectKind::Delete,
                 };
                 effects.push(Effect { key, kind, growth: Growth::default() });
