@@ -97,6 +97,14 @@ def test_a_restore_removes_no_version_that_a_deny_protects(run, s3, bucket, name
     assert s3.get_object(Bucket=bucket, Key="key", VersionId=version)["Body"].read() == b"new"
 
 
+def test_a_dry_run_needs_no_right_to_restore(server, run, s3, bucket):
+    s3.create_bucket(Bucket=f"{bucket}--at-empty")
+    write(s3, bucket, {"key": b"1"})
+    user = Identity(server, ACCESS_KEY, SECRET_KEY).user(f"{bucket}-user", allow("s3:ListBucketVersions"))
+    keys = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}
+    assert "1 deleted" in run("restore", bucket, "--to", "empty", "--dry-run", said="would be refused", **keys)
+
+
 def test_a_deny_on_a_bucket_covers_its_feed_and_digest(server, run, s3, bucket):
     user = Identity(server, ACCESS_KEY, SECRET_KEY).user(f"{bucket}-user", allow("*"))
     keys = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}

@@ -52,7 +52,13 @@ impl Past {
         let what = printable(&what);
         if options.mode == Mode::DryRun {
             let tally = self.tell_changes(&mut diff, |_| true).await?;
-            self.check_restore(&target, parameters).await?;
+            match self.check_restore(&target, parameters).await {
+                // A user who may only list versions can still see what a restore would change.
+                Err(Error::Refused { message, .. }) => {
+                    self.output.notice(&format!("the restore would be refused: {}", printable(&message)));
+                }
+                checked => checked?,
+            }
             let event = json!({ "status": "would", "action": "restore", "to": snapshot.name, "keys": tally });
             return self.output.tell(&event, || format!("would restore {what}: {}", tally.text()));
         }
