@@ -176,6 +176,8 @@ def test_undo_returns_to_the_state_before_the_first_attempt(server, run, s3, buc
     write(s3, bucket, new)
     ask(server, "POST", bucket, "restore", {"to": "old", "prefix": "d/", "max-keys": 1, "undo": "first"})
     write(s3, bucket, {"d/between": b"between"})
+    run("fork", bucket, f"{bucket}-fork")
+    run("merge", f"{bucket}-fork", bucket)
     assert run.json("restore", f"{bucket}/d/", "--to", "old", "--yes")[0]["undo"] == "first"
     assert contents(s3, bucket) == old
     assert contents(s3, f"{bucket}--at-{snapshot_names(server, bucket)[-1]}")["d/between"] == b"between"
@@ -206,7 +208,9 @@ def test_a_second_merge_copies_only_what_has_changed_since_the_first(server, run
     run("fork", bucket, f"{bucket}-copy")
     run("merge", fork, f"{bucket}-copy")
     assert contents(s3, f"{bucket}-copy") == {"config": b"old"}
-    s3.delete_bucket(Bucket=f"{fork}--at-{snapshot_names(server, fork)[-1]}")
+    taken = snapshot_names(server, fork)
+    run("rb", f"s3://{bucket}-copy", "--with-objects", "--yes")
+    assert snapshot_names(server, fork) == taken[:-1]
     for name in snapshot_names(server, bucket):
         s3.delete_bucket(Bucket=f"{bucket}--at-{name}")
     run("merge", fork, bucket)

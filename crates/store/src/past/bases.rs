@@ -10,6 +10,8 @@ use crate::bucket::BucketId;
 
 /// Stands for the fork's first snapshot. Ids ascend with time, and no snapshot has this one.
 pub(super) const FORKED: BucketId = BucketId(0);
+/// Stands for a base that is no longer known. No snapshot of a fork has this id.
+pub(super) const UNKNOWN: BucketId = BucketId(1);
 
 /// An interval map. Each entry is the base of the keys from its own up to that of the next entry. Keys below the first
 /// entry have the base [`FORKED`].
@@ -75,6 +77,12 @@ impl BaseHistory {
     /// Records a restore to the bucket's snapshot `snapshot`: the keys get the bases that they had in it.
     pub(super) fn rewind(&mut self, snapshot: BucketId, settled: &Settled<'_>, newest: Option<BucketId>) {
         self.set(self.current.with(self.in_snapshot(snapshot), settled), newest);
+    }
+
+    /// Records that a restore or a merge has bypassed the journal: the bases of all merged keys are unknown.
+    pub(super) fn invalidate(&mut self, newest: Option<BucketId>) {
+        let bases = self.current.0.iter().map(|(start, base)| (start.clone(), (*base).min(UNKNOWN)));
+        self.set(Bases(bases.collect()), newest);
     }
 
     /// Returns the history of a new fork of the bucket, or of its snapshot `snapshot`.

@@ -24,6 +24,8 @@ pub(super) struct Journal {
     runs: Vec<Run>,
     /// By fork.
     pub(super) forks: BTreeMap<BucketId, BaseHistory>,
+    /// The newest undo snapshot that the journal accounts for.
+    known_undo: Option<BucketId>,
 }
 
 /// A restore or a merge, with all attempts to complete it.
@@ -78,6 +80,27 @@ impl Journal {
         postcard::to_extend(self, vec![VERSION]).expect("a journal can always be encoded")
     }
 
+    /// Invalidates the merge bases if an undo snapshot shows a restore or a merge by a release without a journal.
+    pub(super) fn reconcile(&mut self, snapshots: &[Snapshot]) {
+        for snapshot in snapshots.iter().filter(|snapshot| snapshot.kind == SnapshotKind::Undo) {
+            let id = Some(snapshot.bucket.id);
+            if self.known_undo < id && !self.has_attempt(snapshot.name()) {
+                self.forks.values_mut().for_each(|history| history.invalidate(id));
+            }
+            self.known_undo = self.known_undo.max(id);
+        }
+    }
+
+    /// Returns the forks of which merges into this bucket may have taken snapshots.
+    pub(super) fn sources(&self) -> BTreeSet<BucketId> {
+        let pinning = self.runs.iter().filter(|run| run.pinned.is_some()).map(|run| run.source);
+        self.forks.keys().copied().chain(pinning).collect()
+    }
+
+    fn has_attempt(&self, undo: &str) -> bool {
+        self.runs.iter().flat_map(|run| &run.attempts).any(|name| name == undo)
+    }
+
     /// Returns the current merge bases of `fork`.
     pub(super) fn bases(&self, fork: BucketId) -> Bases {
         self.forks.get(&fork).map(|history| history.current.clone()).unwrap_or_default()
@@ -121,10 +144,19 @@ impl Journal {
         self.enter(attempt, snapshots).has_skipped = true;
     }
 
-    /// Records the last page of `attempt`. A complete attempt finishes all runs within its scope.
-    pub(super) fn finish(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
+    /// Records the last page of a merge. A complete merge finishes the merges of the same source within its scope.
+    pub(super) fn finish_merge(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
+        self.finish(attempt, snapshots, |run| run.source == attempt.source);
+    }
+
+    /// Records the last page of a restore. A complete restore sets all keys of its scope, and finishes all runs in it.
+    pub(super) fn finish_restore(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
+        self.finish(attempt, snapshots, |_| true);
+    }
+
+    fn finish(&mut self, attempt: &Attempt, snapshots: &[Snapshot], supersedes: impl Fn(&Run) -> bool) {
         if !self.enter(attempt, snapshots).has_skipped {
-            for run in self.runs.iter_mut().filter(|run| attempt.scope.covers(&run.scope)) {
+            for run in self.runs.iter_mut().filter(|run| attempt.scope.covers(&run.scope) && supersedes(run)) {
                 (run.is_finished, run.pinned) = (true, None);
             }
         }
@@ -134,7 +166,7 @@ impl Journal {
     pub(super) fn undo_target<'a>(&self, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
         let newest = snapshots.iter().rfind(|snapshot| snapshot.kind == SnapshotKind::Undo)?;
         // The journal omits earlier runs of one attempt, and the runs of older releases.
-        if !self.runs.iter().flat_map(|run| &run.attempts).any(|name| name == newest.name()) {
+        if !self.has_attempt(newest.name()) {
             return Some(newest);
         }
         let (run, first) = self.runs.iter().rev().find_map(|run| Some((run, run.first_snapshot(snapshots)?)))?;
@@ -185,7 +217,7 @@ mod tests {
     fn golden_journal() {
         let scope = KeyRange { start: "a/".to_owned(), end: Some("a0".to_owned()) };
         let attempt = Attempt { source: BucketId(2), scope, undo: "u".to_owned(), is_first_page: true };
-        let mut journal = Journal::default();
+        let mut journal = Journal { known_undo: Some(BucketId(5)), ..Journal::default() };
         journal.enter(&attempt, &[]).pinned = Some(BucketId(4));
         journal.skip(&attempt, &[]);
         let settled = Settled { range: &attempt.scope, except: BTreeSet::new() };

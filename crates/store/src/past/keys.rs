@@ -5,10 +5,10 @@ use futures_util::future::try_join_all;
 use meta::command::{Cause, CopyKey, FORK_BASE};
 use meta::{Command, Refusal, View, query};
 
-use super::bases::FORKED;
+use super::bases::{FORKED, UNKNOWN};
 use super::effect::{Effect, Growth, signed};
-use super::journal::Journal;
 use super::range::KeyRange;
+use super::run::State;
 use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Past, SnapshotKind};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
@@ -233,12 +233,16 @@ fn merge_page(
 ) -> meta::Result<Option<Page>> {
     let forked = query::snapshot_by_name(view, fork, FORK_BASE)?.map(|forked| forked.record);
     let forked = forked.filter(|forked| forked.kind == SnapshotKind::ForkBase).map(|forked| forked.id);
-    let bases = Journal::read(view, target)?.0.bases(fork);
+    let bases = State::read(view, target, 0)?.journal.bases(fork);
     let (mut candidates, mut next) = (Vec::new(), None::<String>);
     // A snapshot has nothing to add to the keys that were merged from it or from a later one.
     for base in bases.within(&KeyRange::page(selection, None)).into_iter().filter(|it| source == fork || *it < source) {
-        let known = if base == FORKED { forked } else { query::bucket_by_id(view, base)?.map(|_| base) };
-        // If the base was deleted, nothing tells which side has changed a key, and every difference is a conflict.
+        let known = match base {
+            FORKED => forked,
+            UNKNOWN => None,
+            _ => query::bucket_by_id(view, base)?.map(|_| base),
+        };
+        // Without the base, nothing tells which side has changed a key, and every difference is a conflict.
         let Some(side) = known.or(forked) else { return Ok(None) };
         let page = query::changed_keys(view, [side, source], selection)?;
         next = next.into_iter().chain(page.next).min();

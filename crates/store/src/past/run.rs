@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use meta::command::{DocumentState, DropReason, DropSnapshot, SetDocument, SetDocuments};
-use meta::{Command, Refusal, query};
+use meta::{Command, Refusal, View, query};
 
 use super::bases::Settled;
 use super::journal::{Attempt, Journal, undo_snapshot};
@@ -22,13 +22,28 @@ const TRY_COUNT_MAX: usize = 256;
 const JOURNAL_SIZE_BYTES_MAX: usize = 256 * 1024;
 
 /// A journal and the snapshots of its bucket, the oldest first, from one state of the metadata.
-struct State {
-    journal: Journal,
+pub(super) struct State {
+    pub(super) journal: Journal,
     version: Option<u64>,
     snapshots: Vec<Snapshot>,
 }
 
 impl State {
+    /// Reads the journal of `bucket`, and brings it up to date with the snapshots and forks that exist.
+    pub(super) fn read(view: &dyn View, bucket: BucketId, found_at: u64) -> meta::Result<Self> {
+        let (mut journal, version) = Journal::read(view, bucket)?;
+        for fork in journal.forks.keys().copied().collect::<Vec<_>>() {
+            if query::bucket_by_id(view, fork)?.is_none() {
+                journal.forks.remove(&fork);
+            }
+        }
+        let snapshots = query::snapshots_by_age(view, bucket)?.into_iter();
+        let snapshots: Vec<_> = snapshots.map(|found| Snapshot::of(found, found_at)).collect();
+        journal.reconcile(&snapshots);
+        journal.prune(&snapshots);
+        Ok(Self { journal, version, snapshots })
+    }
+
     /// Returns the snapshot that undoes the run of `attempt`.
     fn undo(&self, attempt: &Attempt) -> Option<&Snapshot> {
         self.journal.run(attempt)?.first_snapshot(&self.snapshots)
@@ -86,7 +101,7 @@ impl Past<'_> {
         let settled = Settled { range: &KeyRange::default(), except: BTreeSet::new() };
         let finish = |journal: &mut Journal, snapshots: &[Snapshot]| {
             journal.forks.values_mut().for_each(|history| history.rewind(from.id, &settled, newest(snapshots)));
-            journal.finish(attempt, snapshots);
+            journal.finish_restore(attempt, snapshots);
         };
         Ok(self.update(bucket.id, finish).await?.undo(attempt).map(|undo| undo.name().to_owned()))
     }
@@ -110,6 +125,8 @@ impl Past<'_> {
         if let Some(snapshot) = self.list(from).await?.into_iter().find(|snapshot| Some(snapshot.bucket.id) == pinned) {
             return Ok(snapshot.bucket);
         }
+        // Before the new snapshot, which may need their place. Bases of expired undo snapshots are among them.
+        self.drop_unused_bases(bucket.id, from.id, None).await?;
         let name = format!("{}{:012x}", base_prefix(bucket.id), self.metadata.new_write_id().0 & 0xffff_ffff_ffff);
         self.take(TakeSnapshot { kind: SnapshotKind::ForkBase, ..TakeSnapshot::manual(from.id, name.clone()) }).await?;
         let snapshot = self.find(from, &name).await?.bucket;
@@ -117,7 +134,6 @@ impl Past<'_> {
             journal.enter(attempt, snapshots).pinned = Some(snapshot.id);
         };
         self.update(bucket.id, pin).await?;
-        self.drop_unused_bases(bucket.id, from.id).await?;
         Ok(snapshot)
     }
 
@@ -151,7 +167,8 @@ impl Past<'_> {
         let plan = &*plan;
         let state = self.update(bucket, |journal, snapshots| record_page(journal, snapshots, plan, attempt)).await?;
         if let Some(fork) = plan.fork.filter(|_| plan.next.is_none()) {
-            self.drop_unused_bases(bucket, fork).await?;
+            // A newer snapshot may belong to a concurrent merge.
+            self.drop_unused_bases(bucket, fork, Some(plan.source)).await?;
         }
         Ok(state.undo(attempt).map(|undo| undo.name().to_owned()))
     }
@@ -174,13 +191,16 @@ impl Past<'_> {
         self.update(fork.id, inherit).await.map(drop)
     }
 
-    /// Removes the journal of a bucket that was just deleted, and its merge bases unless it has left other snapshots.
-    /// A failure is only logged: the journal is small, and the merge bases of a deleted fork expire.
+    /// Removes the journal of a bucket that was just deleted, and the snapshots that merges into it have taken. Removes
+    /// its own merge bases too, unless it has left other snapshots. A failure is only logged, as the bucket is gone.
     pub async fn forget(self, bucket: &Bucket) {
         let forgotten = async {
-            let State { version, snapshots, .. } = self.load(bucket.id).await?;
+            let State { journal, version, snapshots } = self.load(bucket.id).await?;
             if version.is_some() {
                 self.write_journal(bucket.id, DocumentState::Any, None).await?;
+            }
+            for fork in journal.sources() {
+                self.drop_unused_bases(bucket.id, fork, None).await?;
             }
             if snapshots.iter().all(|snapshot| snapshot.kind == SnapshotKind::ForkBase) {
                 for snapshot in &snapshots {
@@ -208,15 +228,16 @@ impl Past<'_> {
     }
 
     /// Deletes the snapshots that merges into `bucket` have taken of `fork`, and that its journal no longer uses.
-    async fn drop_unused_bases(self, bucket: BucketId, fork: BucketId) -> Result<()> {
+    /// With `last`, newer snapshots stay.
+    async fn drop_unused_bases(self, bucket: BucketId, fork: BucketId, last: Option<BucketId>) -> Result<()> {
         let unused = self.metadata.query(move |view| {
-            let (journal, _) = Journal::read(view, bucket)?;
+            let (journal, prefix) = (State::read(view, bucket, 0)?.journal, base_prefix(bucket));
             let mut unused = Vec::new();
             for snapshot in query::snapshots_by_age(view, fork)? {
                 let snapshot = Snapshot::of(snapshot, 0);
-                let is_own =
-                    snapshot.kind == SnapshotKind::ForkBase && snapshot.name().starts_with(&base_prefix(bucket));
-                unused.extend((is_own && !journal.uses(snapshot.bucket.id)).then_some(snapshot.bucket.id));
+                let id = snapshot.bucket.id;
+                let is_own = snapshot.kind == SnapshotKind::ForkBase && snapshot.name().starts_with(&prefix);
+                unused.extend((is_own && !journal.uses(id) && last.is_none_or(|last| id <= last)).then_some(id));
             }
             Ok(unused)
         });
@@ -233,21 +254,10 @@ impl Past<'_> {
         }
     }
 
-    /// Reads the journal of `bucket`, without the bases of deleted forks.
     async fn load(self, bucket: BucketId) -> Result<State> {
         let reading = self.metadata.read().await?;
         let found_at = reading.index;
-        let loaded = self.metadata.ask(reading, move |view| {
-            let (mut journal, version) = Journal::read(view, bucket)?;
-            for fork in journal.forks.keys().copied().collect::<Vec<_>>() {
-                if query::bucket_by_id(view, fork)?.is_none() {
-                    journal.forks.remove(&fork);
-                }
-            }
-            let snapshots = query::snapshots_by_age(view, bucket)?.into_iter();
-            Ok(State { journal, version, snapshots: snapshots.map(|found| Snapshot::of(found, found_at)).collect() })
-        });
-        loaded.await
+        self.metadata.ask(reading, move |view| State::read(view, bucket, found_at)).await
     }
 
     /// Changes the journal of `bucket` by compare-and-swap, and returns the result. `change` must be idempotent.
@@ -291,8 +301,10 @@ fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attem
     if plan.has(Fate::Skipped) {
         journal.skip(attempt, snapshots);
     }
-    if plan.next.is_none() {
-        journal.finish(attempt, snapshots);
+    match (&plan.next, plan.fork) {
+        (Some(_), _) => {}
+        (None, Some(_)) => journal.finish_merge(attempt, snapshots),
+        (None, None) => journal.finish_restore(attempt, snapshots),
     }
 }
 
