@@ -11,6 +11,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from member_tour import CUSTOMER
 from old_store import MIB
 from stonecrop import Server, binary, body, wait_until
+from test_encryption import FakeVault, FakeVaultHandler
 from test_sites import SEEDS, Side
 from test_time_travel import contents, write
 from two_sites import RandomChanges, add_site, observe, versions
@@ -64,6 +65,14 @@ def retire_key(server):
     server.stop()
     server.flags[1] = server.flags[1].with_name("without")
     server.start()
+
+
+class RecreatingHandler(FakeVaultHandler):
+    """Uses the key `server.key` under every name."""
+
+    def do_POST(self):
+        self.path = f"{self.path.rpartition('/')[0]}/{self.server.key}"
+        super().do_POST()
 
 
 def fill_locked(s3, bucket):
@@ -190,6 +199,34 @@ def test_a_replica_without_its_key_is_failing_until_its_versions_can_be_replaced
     here.wait(bucket)
     found = there.s3.get_object(Bucket=bucket, Key="~last")
     assert (found["Body"].read(), found["ServerSideEncryption"]) == (b"secret", "AES256")
+
+
+def test_a_key_service_that_loses_a_key_or_refuses_is_noticed(make_server, tmp_path):
+    with FakeVault() as vault:
+        vault.RequestHandlerClass, vault.key = RecreatingHandler, "testkey-1"
+        (tmp_path / "token").write_text("s.right")
+        flags = ["--kms-vault-address", f"http://127.0.0.1:{vault.server_port}", "--kms-vault-token-file", tmp_path / "token", "--sse-s3-key", "key"]
+        here, there = linked(make_server, flags=flags)
+        bucket = here.bucket()
+        write(here.s3, bucket, {"b": b"older"}, ServerSideEncryption="AES256")
+        here.run("replicate", bucket, "tokyo")
+        here.wait(bucket)
+        # The first version of the page has the new key, and the second has the lost one.
+        vault.key = "testkey-2"
+        write(here.s3, bucket, {"a": b"newer"}, ServerSideEncryption="AES256")
+        here.wait(bucket)
+        there.server.restart()
+        here.wait(bucket)
+        assert contents(there.s3, bucket) == {"a": b"newer", "b": b"older"}
+
+        # A refusal is no reason to restore without the default encryption.
+        plain, empty = here.bucket({"key": b"1"}), there.bucket()
+        rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+        there.s3.put_bucket_encryption(Bucket=empty, ServerSideEncryptionConfiguration={"Rules": [rule]})
+        with_vault(here).run("backup", "run", "vault", plain)
+        vault.shutdown()
+    here.run("backup", "restore", "vault", plain, "--into", empty, "--endpoint", there.server.endpoint, code=1)
+    assert versions(there.s3, empty) == []
 
 
 def test_a_failback_repairs_the_old_site_and_keeps_what_was_never_replicated(make_server):

@@ -132,6 +132,25 @@ def test_a_failback_brings_the_settings_that_were_changed_meanwhile(sites):
     assert (visit(here, f"{bucket}/a"), visit(here, f"{bucket}/b"), rule_status(here, bucket)) == (200, 403, "Enabled")
 
 
+def test_a_failback_revives_neither_access_nor_rules_that_were_removed_meanwhile(sites):
+    here, there = sites
+    bucket = here.bucket({"a": b"1"}, is_versioned=True)
+    publish(here, bucket)
+    protect(here, bucket)
+    here.s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
+    here.run("replicate", bucket, "tokyo")
+    here.wait(bucket)
+    promote(there, bucket)
+    there.run("public", f"s3://{bucket}", "none")
+    there.s3.delete_bucket_policy(Bucket=bucket)
+    there.s3.delete_bucket_lifecycle(Bucket=bucket)
+    there.run("replicate", bucket, "home", "--overwrite", "--yes")
+    there.wait(bucket)
+    assert (visit(here, f"{bucket}/a"), visit(here, bucket)) == (403, 403)
+    promote(here, bucket)
+    assert (visit(here, f"{bucket}/a"), visit(here, bucket), rule_status(here, bucket)) == (403, 403, "Disabled")
+
+
 def test_only_the_root_user_makes_offered_settings_take_effect(sites):
     here, there = sites
     user = there.root.user("site", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))
@@ -155,7 +174,8 @@ def test_an_emptied_bucket_is_restored_whatever_its_settings(sites):
     for name, flags in ((bucket, []), (other, ["--into", other])):
         protect(here, name)
         encrypt(here, name, SSEAlgorithm="aws:kms", KMSMasterKeyID="retired")
-        assert "proven" in here.run("backup", "restore", "vault", bucket, *flags)
+        assert "proven" in here.run("backup", "restore", "vault", bucket, *flags, said="are disabled")
+        assert here.s3.head_object(Bucket=name, Key="large")["ServerSideEncryption"] == "AES256"
         assert contents(here.s3, name) == objects and rule_status(here, name) == "Disabled"
         assert here.s3.get_object_lock_configuration(Bucket=name)["ObjectLockConfiguration"] == LOCK
         assert "retired" in json.dumps(here.s3.get_bucket_encryption(Bucket=name)["ServerSideEncryptionConfiguration"])

@@ -134,6 +134,10 @@ impl Saved<'_> {
         let (found, source) = (bucket.describe().await?, u128::from(self.repository.holder) | REPAIR_SOURCE);
         let binding = Binding { source, round: 1 };
         let mirror = Mirror { env: &self.repository.env, source: self, target: bucket, binding, base: None };
+        // An interrupted restore may have left settings set aside. This request reinstates them, and applies no others.
+        if found.binding.is_none() && bucket.compare_settings().await?.is_some_and(|it| !it.differences.is_empty()) {
+            bucket.order(&Receive::Promote).await?;
+        }
         let mut count = 0;
         // The bucket has this binding if an earlier repair was interrupted.
         if found.binding != Some(binding) {

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocol::{Settings, Versioning};
 
+/// The kind of the lifecycle rules.
+pub const LIFECYCLE: u8 = 21;
 /// Numbers the default retention among the kinds of configurations.
 pub const RETENTION: u8 = 254;
 /// Numbers the quota among the kinds of configurations.
@@ -29,7 +31,7 @@ pub const KINDS: [(u8, &str); 17] = [
     (26, "acceleration"),
     (28, "default storage class"),
     (29, "snapshot schedule"),
-    (21, "lifecycle rules"),
+    (LIFECYCLE, "lifecycle rules"),
 ];
 
 /// The value of one setting.
@@ -72,8 +74,8 @@ pub struct Inheritance {
     pub set_aside: Values,
     /// Whether the next offer also replaces own settings.
     pub is_takeover: bool,
-    /// Whether the promotion has begun. The record then stays valid without the binding.
-    pub is_promoting: bool,
+    /// Whether the record is also valid while the bucket is not bound: around a claim, and during a promotion.
+    pub outlasts_binding: bool,
 }
 
 /// How the settings of a replica differ from those of its source.

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use backup::{Key, Point, Repository, Restored, RunOptions, RunReport, SavedBucket, Storage, Target, Verification};
-use canonical::protocol::LifecycleRules;
+use canonical::protocol::{LifecycleRules, Settings};
+use canonical::settings::LIFECYCLE;
 use env::{UnixMillis, UserFiles};
 use peer::{Failures, Peer};
 use s3_wire::timestamp::iso_8601;
@@ -200,7 +201,14 @@ impl Backups<'_> {
         {
             let bucket = Peer { service: service.clone(), bucket: options.into.as_ref().unwrap_or(name).clone() };
             match repository.restore(saved, &bucket, target).await {
-                Ok(restored) => self.tell_restored(&bucket.bucket, saved, restored)?,
+                Ok(restored) => {
+                    let was_filled = matches!(restored, Restored::Proven | Restored::Incomplete(..));
+                    self.tell_restored(&bucket.bucket, saved, restored)?;
+                    let has_rules = |settings: Settings| settings.configurations.contains_key(&LIFECYCLE);
+                    if target == Target::Copy && was_filled && bucket.settings().await.is_ok_and(has_rules) {
+                        self.shell.output.notice(&format!("the lifecycle rules of {} are disabled", bucket.bucket));
+                    }
+                }
                 Err(error) => self.fail(&bucket.bucket, &error.to_string()),
             }
         }

@@ -116,8 +116,10 @@ impl Replication<'_> {
         let is_bound = peer.describe().await.map_err(refused(&bucket))?.binding.is_some();
         let planned = peer.compare_settings().await.map_err(refused(&bucket))?;
         let mut differences = Vec::new();
-        // An ordinary bucket still has an offer if an earlier promotion has not applied it.
-        if is_bound || planned.as_ref().is_some_and(|planned| planned.stamp.is_some()) {
+        // An ordinary bucket still has pending settings if an earlier promotion or restore has not applied them.
+        if is_bound
+            || planned.as_ref().is_some_and(|planned| planned.stamp.is_some() || !planned.differences.is_empty())
+        {
             for difference in planned.iter().flat_map(|it| &it.differences).filter(|_| consent != Consent::Given) {
                 self.0.output.notice(&difference_line(difference, "will be applied"));
             }

@@ -35,6 +35,8 @@ pub(crate) struct Found {
     binding: Option<Binding>,
     /// Whether it may be written to only because the operator has said so.
     is_occupied: bool,
+    /// Whether it may have versions for which no base vouches.
+    is_unverified: bool,
     /// Whether it is as it was at the base; `None` if it does not know the base.
     pub(crate) is_unchanged: Option<bool>,
 }
@@ -56,7 +58,13 @@ impl Target {
     pub(crate) async fn inspect(&self, bucket: &Bucket, link: &Link) -> Result<Found> {
         let binding = match self.binding(bucket).await {
             Err(Error::Peer(error)) if error.has_code("NoSuchBucket") => {
-                return Ok(Found { exists: false, binding: None, is_occupied: false, is_unchanged: None });
+                return Ok(Found {
+                    exists: false,
+                    binding: None,
+                    is_occupied: false,
+                    is_unverified: false,
+                    is_unchanged: None,
+                });
             }
             binding => binding?,
         };
@@ -80,7 +88,8 @@ impl Target {
             (None, Some(base), Some(found)) if base.round <= found.round => Some(base.round == found.round),
             _ => None,
         };
-        Ok(Found { exists: true, binding, is_occupied: obstacle.is_some(), is_unchanged })
+        let is_unverified = (obstacle.is_some() || binding.is_some()) && is_unchanged.is_none();
+        Ok(Found { exists: true, binding, is_occupied: obstacle.is_some(), is_unverified, is_unchanged })
     }
 
     async fn binding(&self, bucket: &Bucket) -> Result<Option<Binding>> {
@@ -177,8 +186,12 @@ impl Round<'_> {
         let here = Hold::new(self.link.value.holder, env.random_u128());
         store.records().hold(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
         self.claim(&found).await?;
-        // Settings come first, because they say how to encrypt. Their failure holds no version back.
-        let offered = self.offer_settings(Some(self.link.value.binding)).await;
+        // Settings come first, because they end the access that a bucket had before its takeover. Once the link has a
+        // base, their failure holds no version back.
+        let offered = match self.offer_settings(Some(self.link.value.binding)).await {
+            Err(error) if self.link.value.base.is_none() => return Err(error),
+            offered => offered,
+        };
         let failures = self.send(here, &found).await?;
         offered.map(|()| failures)
     }
@@ -284,16 +297,17 @@ impl Round<'_> {
         let mirror = Mirror { env, source, target, binding, base };
         self.release_there().await?;
         let mut failures = mirror.send().await?;
-        // A takeover relies on bytes that this link has never sent, so the target reads them once.
+        // The round that creates a base relies on bytes that it has not sent, so the target reads them once.
+        let is_unread = found.is_unverified && 0 < failures.count;
         let verdict = match target.verdict().await? {
-            _ if found.is_occupied => mirror.repair(Depth::Bytes).await?.verdict,
+            _ if found.is_unverified && !is_unread => mirror.repair(Depth::Bytes).await?.verdict,
             verdict if verdict.is_repairable() => mirror.repair(Depth::Index).await?.verdict,
             verdict => verdict,
         };
         let there = Hold::new(binding.holder(), env.random_u128());
         target.hold(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
         let tally = mirror.differences(there).await?;
-        if tally.left == 0 {
+        if tally.left == 0 && !is_unread {
             self.note_divergence(source, (here, there), tally.kept).await?;
             return Ok((Some(there), verdict.into_failures()));
         }

@@ -11,6 +11,7 @@ use canonical::message;
 use canonical::protocol::{Binding, Claim, LifecycleRules, Settings};
 use canonical::settings::{Comparison, Difference, Inheritance, KINDS, Offer, QUOTA, RETENTION, Value, Values};
 use iam::PublicAccessBlock;
+use iam::acl::Acl;
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
 
 use super::{backup, translation};
@@ -61,7 +62,7 @@ impl<'a> Heir<'a> {
         let binding = pairing.description.binding.filter(|_| !pairing.is_paired);
         let stored = buckets.configuration(&bucket, KIND).await?;
         // An older release leaves the record behind when it promotes the bucket or binds it to another source.
-        let is_valid = |state: &Inheritance| binding.map_or(state.is_promoting, |it| it.source == state.source);
+        let is_valid = |state: &Inheritance| binding.map_or(state.outlasts_binding, |it| it.source == state.source);
         let empty = Inheritance { source: binding.map_or(0, |it| it.source), ..Inheritance::default() };
         let state = stored.and_then(|stored| message::decode(&stored).ok()).filter(is_valid).unwrap_or(empty);
         let current = records.offer(&bucket).await?.settings.values();
@@ -74,8 +75,16 @@ impl<'a> Heir<'a> {
         let store = &self.frontend.store;
         store.records().follow_versioning(&self.bucket, offer.versioning).await?;
         self.bucket.lock = store.buckets().find(&self.bucket.name).await?.lock;
-        (self.state.offer, self.state.is_promoting) = (Some(offer), false);
+        (self.state.offer, self.state.outlasts_binding) = (Some(offer), false);
+        // The source has been the primary since these rules were set aside, so they may delete what it keeps.
+        if let Some(Value::Document(text)) = self.state.set_aside.get_mut(&Lifecycle::KIND) {
+            *text = translation::disabled(text, &self.bucket.name)?;
+        }
         if trust == Trust::Operator {
+            // Access that the source does not grant must end, even if the source has no policy or ACL at all.
+            for kind in [BucketPolicy::KIND, Acl::KIND].into_iter().filter(|_| self.state.is_takeover) {
+                self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
+            }
             self.take_over().await;
             self.restrict().await?;
         }
@@ -87,7 +96,8 @@ impl<'a> Heir<'a> {
         self.claim_without(claim, None, &[Lifecycle::KIND], LifecycleRules::Kept).await
     }
 
-    /// Binds a bucket for a restore. Its lifecycle rules, its quota and an unusable default encryption are set aside.
+    /// Binds a bucket for a restore. Sets aside its lifecycle rules, its quota, and a default encryption whose key
+    /// does not exist.
     pub(crate) async fn claim_for_restore(
         self,
         claim: Claim,
@@ -99,10 +109,12 @@ impl<'a> Heir<'a> {
             *text = translation::disabled(text, &self.bucket.name)?;
         }
         let mut obstacles = vec![Lifecycle::KIND, QUOTA];
-        if let Some(Value::Document(text)) = self.current.get(&BucketEncryption::KIND)
-            && translation::check_key(self.frontend, &self.bucket, text).await.is_err()
-        {
-            obstacles.push(BucketEncryption::KIND);
+        if let Some(Value::Document(text)) = self.current.get(&BucketEncryption::KIND) {
+            let protection = BucketEncryption::parse(text.as_bytes(), &self.bucket.name)?.protection();
+            match self.frontend.store.records().check_protection(&self.bucket, protection.as_ref()).await {
+                Err(store::Error::Key(encryption::Error::NoSuchKey { .. })) => obstacles.push(BucketEncryption::KIND),
+                checked => checked?,
+            }
         }
         self.claim_without(claim, offer, &obstacles, rules).await
     }
@@ -121,7 +133,7 @@ impl<'a> Heir<'a> {
     pub(crate) async fn promote(mut self, trust: Trust) -> Result<Comparison> {
         let mut comparison = self.compare().await;
         if self.state.offer.is_some() || !self.state.set_aside.is_empty() {
-            self.state.is_promoting = true;
+            self.state.outlasts_binding = true;
             self.save().await?;
         }
         let applies_offer = trust == Trust::Operator && self.state.offer.is_some();
@@ -131,18 +143,23 @@ impl<'a> Heir<'a> {
         }
         self.frontend.store.records().promote(&self.bucket).await?;
         self.binding = None;
-        let mut changes = Changes::new();
-        for (kind, _) in KINDS {
-            match self.state.set_aside.get(&kind) {
-                _ if applies_offer => changes.push((kind, self.outcome(kind).await.value)),
-                Some(value) if !self.is_own(kind) => changes.push((kind, Some(value.clone()))),
-                _ => {}
+        let mut changes = self.reinstated();
+        if applies_offer {
+            changes.clear();
+            for (kind, _) in KINDS {
+                changes.push((kind, self.outcome(kind).await.value));
             }
         }
         self.apply(changes).await?;
         if applies_offer || self.state.offer.is_none() {
             self.forget().await?;
             return Ok(comparison);
+        }
+        // What is reinstated is the bucket's own again, unless the offer is still to replace it.
+        let offered = self.state.offer.as_ref().map(|offer| offer.settings.values()).unwrap_or_default();
+        for kind in std::mem::take(&mut self.state.set_aside).into_keys().filter(|kind| !offered.contains_key(kind)) {
+            let stamp = self.current.get(&kind).map(|value| value.stamp(kind));
+            self.state.adopted.retain(|adopted| Some(*adopted) != stamp);
         }
         for difference in comparison.differences.iter_mut().filter(|difference| difference.is_pending) {
             let note = "the root user applies it by repeating the promotion".to_owned();
@@ -161,7 +178,9 @@ impl<'a> Heir<'a> {
         };
         let Some(offer) = &self.state.offer else {
             let unknown = differing("all settings", "the source has sent none, so this bucket has only its own");
-            return Comparison { stamp: None, differences: Vec::from_iter(self.binding.map(|_| unknown)) };
+            let aside = KINDS.into_iter().filter(|(kind, _)| self.state.set_aside.contains_key(kind));
+            let pending = aside.map(|(_, name)| Difference { is_pending: true, ..differing(name, "the bucket's own") });
+            return Comparison { stamp: None, differences: pending.chain(self.binding.map(|_| unknown)).collect() };
         };
         let mut differences = Vec::new();
         for (kind, name) in KINDS {
@@ -177,6 +196,14 @@ impl<'a> Heir<'a> {
         Comparison { stamp: Some(offer.stamp()), differences }
     }
 
+    /// The values that were set aside, except lifecycle rules that an offer supersedes.
+    fn reinstated(&self) -> Changes {
+        let has_rules = |offer: &Offer| offer.settings.configurations.contains_key(&Lifecycle::KIND);
+        let is_superseded = |kind| kind == Lifecycle::KIND && self.state.offer.as_ref().is_some_and(has_rules);
+        let aside = self.state.set_aside.iter().filter(|(kind, _)| !self.is_own(**kind) && !is_superseded(**kind));
+        aside.map(|(kind, value)| (*kind, Some(value.clone()))).collect()
+    }
+
     async fn claim_without(
         mut self,
         claim: Claim,
@@ -187,13 +214,18 @@ impl<'a> Heir<'a> {
         self.frontend.store.records().require_level()?;
         let (previous, mut changes, mut undo) = (self.state.clone(), Changes::new(), Changes::new());
         let source = claim.binding.source;
-        self.state = Inheritance { source, offer, is_takeover: true, is_promoting: false, ..previous.clone() };
+        // What is set aside must outlast a crash before the bucket is bound, and one after it is released.
+        self.state = Inheritance { source, offer, is_takeover: true, outlasts_binding: true, ..previous.clone() };
         for &kind in obstacles {
             let Some(value) = self.current.get(&kind).cloned() else { continue };
-            let restricted = translation::restricted(kind, value.clone(), &self.bucket.name)?;
-            let harmless = restricted.filter(|_| kind == Lifecycle::KIND);
+            let harmless = match kind {
+                Lifecycle::KIND => translation::restricted(kind, value.clone(), &self.bucket.name)?,
+                BucketEncryption::KIND => Some(Value::Document(translation::SSE_S3.to_owned())),
+                _ => None,
+            };
             if self.is_own(kind) {
-                let disabled = harmless.clone().filter(|_| rules == LifecycleRules::Disabled);
+                let disabled =
+                    harmless.clone().filter(|_| kind == Lifecycle::KIND && rules == LifecycleRules::Disabled);
                 self.state.set_aside.insert(kind, disabled.unwrap_or_else(|| value.clone()));
             }
             changes.push((kind, harmless));

@@ -60,23 +60,25 @@ pub(super) async fn check(
 }
 
 /// Refuses a default encryption whose key this cluster cannot use.
-pub(super) async fn check_key(frontend: &Frontend, bucket: &Bucket, text: &str) -> Result<()> {
+async fn check_key(frontend: &Frontend, bucket: &Bucket, text: &str) -> Result<()> {
     let protection = BucketEncryption::parse(text.as_bytes(), &bucket.name)?.protection();
     Ok(frontend.store.records().check_protection(bucket, protection.as_ref()).await?)
 }
 
 /// Whether a setting waits for the promotion: it could grant access, delete snapshots, or obstruct the source.
 pub(super) fn is_deferred(kind: u8, current: &Values) -> bool {
-    let deferred = [Acl::KIND, ObjectOwnership::KIND, Abac::KIND, Payer::KIND, LoggingStatus::KIND, QUOTA];
+    let deferred = [ObjectOwnership::KIND, Abac::KIND, Payer::KIND, LoggingStatus::KIND, QUOTA];
     let tags_decide = kind == Tags::KIND && current.contains_key(&Abac::KIND);
     deferred.contains(&kind) || kind == Schedule::KIND.0.get() || tags_decide
 }
 
-/// What a replica has of a value before its promotion: the Deny statements of a policy, and disabled lifecycle rules.
+/// What a replica has of a value before its promotion: no ACL, the Deny statements of a policy, and disabled
+/// lifecycle rules.
 pub(super) fn restricted(kind: u8, value: Value, bucket: &str) -> Result<Option<Value>> {
     Ok(match (kind, value) {
         (BucketPolicy::KIND, Value::Document(text)) => denials(&text)?.map(Value::Document),
         (Lifecycle::KIND, Value::Document(text)) => Some(Value::Document(disabled(&text, bucket)?)),
+        (Acl::KIND, _) => None,
         (_, value) => Some(value),
     })
 }

@@ -38,8 +38,9 @@ struct Selected {
     shard_size: usize,
 }
 
-/// What the key service has answered during one page, by the names of its keys.
-type KnownKeys = BTreeMap<Vec<String>, Option<Cause>>;
+/// The keys that the key service has refused during one page. A success is never reused: a key that was created again
+/// under its old name unwraps only the newer data keys.
+type RefusedKeys = BTreeMap<Vec<String>, Cause>;
 
 impl Records<'_> {
     /// Inspects the next versions of a bucket. Versions under customers' keys are skipped.
@@ -64,17 +65,14 @@ impl Records<'_> {
         let (stripes, partial) = select(&versions, position, stripes_max);
         versions.retain(|(name, _)| partial.as_ref().is_none_or(|(last, _)| name <= last));
         let mut causes = self.inspect_stripes(&stripes, depth).await?;
-        let mut known = KnownKeys::new();
+        let mut refused = RefusedKeys::new();
         for (name, pieces) in &versions {
             for piece in pieces.values() {
                 let Some(encryption) = &piece.encryption else { continue };
-                if let Some(cause) = self.inspect_key(bucket, encryption, &mut known).await? {
+                if let Some(cause) = self.inspect_key(bucket, encryption, &mut refused).await? {
                     causes.insert(name.clone(), cause);
                     break;
                 }
-            }
-            if depth == Depth::Bytes {
-                known.retain(|_, cause| cause.is_some());
             }
         }
         let has_more = has_more || partial.is_some();
@@ -144,16 +142,16 @@ impl Records<'_> {
         Some(if is_lost && needed <= after_repair.count() { Cause::ShardsLost } else { Cause::Unavailable })
     }
 
-    /// Why the data key of a piece cannot be unwrapped. The key service is asked once for each of its keys.
+    /// Why the data key of a piece cannot be unwrapped.
     async fn inspect_key(
         self,
         bucket: &Bucket,
         record: &EncryptionRecord,
-        known: &mut KnownKeys,
+        refused: &mut RefusedKeys,
     ) -> Result<Option<Cause>> {
         let names = Envelope::decode(&record.envelope)?.service_keys();
-        if let Some(cause) = names.as_ref().and_then(|names| known.get(names)) {
-            return Ok(*cause);
+        if let Some(cause) = names.as_ref().and_then(|names| refused.get(names)) {
+            return Ok(Some(*cause));
         }
         let encryption = ObjectEncryption::of(record, bucket.origin)?;
         let cause = match self.store.keys().decrypt_keys(Some(&encryption), None).await {
@@ -163,7 +161,7 @@ impl Records<'_> {
             Err(Error::Key(encryption::Error::NoSuchKey { .. })) => Some(Cause::KeyMissing),
             Err(_) => Some(Cause::Unavailable),
         };
-        known.extend(names.map(|names| (names, cause)));
+        refused.extend(names.zip(cause));
         Ok(cause)
     }
 }

@@ -121,7 +121,7 @@ fn messages_between_clusters_are_as_they_were() {
         adopted: [[9; 16]].into(),
         set_aside: settings().values(),
         is_takeover: true,
-        is_promoting: false,
+        outlasts_binding: false,
     };
     samples.add_postcard(7, "Inheritance", &inheritance);
     samples.add(7, "stamp-of-Value", Value::Document("policy".to_owned()).stamp(1));
