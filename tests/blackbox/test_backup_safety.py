@@ -37,8 +37,9 @@ def test_the_bucket_of_the_repository_is_saved_without_the_repository(make_serve
     assert contents(s3, "ops-back") == objects
 
 
-def test_a_full_run_reuses_no_file_of_an_interrupted_run(new, bucket, tmp_path):
-    run = user_with_vault(new, tmp_path)
+def test_a_full_run_reuses_no_file_of_an_interrupted_run(new, tmp_path):
+    run, bucket = user_with_vault(new, tmp_path), "docs"
+    run("mb", "s3://docs")
     write(new.client(), bucket, {"large": body(MIB)})
     save(run, bucket)
     (run.folder / "vault/points/0000000001").unlink()

@@ -314,7 +314,7 @@ class History:
         return outcome
 
 
-@pytest.mark.parametrize("seed", [0, 1, *[pytest.param(seed, marks=pytest.mark.nightly) for seed in range(2, 20)]])
+@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.nightly) for seed in range(1, 20)]])
 def test_random_merges_and_restores_follow_the_model(server, s3, bucket, seed):
     if seed % 2:
         s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
