@@ -69,13 +69,15 @@ impl Evidence {
         let answers = |(id, member): &(&DiskId, &Member)| {
             member.answers() && !self.is_down(member.node) && !self.without_disks.contains(id)
         };
+        let is_placed = self.topology.members().keys().any(|id| self.topology.has_slot(*id));
         let mut devices: BTreeMap<(NodeId, Result<u64, DiskId>), u64> = BTreeMap::new();
         let live = self.topology.members().iter().filter(answers).map(|(&id, member)| {
             let file_system = self.noted.file_systems.get(&id).copied().ok_or(id);
             let next = devices.len() as u64;
             let device = *devices.entry((member.node, file_system)).or_insert(next);
-            let is_emptied = member.state().is_draining() && !self.topology.has_slot(id);
-            let (node, takes_shards) = (member.node, member.state().takes_shards() && !is_emptied);
+            // Writers skip a disk without a slot. Before the first placement, every disk is about to get slots.
+            let is_skipped = is_placed && !self.topology.has_slot(id);
+            let (node, takes_shards) = (member.node, member.state().takes_shards() && !is_skipped);
             (id, LiveDisk { node, rack: self.rack(node), device, takes_shards })
         });
         live.collect()

@@ -75,6 +75,15 @@ impl Scene {
 }
 
 #[test]
+fn a_disk_without_a_slot_does_not_count_for_writes() {
+    let mut evidence = Scene { absent: vec![0, 1], ..Scene::new((4, 2), 7, 7) }.evidence();
+    assert!(evidence.tolerance().writes.is_some());
+    let members = evidence.topology.members().clone();
+    evidence.topology = Publisher::new(Arc::new(placed_table_on((4, 2), 6, 7)), members).current();
+    assert_eq!(Verdict::of(&evidence).grade, Grade::Unwritable);
+}
+
+#[test]
 fn a_verdict_says_what_is_missing_and_what_may_fail_next() {
     let large = || Scene::new((8, 4), 16, 4);
     let small = || Scene::new((2, 2), 4, 4);
