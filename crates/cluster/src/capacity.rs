@@ -107,7 +107,7 @@ impl Cluster {
     /// How much the cluster holds, and how much more it takes.
     pub async fn capacity(&self) -> Capacity {
         let shards = self.shard_capacity().await;
-        let stored = self.stored_bytes.count(&self.env, self.consensus.engine().view()).await;
+        let stored = self.stored_bytes.count(&self.env, || self.consensus.engine().view()).await;
         let used = if stored.is_complete { stored.bytes } else { stored.bytes.max(shards.used) };
         Capacity { used, ..shards }
     }

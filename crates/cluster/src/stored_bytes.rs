@@ -10,7 +10,7 @@ use std::time::Duration;
 use env::Env;
 use meta::record::SnapshotKind;
 use meta::{BucketId, View, query};
-use parking_lot::Mutex;
+use tokio::sync::Mutex;
 
 /// Buckets that are listed at a time.
 const PAGE_SIZE: usize = 1000;
@@ -30,41 +30,57 @@ pub(crate) struct StoredBytes {
     pub(crate) is_complete: bool,
 }
 
-/// Counts, and remembers a slow count together with the end of its use on the monotonic clock.
+/// Runs one count at a time. The callers that wait meanwhile share the next one.
 #[derive(Default)]
-pub(crate) struct StoredBytesCounter(Mutex<(StoredBytes, Duration)>);
+pub(crate) struct StoredBytesCounter(Arc<Mutex<LastCount>>);
+
+/// The times are on the monotonic clock.
+#[derive(Default)]
+struct LastCount {
+    stored: StoredBytes,
+    /// Callers that arrived before this time get `stored`.
+    valid_until: Duration,
+}
 
 impl StoredBytesCounter {
     /// Returns the bytes in `view`, or in a recent state. Metadata that cannot be read gives an incomplete count.
-    pub(crate) async fn count(&self, env: &Env, view: Arc<dyn View>) -> StoredBytes {
-        let (begun, (last, until)) = (env.clock.monotonic(), *self.0.lock());
-        if begun < until {
-            return last;
+    pub(crate) async fn count(&self, env: &Env, view: impl FnOnce() -> Arc<dyn View>) -> StoredBytes {
+        let arrived = env.clock.monotonic();
+        let mut last = self.0.clone().lock_owned().await;
+        if arrived < last.valid_until {
+            return last.stored;
         }
-        let counted = env.blocking(move || count(view.as_ref())).await.unwrap_or_default();
-        let took = env.clock.monotonic().saturating_sub(begun);
-        if SLOW < took {
-            *self.0.lock() = (counted, begun + took * REUSE_FACTOR);
-        }
-        counted
+        let (clock, begun, view) = (env.clock.clone(), env.clock.monotonic(), view());
+        // The closure owns the lock, because it continues when the caller is cancelled.
+        env.blocking(move || {
+            let stored = count(view.as_ref()).unwrap_or_default();
+            let took = clock.monotonic().saturating_sub(begun);
+            *last = LastCount { stored, valid_until: if SLOW < took { begun + took * REUSE_FACTOR } else { begun } };
+            stored
+        })
+        .await
     }
 }
 
-/// Counts the oldest bucket of each origin in full. Its forks and all snapshots add the bodies that only they have.
+/// Counts the oldest bucket of each origin in full. A fork adds the bodies that neither that bucket nor the previous
+/// fork has. A snapshot adds the bodies that the next state lacks too.
 fn count(view: &dyn View) -> meta::Result<StoredBytes> {
     let mut tally = Tally { view, budget: COMPARED_MAX, stored: StoredBytes { bytes: 0, is_complete: true } };
-    let mut oldest_of = BTreeMap::new();
+    let (mut oldest_of, mut previous_of) = (BTreeMap::new(), BTreeMap::new());
     for (bucket, origin) in buckets_with_origins(view)? {
         let oldest = Some(*oldest_of.entry(origin).or_insert(bucket)).filter(|oldest| *oldest != bucket);
+        let previous = previous_of.insert(origin, bucket).filter(|previous| Some(*previous) != oldest);
+        let relatives: Vec<BucketId> = oldest.into_iter().chain(previous).collect();
         let usage = query::bucket_usage(view, bucket)?;
         tally.stored.bytes += usage.other_bytes;
-        match oldest {
-            None => tally.stored.bytes += usage.bytes,
-            Some(oldest) => tally.add_exclusive(bucket, &[oldest])?,
+        if relatives.is_empty() {
+            tally.stored.bytes += usage.bytes;
+        } else {
+            tally.add_exclusive(bucket, &relatives)?;
         }
         let (mut next, mut restored) = (bucket, None);
         for snapshot in query::snapshots_by_age(view, bucket)?.into_iter().rev() {
-            let counted: Vec<BucketId> = [Some(next), restored, oldest].into_iter().flatten().collect();
+            let counted: Vec<BucketId> = [next].into_iter().chain(restored).chain(relatives.iter().copied()).collect();
             tally.add_exclusive(snapshot.bucket.id, &counted)?;
             // The state after a restore has the bodies of an older snapshot again.
             restored = if snapshot.record.kind == SnapshotKind::Undo { Some(next) } else { restored };

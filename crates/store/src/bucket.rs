@@ -383,8 +383,8 @@ impl Buckets<'_> {
     ///
     /// `NoSuchBucket`.
     pub async fn capacity(self, bucket: &Bucket) -> Result<Capacity> {
-        let cluster = self.cluster.capacity().await;
-        let Some(quota) = bucket.quota.and_then(|quota| quota.bytes) else { return Ok(cluster) };
+        let Some(quota) = bucket.quota.and_then(|quota| quota.bytes) else { return Ok(self.cluster.capacity().await) };
+        let cluster = self.cluster.shard_capacity().await;
         let used = self.usage(bucket).await?.bytes;
         Ok(Capacity { used, available: quota.saturating_sub(used).min(cluster.available) })
     }
