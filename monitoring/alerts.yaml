@@ -30,6 +30,13 @@ groups:
         annotations:
           summary: Something has been missing or failing for half an hour
           description: "`stonecrop admin info` names it."
+      - alert: StonecropWarnings
+        expr: max by (job) (stonecrop_warnings) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Replication or a notification target fails, or a backup is overdue
+          description: "`stonecrop admin info` names it."
       - alert: StonecropNodeDown
         expr: max by (job) (stonecrop_nodes_out_of_service) > 0
         for: 5m

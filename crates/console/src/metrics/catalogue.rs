@@ -50,6 +50,7 @@ const ALL: &[(Kind, &str, &str)] = &[
     ),
     (Gauge, "stonecrop_write_disks_may_fail", "Disks that may still be lost while large objects can be written"),
     (Gauge, "stonecrop_write_nodes_may_fail", "Nodes that may still be lost while large objects can be written"),
+    (Gauge, "stonecrop_warnings", "Warnings of the status: failing replication or notifications, and overdue backups"),
     (Gauge, "stonecrop_ready", "1 when clients can be sent here"),
     (Gauge, "stonecrop_writable", "1 when objects over 16 KiB are taken"),
     (Gauge, "stonecrop_capacity_used_bytes", "Bytes of objects that the cluster holds, without parity"),

@@ -10,6 +10,7 @@ pub(super) fn set_all(seen: &Observation) {
     metrics::gauge!("stonecrop_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
     set("stonecrop_ready", u64::from(verdict.is_ready()));
     set("stonecrop_verdict", verdict.grade as u64);
+    set("stonecrop_warnings", verdict.warnings.len() as u64);
     set("stonecrop_writable", u64::from(verdict.tolerance.writes.is_some()));
     let Losses { disks, nodes, racks } = verdict.tolerance.reads.unwrap_or_default();
     set("stonecrop_disks_may_fail", disks as u64);
