@@ -110,6 +110,8 @@ def test_objects_are_not_lost_while_an_absent_disk_may_have_their_shards(make_se
     assert len(unreadable(s3)) == 4
     said = text(server, "info")
     assert said.startswith("UNAVAILABLE") and "lost" not in said.lower().replace(str(server.root).lower(), ""), said
+    listed = admin(server.admin_port, "heal", "lost")
+    assert listed.returncode == 1 and b"The list is incomplete" in listed.stderr, listed
     server.stop()
     assert "LOST" not in server.fsck().stdout
     away.rename(server.disks[0])
@@ -117,6 +119,32 @@ def test_objects_are_not_lost_while_an_absent_disk_may_have_their_shards(make_se
     assert not unreadable(s3)
 
 
+def test_the_list_of_lost_objects_is_incomplete_until_repair_has_run(make_server):
+    server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
+    fill(server, count=2)
+    text(server, "heal", "stop")
+    server.stop()
+    server.blank_disk(1)
+    server.blank_disk(2)
+    start_unready(server)
+    listed = admin(server.admin_port, "heal", "lost")
+    assert listed.returncode == 1 and b"The list is incomplete" in listed.stderr, listed
+    assert admin(server.admin_port, "heal", "start", "--wait").returncode == 1
+    listed = admin(server.admin_port, "heal", "lost")
+    assert listed.stdout == b"photos/0\nphotos/1\n" and b"incomplete" not in listed.stderr, listed
+
+
+@pytest.mark.nightly
+def test_a_drain_does_not_wait_for_ever_behind_lost_objects(make_server):
+    server = make_server(disks=3, flags=["--erasure", "1+0"]).start()
+    fill(server)
+    lose_objects(server, [2])
+    (disk,) = (disk["id"] for disk in info(server)["disks"] if disk["path"] == str(server.disks[2]) and disk["slots"])
+    waited = admin(server.admin_port, "disk", "drain", disk, "--wait")
+    assert waited.returncode == 1 and b"the drain cannot complete" in waited.stderr, waited
+
+
+@pytest.mark.nightly
 def test_the_console_names_lost_objects_and_shows_no_progress(make_server, open_tab):
     server = make_server(disks=6).start()
     fill(server, count=3)
@@ -141,6 +169,7 @@ def wait_for_warning(server, *words):
     assert [server.health(kind) for kind in ("live", "ready", "cluster")] == [200] * 3
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("flags", [[], ["--two-way"]])
 def test_failing_replication_is_a_warning(make_server, tmp_path, flags):
     server, site = make_server().start(), make_server().start()
@@ -188,6 +217,7 @@ def test_an_overdue_backup_is_a_warning(make_server, tmp_path):
     server = make_server(flags=["--backup-max-age", "1s"]).start()
     fill(server, count=1)
     wait_for_warning(server, "no bucket has one")
+    wait_until(lambda: server.metrics()["stonecrop_warnings"] == 1)
     run = commands(tmp_path / "user", server.endpoint)
     run.environment["STONECROP_BACKUP_KEY_FILE"] = "vault.key"
     run("backup", "init", "vault")
@@ -201,6 +231,7 @@ def used(server):
     return info(server)["capacity"]["used"]
 
 
+@pytest.mark.nightly
 def test_the_used_size_does_not_depend_on_where_shards_are(make_server):
     server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
     s3 = fill(server)
@@ -226,6 +257,16 @@ def test_the_used_size_counts_what_snapshots_and_forks_share_once(make_server, t
     assert used(server) == 6 * SIZE, "the undo snapshot keeps the overwrite"
 
 
+def test_the_used_size_counts_once_what_only_forks_share(make_server, tmp_path):
+    server = make_server().start()
+    s3, run = fill(server, count=1), commands(tmp_path / "user", server.endpoint)
+    for name in ("first", "second", "third"):
+        run("fork", "photos", name)
+    s3.delete_object(Bucket="photos", Key="0")
+    assert used(server) == SIZE
+
+
+@pytest.mark.nightly
 def test_the_console_asks_before_a_store_without_parity_takes_a_disk(make_server, open_tab):
     server = make_server().start()
     tab = open_tab(server).log_in()

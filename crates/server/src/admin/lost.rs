@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::process::ExitCode;
 
+use admin_api::cluster::Overview;
 use admin_api::work::{HealStatus, LostVersion, LostVersions, Unreadable};
 
 use super::request::Request;
@@ -12,8 +13,13 @@ use crate::cli::AdminArguments;
 use crate::exit;
 use crate::terminal::{self, plain};
 
+const INCOMPLETE: &str = "The list is incomplete: repair has not examined all objects that cannot be read.\n\
+                          Bring back or replace the missing disks, and run `stonecrop admin heal start --wait`.";
+
 /// Prints one line for each version. The advice goes to standard error.
 pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
+    // The status is read first, so that the list has everything that repair had found by then.
+    let seen: Overview = read(&terminal::plain_answer(&session.request(Request::get("cluster")).await?))?;
     let (mut request, mut count) = (Some(Request::of(&arguments.command)), 0);
     while let Some(asked) = request.take() {
         let LostVersions { versions, next } = read(&session.request(asked).await?)?;
@@ -28,7 +34,13 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
         // Otherwise only snapshots or unfinished uploads have the data, and the summary names them.
         eprint!("{}", if 0 < count { advice(unreadable) } else { summary(unreadable)? });
     }
-    Ok(exit::answer(count == 0 && status.unreadable.is_none()))
+    // Repair finds a lost stripe only when it rebuilds the stripe, which needs a disk for the slot.
+    let unexamined =
+        seen.verdict.as_ref().filter(|verdict| verdict.reads.is_none() && !seen.is_repair_blocked_by_loss());
+    if let Some(verdict) = unexamined {
+        eprintln!("{}\n{INCOMPLETE}", verdict.sentence);
+    }
+    Ok(exit::answer(count == 0 && status.unreadable.is_none() && unexamined.is_none()))
 }
 
 fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {

@@ -13,11 +13,14 @@ use serde_json::Value;
 
 use super::request::Request;
 use super::{credentials, v1};
-use crate::cli::{AdminArguments, AdminCommand};
+use crate::cli::{AdminArguments, AdminCommand, DiskAction};
 use crate::terminal::plain;
 
 /// How long a command waits for its answer. Nodes wait less long for each other, and name those that are silent.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
+
+/// The same for the removal of a disk, which scans all manifests twice.
+const REMOVAL_TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
 
 /// Somebody wants the admin address, and has given that of S3.
 #[derive(Debug, thiserror::Error)]
@@ -75,17 +78,22 @@ impl Session {
                 answered => answered,
             }
         };
-        self.read(answered).await
+        let is_removal = matches!(command, AdminCommand::Disk(DiskAction::Remove { .. }));
+        self.read(if is_removal { REMOVAL_TIME_LIMIT } else { TIME_LIMIT }, answered).await
     }
 
     /// Asks the server itself, in the form of this release.
     pub(super) async fn request(&self, request: Request) -> anyhow::Result<Value> {
-        self.read(self.send(request)).await
+        self.read(TIME_LIMIT, self.send(request)).await
     }
 
     /// The answer, if it comes in time. It has also what this release does not know.
-    async fn read(&self, answered: impl Future<Output = client::Result<Bytes>>) -> anyhow::Result<Value> {
-        match self.in_time(answered).await? {
+    async fn read(
+        &self,
+        limit: Duration,
+        answered: impl Future<Output = client::Result<Bytes>>,
+    ) -> anyhow::Result<Value> {
+        match self.within(limit, answered).await? {
             Ok(answer) => serde_json::from_slice(&answer).context("the answer is not understood"),
             Err(Error::Refused { body, .. }) if is_s3(&body) => Err(S3Address { url: self.url.clone() }.into()),
             Err(Error::Refused { status, body, .. }) => bail!("{} ({status})", plain(&reason(status, &body))),
@@ -95,10 +103,14 @@ impl Session {
 
     /// What `answered` comes to, unless the node is silent.
     pub(super) async fn in_time<T>(&self, answered: impl Future<Output = T>) -> anyhow::Result<T> {
+        self.within(TIME_LIMIT, answered).await
+    }
+
+    async fn within<T>(&self, limit: Duration, answered: impl Future<Output = T>) -> anyhow::Result<T> {
         tokio::select! {
             answered = answered => Ok(answered),
-            () = self.env.clock.sleep(TIME_LIMIT) => {
-                let (node, seconds) = (&self.url, TIME_LIMIT.as_secs());
+            () = self.env.clock.sleep(limit) => {
+                let (node, seconds) = (&self.url, limit.as_secs());
                 bail!("the node at {node} has not answered within {seconds} seconds: ask another one with --endpoint")
             }
         }

@@ -23,6 +23,9 @@ const LOOKS_PER_LINE: u64 = 30;
 /// How often nothing must be under way, one look after the other: what follows from an order begins a moment after it.
 const CALM_LOOKS: u64 = 3;
 
+/// How often a drain must be seen blocked. A drain that continues also rests between two batches of slots.
+const BLOCKED_DRAIN_LOOKS: u64 = 10;
+
 /// What an order comes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
@@ -71,8 +74,12 @@ impl Goal {
                 return Ok(());
             }
             blocked = if !is_reached && self.is_blocked(&seen) { blocked + 1 } else { 0 };
-            if blocked == CALM_LOOKS {
-                anyhow::bail!("the repair cannot complete, because objects are lost: see `stonecrop admin heal lost`");
+            let (work, blocked_max) = match self {
+                Self::Settled | Self::Healed => ("repair", CALM_LOOKS),
+                Self::EmptyDisk(_) | Self::EmptyNode(_) | Self::Gone(_) => ("drain", BLOCKED_DRAIN_LOOKS),
+            };
+            if blocked == blocked_max {
+                anyhow::bail!("the {work} cannot complete, because objects are lost: see `stonecrop admin heal lost`");
             }
             if let Some(left) = if *self == Self::Healed { seen.heal.left } else { seen.rebalance.left } {
                 status.set_left(left.bytes);
@@ -94,7 +101,13 @@ impl Goal {
     /// Whether nothing is left to do, and lost objects keep the goal from being reached.
     fn is_blocked(&self, seen: &Overview) -> bool {
         let is_moved = seen.rebalance.left.is_some_and(|left| left.shards == 0);
-        matches!(self, Self::Settled | Self::Healed) && is_moved && seen.is_repair_blocked_by_loss()
+        let holders = || seen.disks.iter().filter(|disk| 0 < disk.slots);
+        let depends_on_repair = match self {
+            Self::EmptyDisk(id) => holders().any(|disk| disk.id == *id),
+            Self::EmptyNode(node) | Self::Gone(node) => holders().any(|disk| disk.node == *node),
+            Self::Settled | Self::Healed => true,
+        };
+        depends_on_repair && is_moved && seen.is_repair_blocked_by_loss()
     }
 
     fn is_seen(&self, seen: &Overview) -> bool {
