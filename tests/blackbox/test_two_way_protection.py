@@ -2,6 +2,7 @@
 
 import datetime
 import json
+import os
 import random
 import time
 
@@ -300,3 +301,31 @@ def test_no_default_retention_is_dated_by_a_wrong_clock(make_server, tmp_path):
     here.server.restart()
     here.wait(bucket)
     assert retention(there, bucket, "key") == ("COMPLIANCE", 30)
+
+
+@pytest.mark.nightly
+@pytest.mark.older_binary
+@pytest.mark.skipif("STONECROP_OLDER_BINARY" not in os.environ, reason="needs an older release")
+def test_an_older_leader_does_not_trust_the_base_during_a_return_pass(make_server):
+    here, there = Side(make_server(binary=os.environ["STONECROP_OLDER_BINARY"]).start()), Side(make_server().start())
+    if call(here.server, "GET", f"{here.bucket()}?stonecrop-replication")[1].count(b"paired") == 0:
+        pytest.skip("that release has no pairs")
+    older, here.server.binary = here.server.binary, None
+    here.server.restart()
+    add_site(here.run, "tokyo", there.server.endpoint)
+    bucket = there.bucket(name=here.bucket({"small/common": b"1"}))
+    for side, prefix in (here, "ours"), (there, "theirs"):
+        fill(side, bucket, prefix, 1010, 10)
+        set_quota(side, bucket, "--objects", "1012")
+    here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
+    wait_until(lambda: "both directions wait" in json.dumps(here.status(bucket)), 120)
+    returning = set(here.snapshots(bucket))
+    here.server.binary = older
+    here.server.restart()
+    for side in here, there:
+        set_quota(side, bucket, "--none")
+    # A leader that repeated the unfinished pass would keep its snapshot until the other side has had its turn.
+    wait_until(lambda: not returning & set(here.snapshots(bucket)))
+    assert len(versions(here.s3, bucket)) < 2021
+    here.run("replicate", "status", bucket, "--wait", "3m")
+    assert len(versions(here.s3, bucket)) == len(versions(there.s3, bucket)) == 2021
