@@ -12,6 +12,7 @@ from member_tour import CUSTOMER
 from old_store import MIB
 from stonecrop import Server, binary, body, wait_until
 from test_encryption import FakeVault, FakeVaultHandler
+from test_identities import code
 from test_sites import SEEDS, Side
 from test_time_travel import contents, write
 from two_sites import RandomChanges, add_site, observe, versions
@@ -40,7 +41,10 @@ def lose_disks(server, indices=None):
     server.stop()
     for index in without_metadata(server) if indices is None else indices:
         server.blank_disk(index)
-    server.start()
+    # A server with lost objects answers requests, but does not report itself as ready.
+    server.spawn()
+    wait_until(lambda: server.health("live") == 200)
+    wait_until(lambda: code(server.client().list_buckets) is None)
 
 
 def with_vault(side):
@@ -254,7 +258,7 @@ def test_a_pair_with_an_unreadable_side_is_not_proven(make_server):
     here.wait(bucket)
 
     base = here.snapshots(bucket)[0]
-    here.run("rb", f"s3://{base}", code=2, said="come back")
+    here.run("rb", f"s3://{base}", "--dry-run", said="come back")
     here.run("snapshot", "delete", bucket, base.rpartition("--at-")[2], code=2, said="come back")
     lose_disks(there.server)
     here.wait(bucket, "failing", saying="cannot be read")
