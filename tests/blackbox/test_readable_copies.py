@@ -205,6 +205,7 @@ def test_a_replica_without_its_key_is_failing_until_its_versions_can_be_replaced
     assert (found["Body"].read(), found["ServerSideEncryption"]) == (b"secret", "AES256")
 
 
+@pytest.mark.nightly
 def test_a_key_service_that_loses_a_key_or_refuses_is_noticed(make_server, tmp_path):
     with FakeVault() as vault:
         vault.RequestHandlerClass, vault.key = RecreatingHandler, "testkey-1"
