@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 use placement::NodeId;
 
 use crate::cluster::Cluster;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
+use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Server};
 
 /// How long a node may take to answer.
 const DEADLINE: Duration = Duration::from_secs(5);
@@ -17,12 +17,42 @@ const DEADLINE: Duration = Duration::from_secs(5);
 /// Answers a question; `None` when it makes no sense.
 pub type QueryHandler = Arc<dyn Fn(Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
 
-/// Who answers questions of other nodes; nobody at first. The head of [`Method::Work`] is the question, that of its
-/// answer the answer: bytes both.
-#[derive(Default)]
-pub(crate) struct NodeQueries(RwLock<Option<QueryHandler>>);
+/// The subject of a query. Each has its own call between nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Topic {
+    /// Background work.
+    Work,
+    /// A rotation of the root secret.
+    RootSecret,
+}
 
-impl Handler for NodeQueries {
+/// Sends and answers the queries of one topic.
+pub struct Queries<'a> {
+    cluster: &'a Cluster,
+    method: Method,
+    responder: &'a Responder,
+}
+
+/// The responder of each topic.
+#[derive(Default)]
+pub(crate) struct NodeQueries {
+    work: Arc<Responder>,
+    root_secret: Arc<Responder>,
+}
+
+/// Answers the queries of other nodes, once it has a handler. The heads of the call and of its response are bytes.
+#[derive(Default)]
+struct Responder(RwLock<Option<QueryHandler>>);
+
+impl NodeQueries {
+    /// Registers the calls of all topics.
+    pub(crate) fn serve(&self, server: &Server) {
+        server.answer(&[Method::Work], self.work.clone());
+        server.answer(&[Method::RootSecret], self.root_secret.clone());
+    }
+}
+
+impl Handler for Responder {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
         Box::pin(async move {
             let handler = self.0.read().clone()?;
@@ -32,34 +62,28 @@ impl Handler for NodeQueries {
 }
 
 impl Cluster {
+    /// Returns the queries of `topic`.
+    pub fn queries(&self, topic: Topic) -> Queries<'_> {
+        let (method, responder) = match topic {
+            Topic::Work => (Method::Work, &self.node_queries.work),
+            Topic::RootSecret => (Method::RootSecret, &self.node_queries.root_secret),
+        };
+        Queries { cluster: self, method, responder }
+    }
+}
+
+impl Queries<'_> {
     /// Has `handler` answer the questions of other nodes.
-    pub fn respond(&self, handler: QueryHandler) {
-        *self.node_queries.0.write() = Some(handler);
+    pub fn respond(self, handler: QueryHandler) {
+        *self.responder.0.write() = Some(handler);
     }
 
     /// Asks all other nodes; returns what each says, or why it says nothing.
-    pub async fn ask_others(&self, question: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
-        self.broadcast(Method::Work, question).await
-    }
-
-    /// Has `handler` answer the messages of [`Cluster::rotate_on_others`].
-    pub fn respond_to_rotations(&self, handler: QueryHandler) {
-        *self.rotation_queries.0.write() = Some(handler);
-    }
-
-    /// Sends a step of a rotation of the root secret to all other nodes. Returns each response, or why there is none.
-    pub async fn rotate_on_others(&self, step: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
-        self.broadcast(Method::RootSecret, step).await
-    }
-
-    async fn broadcast(
-        &self,
-        method: Method,
-        question: &[u8],
-    ) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
-        let others = self.links.peers.nodes().into_iter().filter(|node| *node != self.node());
+    pub async fn ask_others(self, question: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
+        let Self { cluster, method, .. } = self;
+        let others = cluster.links.peers.nodes().into_iter().filter(|node| *node != cluster.node());
         let asked = others.map(|node| async move {
-            let answer = self.links.peers.call(node, Call::new(method, &question, DEADLINE)).await;
+            let answer = cluster.links.peers.call(node, Call::new(method, &question, DEADLINE)).await;
             (node, answer.and_then(|answer| answer.parse(node)).map_err(|error| error.to_string()))
         });
         join_all(asked).await.into_iter().collect()

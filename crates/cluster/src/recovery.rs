@@ -19,9 +19,9 @@ use placement::NodeId;
 use crate::config::{ClusterConfig, Purpose};
 use crate::error::{Error, Result};
 use crate::links::Links;
+use crate::local::Local;
 use crate::opening::{close_disks, open_metadata};
 use crate::raft::offline::{append_membership, effective_membership, keep_vote, kept_vote, refuse_unreached};
-use crate::start::Local;
 
 /// How far the term jumps.
 const TERMS: u64 = 1 << 32;

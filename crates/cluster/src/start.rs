@@ -13,7 +13,7 @@ use placement::{DiskId, NodeId, Table};
 use tokio::sync::watch;
 
 use crate::additions::Additions;
-use crate::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, identify, initial_profile};
+use crate::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, initial_profile};
 use crate::capacity::CapacityHandler;
 use crate::certificate_renewal::Renewal;
 use crate::cluster::Cluster;
@@ -25,13 +25,13 @@ use crate::divergence::{Comparison, MarksHandler};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::follow::Follower;
-use crate::gathering::find_entry;
 use crate::join::JoinHandler;
 use crate::links::Links;
 use crate::liveness::Liveness;
+use crate::local::Local;
 use crate::member::Member;
 use crate::nodes::{NODES, NodeRecord, Nodes};
-use crate::opening::{OpenDisks, close_disks, open_disks, open_metadata, survey_all};
+use crate::opening::{OpenDisks, close_disks, open_disks, open_metadata};
 use crate::paused_work::PausedWork;
 use crate::probes::DiskProbes;
 use crate::raft::RaftConsensus;
@@ -49,39 +49,6 @@ use crate::upgrade::Upgrader;
 
 /// Pause between attempts to reach a majority at the start.
 const WAIT_PAUSE: Duration = Duration::from_millis(500);
-
-/// What lies in this machine's storage directories, open.
-pub(crate) struct Local {
-    pub(crate) sites: Vec<Site>,
-    pub(crate) identity: Identity,
-    disk_config: DiskConfig,
-    pub(crate) open: OpenDisks,
-}
-
-impl Local {
-    /// Finds out who this node is, joining a cluster or beginning one as `config` says, and opens its disks.
-    pub(crate) async fn open(env: &Env, config: &mut ClusterConfig, links: &Links) -> Result<Self> {
-        if config.disks.is_empty() {
-            return Err(Error::NoDisks);
-        }
-        let mut sites = survey_all(env, config).await?;
-        find_entry(env, config, links, &sites).await?;
-        let identity = identify(env, config, links, &mut sites).await?;
-        let lineage_id = identity.file.as_ref().map_or(identity.cluster_id, |file| file.lineage_id);
-        config.meta.lineage_id = Some(lineage_id);
-        let disk_config = DiskConfig {
-            extent_size_max: config.extent_size_max,
-            open_files_max: config.disk_files_max,
-            write_queue_bytes: config.disk_queue_bytes,
-            read_queue_bytes: config.disk_queue_bytes,
-            index_bytes_max: config.disk_index_bytes,
-            maintenance: config.maintenance,
-            ..DiskConfig::new(identity.cluster_id)
-        };
-        let open = open_disks(env, &mut sites, &disk_config).await?;
-        Ok(Self { sites, identity, disk_config, open })
-    }
-}
 
 /// See [`Cluster::open`].
 pub(crate) async fn start(env: &Env, mut config: ClusterConfig) -> Result<Cluster> {
@@ -232,8 +199,7 @@ impl Parts {
         let cluster = Cluster {
             additions: Arc::new(additions),
             disk_hook: Arc::default(),
-            node_queries: Arc::default(),
-            rotation_queries: Arc::default(),
+            node_queries: Default::default(),
             speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
             sightings: Sightings::default(),
@@ -353,8 +319,7 @@ impl Parts {
             server.answer(&[Method::OldestReader], cluster.read_watermarks.clone());
             server.answer(&[Method::ReadClock], Arc::new(ClockHandler::new(self.env.clock.clone())));
             let capacities = CapacityHandler { env: self.env.clone(), publisher: cluster.publisher.clone() };
-            server.answer(&[Method::Work], cluster.node_queries.clone());
-            server.answer(&[Method::RootSecret], cluster.rotation_queries.clone());
+            cluster.node_queries.serve(&server);
             server.answer(&[Method::Measure], cluster.speed_meter.clone());
             server.answer(&[Method::AddDisk], cluster.additions.clone());
             server.answer(&[Method::DiskRooms], Arc::new(capacities));

@@ -17,7 +17,7 @@ use crate::past::ask;
 use crate::pattern::Filter;
 use crate::place::Remote;
 use crate::text::{count, printable};
-use crate::{Error, Result, Shell};
+use crate::{Error, Output, Result, Shell};
 
 /// The number of concurrent listing requests.
 const LISTINGS_AT_ONCE: usize = 8;
@@ -87,7 +87,7 @@ impl Shell {
             }
         }
         for (_, bucket) in family.places.iter().filter(|(kind, _)| matches!(kind, Kind::Bucket | Kind::Fork)) {
-            self.tell_replicas(bucket).await?;
+            tell_replicas(&self.output, bucket).await?;
         }
         for bucket in &family.copied {
             let event = json!({ "kind": "external-copy", "bucket": bucket, "searched": false });
@@ -99,28 +99,6 @@ impl Shell {
         }
         let summary = json!({ "status": "summary", "places": places });
         self.output.tell(&summary, || format!("found in {} of this service", count(places, "place")))
-    }
-
-    async fn tell_replicas(&self, bucket: &Remote) -> Result<()> {
-        let status: ReplicationStatus = match ask(bucket, Method::GET, "replication", &[]).await {
-            Ok(status) => status,
-            Err(error) => {
-                self.fail(&error);
-                return Ok(());
-            }
-        };
-        let name = &bucket.bucket;
-        for target in &status.targets {
-            let (site, there) = (&target.site, &target.bucket);
-            let event = json!({ "kind": "replica", "of": name, "site": site, "bucket": there, "searched": false });
-            self.output.tell(&event, || format!("{name} is replicated to {site}/{there}: repeat the search there"))?;
-        }
-        if status.replica || status.paired && status.targets.is_empty() {
-            let event = json!({ "kind": "source", "of": name, "searched": false });
-            self.output
-                .tell(&event, || format!("{name} receives versions from another site: repeat the search there"))?;
-        }
-        Ok(())
     }
 
     /// Warns if data of keys whose versions were deleted from `bucket` remains elsewhere. Services without snapshots
@@ -189,6 +167,28 @@ impl Family {
     fn search<'a>(&'a self, selection: Selection<'a>) -> impl Stream<Item = Result<Option<Found>>> + 'a {
         stream::iter(&self.places).map(move |(kind, place)| search(*kind, place, selection)).buffered(LISTINGS_AT_ONCE)
     }
+}
+
+/// Names the other sites that have the versions of `bucket`.
+async fn tell_replicas(output: &Output, bucket: &Remote) -> Result<()> {
+    let status: ReplicationStatus = match ask(bucket, Method::GET, "replication", &[]).await {
+        Ok(status) => status,
+        Err(error) => {
+            output.fail(&error);
+            return Ok(());
+        }
+    };
+    let name = &bucket.bucket;
+    for target in &status.targets {
+        let (site, there) = (&target.site, &target.bucket);
+        let event = json!({ "kind": "replica", "of": name, "site": site, "bucket": there, "searched": false });
+        output.tell(&event, || format!("{name} is replicated to {site}/{there}: repeat the search there"))?;
+    }
+    if status.replica || status.paired && status.targets.is_empty() {
+        let event = json!({ "kind": "source", "of": name, "searched": false });
+        output.tell(&event, || format!("{name} receives versions from another site: repeat the search there"))?;
+    }
+    Ok(())
 }
 
 async fn search(kind: Kind, place: &Remote, selection: Selection<'_>) -> Result<Option<Found>> {

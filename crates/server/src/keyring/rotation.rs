@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use admin_api::root::{NodeRotation, Rotation};
 use anyhow::{Context, bail};
+use cluster::Topic;
 use console::RootRotator;
 use futures_util::FutureExt;
 use iam::SecretKey;
@@ -26,7 +27,7 @@ struct Participant {
 pub(crate) fn rotator(keyring: Keyring, directory: Arc<Directory>, origin: Origin) -> RootRotator {
     let participant = Arc::new(Participant { keyring, directory, origin, turn: Mutex::default() });
     let weak = Arc::downgrade(&participant);
-    participant.keyring.cluster.respond_to_rotations(Arc::new(move |step: Vec<u8>| {
+    participant.keyring.cluster.queries(Topic::RootSecret).respond(Arc::new(move |step: Vec<u8>| {
         let participant = weak.upgrade();
         async move {
             let secret = if step.is_empty() { None } else { Some(SecretKey::parse(str::from_utf8(&step).ok()?).ok()?) };
@@ -57,8 +58,12 @@ impl Participant {
     /// This node goes first, so that the stored credentials follow the commit without a delay.
     async fn take_step_everywhere(&self, secret: Option<&SecretKey>) -> Vec<NodeRotation> {
         let mut nodes = vec![self.take_step(secret).await];
-        for (node, response) in
-            self.keyring.cluster.rotate_on_others(secret.map_or("", SecretKey::expose).as_bytes()).await
+        for (node, response) in self
+            .keyring
+            .cluster
+            .queries(Topic::RootSecret)
+            .ask_others(secret.map_or("", SecretKey::expose).as_bytes())
+            .await
         {
             let response = response.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string()));
             let failed = |error| NodeRotation { node: node.0, error: Some(error), ..NodeRotation::default() };

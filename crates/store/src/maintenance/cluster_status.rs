@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cluster::{Safety, UnreadableObjects, Work};
+use cluster::{Safety, Topic, UnreadableObjects, Work};
 use futures_util::FutureExt;
 use meta::View;
 use meta::query::{self, Manifests, RepairEntry};
@@ -157,7 +157,7 @@ impl Maintenance {
             }
             .boxed()
         };
-        self.shared.store.cluster().respond(Arc::new(respond));
+        self.shared.store.cluster().queries(Topic::Work).respond(Arc::new(respond));
     }
 
     /// Does what is asked of this node; returns its report, if that was asked for.
@@ -173,7 +173,7 @@ impl Maintenance {
     /// Asks all nodes, this one too.
     async fn ask_all(&self, question: Question) -> Vec<NodeWork> {
         let asked = postcard::to_stdvec(&question).expect("questions are plain values, which always encode");
-        let mut answers = self.shared.store.cluster().ask_others(&asked).await;
+        let mut answers = self.shared.store.cluster().queries(Topic::Work).ask_others(&asked).await;
         let own = postcard::to_stdvec(&self.obey(question).await).expect("reports are plain values");
         answers.insert(self.shared.store.cluster().node(), Ok(own));
         let parsed = answers.into_iter().map(|(node, answer)| {
