@@ -184,19 +184,17 @@ def test_conflicts_whose_writes_fail_are_counted_once(here, there):
     assert {version["Size"] for version in versions(there.s3, bucket)} == {2}
 
 
-def test_conflicts_are_counted_once_when_their_pass_is_interrupted(here, there, link):
+@pytest.mark.nightly
+def test_conflicts_are_counted_once_when_their_pass_does_not_end(here, there):
     bucket = there.bucket(name=here.bucket())
-    fill(here, bucket, "both", 220, 1)
-    fill(there, bucket, "both", 220, 2)
+    fill(here, bucket, "both", 120, 1)
+    fill(there, bucket, "both", 120, 2)
+    fill(here, bucket, "new", 1010, 1)
+    set_quota(there, bucket, "--objects", "120")
     here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
-    # Each attempt gets further, until more conflicts are counted than the list holds.
-    for budget in range(40_000, 400_000, 40_000):
-        link.cut(after=budget)
-        wait_until(lambda: link.limit <= link.count)
-        if 100 < json.loads(call(here.server, "GET", f"{bucket}?stonecrop-replication&conflicts")[1])["count"]:
-            break
-    link.mend()
-    assert here.wait(bucket)["twoWay"]["conflicts"] == 220
+    here.wait(bucket, "failing", saying="versions fail")
+    set_quota(there, bucket, "--none")
+    assert here.wait(bucket)["twoWay"]["conflicts"] == 120
 
 
 def small_objects(side, bucket):
