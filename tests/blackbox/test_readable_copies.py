@@ -286,6 +286,7 @@ def test_a_target_that_serves_a_newer_kept_version_is_not_proven(make_server):
     assert contents(there.s3, bucket) == contents(here.s3, bucket) | {"note": b"pay"}
 
 
+@pytest.mark.nightly
 @pytest.mark.older_binary
 @pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
 def test_an_older_site_is_compared_and_never_proven(make_server, tmp_path):
