@@ -24,6 +24,7 @@ def rotate(server, keys, file, *flags, code=0):
 def start_nodes(make_server, count):
     address = f"127.0.0.1:{free_port()}"
     first = make_server(flags=["--node-address", address, "--init"], environment=GENERATED).start()
+    first.flags.remove("--init")
     joining = ["--join", address, "--token", join_token(first.output_path)]
     others = [make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", *joining], environment=GENERATED) for _ in range(count - 1)]
     return [first, *(other.start() for other in others)]
