@@ -151,6 +151,15 @@ def test_a_failback_revives_neither_access_nor_rules_that_were_removed_meanwhile
     assert (visit(here, f"{bucket}/a"), visit(here, bucket), rule_status(here, bucket)) == (403, 403, "Disabled")
 
 
+def test_overwriting_an_empty_bucket_ends_its_public_access(sites):
+    here, there = sites
+    bucket = there.bucket(name=here.bucket({"a": b"private"}))
+    publish(there, bucket)
+    here.run("replicate", bucket, "tokyo", "--overwrite", "--yes")
+    here.wait(bucket)
+    assert contents(there.s3, bucket) == {"a": b"private"} and visit(there, f"{bucket}/a") == 403
+
+
 def test_only_the_root_user_makes_offered_settings_take_effect(sites):
     here, there = sites
     user = there.root.user("site", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))

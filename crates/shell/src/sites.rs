@@ -90,7 +90,9 @@ impl Replication<'_> {
         ];
         parameters.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| (flag, String::new())));
         if let Some(consent) = options.overwrite {
-            consent.confirm(&format!("Replace the objects and settings of {site}/{to} with those of {name}?"))?;
+            consent.confirm(&format!(
+                "Replace the objects of {site}/{to} with those of {name}, and its settings if the site has a root key?"
+            ))?;
             parameters.push(("overwrite", String::new()));
         }
         ask::<()>(&bucket, Method::POST, "replication", &parameters).await?;

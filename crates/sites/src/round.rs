@@ -180,7 +180,10 @@ impl Round<'_> {
                 }
             }
             (Some(_), Some(_)) => {}
-            _ => self.link.value.base = None,
+            _ => {
+                self.link.value.base = None;
+                found.is_unverified |= found.binding.is_some();
+            }
         }
         // Before the round is counted: a copy of these disks that knows of the round has all that it sends.
         let here = Hold::new(self.link.value.holder, env.random_u128());
@@ -254,6 +257,8 @@ impl Round<'_> {
         }
         link.binding.round = link.binding.round.saturating_add(1);
         let binding = link.binding;
+        // An empty bucket has no objects to replace, but it may have a public policy.
+        let replaces_settings = found.exists && found.binding.is_none() && link.existing == Existing::Overwrite;
         self.link.save(store).await?;
         if !found.exists {
             peer.service.create_bucket(&peer.bucket, HeaderMap::new()).await?;
@@ -263,7 +268,16 @@ impl Round<'_> {
         } else {
             let versioning = store.records().describe(self.bucket).await?.versioning;
             let claim = Claim { expected: found.binding, binding, versioning, overwrites: found.is_occupied };
-            peer.order(&Receive::Claim(claim)).await?;
+            match peer
+                .order(&Receive::Claim(Claim { overwrites: claim.overwrites || replaces_settings, ..claim }))
+                .await
+            {
+                // A key that may not take buckets over can still claim an empty one.
+                Err(error) if replaces_settings && !claim.overwrites && error.has_code("AccessDenied") => {
+                    peer.order(&Receive::Claim(claim)).await?;
+                }
+                claimed => claimed?,
+            }
         }
         let link = &mut self.link.value;
         let kept_under = if Rules::of(link)?.are_exact() { None } else { link.configuration.clone() };

@@ -49,11 +49,12 @@ impl Defaults {
         if let Some(own) = object.retention {
             // A record does not say where its retention came from. One that exceeds the source's default is explicit.
             let start = UnixMillis(record.modified.max(self.now.0).saturating_add(START_TOLERANCE_MILLIS));
-            let inherited = self.source.filter(|default| covers(retention(*default, start), own));
+            let has_ended = own.until <= self.now.0;
+            let inherited = self.source.filter(|default| has_ended || covers(retention(*default, start), own));
             match inherited.map(|default| retention(default, self.now)) {
                 // This includes a retention that has ended: pairing must not lock an old archive again.
                 Some(source) if covers(source, wanted) => return Ok(()),
-                _ if own.until <= self.now.0 => {}
+                _ if has_ended => {}
                 None => return Ok(()),
                 Some(source) if covers(wanted, source) => {}
                 Some(_) => return Err(CONTRADICTION),
