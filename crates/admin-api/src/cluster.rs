@@ -107,7 +107,7 @@ pub struct Losses {
 /// are on counts once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Capacity {
-    /// What is stored, in bytes: all versions, uploaded parts, and what only snapshots keep.
+    /// The stored bytes: all versions, uploaded parts, and the data that only snapshots keep.
     pub used: u64,
     /// What still fits, in bytes.
     pub available: u64,

@@ -109,7 +109,7 @@ impl Repository {
         }
         let mirror = Mirror { env: &self.env, source: &copy, target: bucket, binding, base: None };
         let mut failures = mirror.send().await?;
-        // What this attempt has sent was verified on arrival. What an earlier one has sent may be damaged since.
+        // The versions of this attempt were verified on arrival. Those of an earlier one may be damaged by now.
         let verdict = mirror.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.verdict;
         let restored = if verdict == Verdict::Readable { Restored::Proven } else { Restored::Compared };
         let unreadable = verdict.into_failures();

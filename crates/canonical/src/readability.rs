@@ -1,10 +1,10 @@
-//! What a cluster reports about the versions that it cannot read (decision 0036).
+//! A cluster's reports about its unreadable versions (decision 0036).
 
 use serde::{Deserialize, Serialize};
 
 use crate::Name;
 
-/// How thoroughly shards are inspected.
+/// The depth of an inspection of shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Depth {
     /// The disks' indexes are consulted. They know of the damage that reads and scrubbing have found.
@@ -13,7 +13,7 @@ pub enum Depth {
     Bytes,
 }
 
-/// Where an inspection continues. The default is the beginning of the bucket.
+/// The cursor of an inspection. The default is the beginning of the bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
     /// The last version that was inspected completely.
@@ -41,7 +41,7 @@ pub enum Cause {
 pub struct Inspection {
     /// The unreadable versions, in order of name.
     pub unreadable: Vec<(Name, Cause)>,
-    /// Where to continue; `None` at the end of the bucket.
+    /// The cursor of the next page; `None` at the end of the bucket.
     pub next: Option<Position>,
 }
 

@@ -61,7 +61,7 @@ pub struct Offer {
     pub omitted: Vec<String>,
 }
 
-/// What a replica stores about its settings.
+/// A replica's stored record of its inherited settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inheritance {
     /// The source of the binding that this belongs to.
@@ -78,7 +78,7 @@ pub struct Inheritance {
     pub outlasts_binding: bool,
 }
 
-/// How the settings of a replica differ from those of its source.
+/// The differences between the settings of a replica and those of its source.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Comparison {
     /// The [stamp](Offer::stamp) of the offer that the replica has.

@@ -11,7 +11,7 @@ use crate::gathering::find_entry;
 use crate::links::Links;
 use crate::opening::{OpenDisks, open_disks, survey_all};
 
-/// What lies in this machine's storage directories, open.
+/// The identity and the open disks of this node.
 pub(crate) struct Local {
     pub(crate) sites: Vec<Site>,
     pub(crate) identity: Identity,

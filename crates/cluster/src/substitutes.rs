@@ -12,7 +12,7 @@ use crate::tables::TableKeeper;
 /// Manifests read at a time.
 const PAGE_SIZE: usize = 1024;
 
-/// What still depends on some disks.
+/// A remaining use of some disks, which prevents their removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Use {
     /// So many slots name them.

@@ -58,7 +58,7 @@ pub struct Mirror<'a, S> {
     pub base: Option<Hold>,
 }
 
-/// What a pass over all ranges has found.
+/// The result of a pass over all ranges.
 #[derive(Debug, Default)]
 pub struct Tally {
     /// How many versions differ and are left to other passes.
@@ -90,7 +90,7 @@ impl<S: Source> Mirror<'_, S> {
         Ok(failures)
     }
 
-    /// How a snapshot of the replica differs.
+    /// Counts the differences in a snapshot of the replica.
     ///
     /// # Errors
     ///

@@ -66,7 +66,7 @@ impl Peer {
         self.export(&Export::Settings).await
     }
 
-    /// How its settings differ from those of its source; `None` if the peer is of an older release.
+    /// Compares its settings with those of its source; `None` if the peer is of an older release.
     pub async fn compare_settings(&self) -> Result<Option<Comparison>> {
         self.export_if_known(&Export::CompareSettings).await
     }

@@ -97,7 +97,7 @@ impl<S: Source> Mirror<'_, S> {
     ///
     /// # Errors
     ///
-    /// What concerns more than one version.
+    /// Fails if the peer, the source or the link fails. The failures of single versions are in the result.
     pub async fn repair(&self, depth: Depth) -> Result<Repaired> {
         let is_bound = self.target.describe().await?.binding == Some(self.binding);
         let mut repaired = Repaired { count: 0, verdict: Verdict::Unknown, needs_binding: false };

@@ -62,7 +62,7 @@ pub struct ChangePage {
     /// The name of the snapshot that undoes the restore or merge, including its earlier attempts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<String>,
-    /// What a dry run sends as `checked` with its next request.
+    /// The value that a dry run sends as `checked` with its next request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<String>,
 }

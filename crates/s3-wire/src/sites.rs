@@ -96,7 +96,7 @@ pub struct TargetStatus {
     /// Set if changes travel both ways.
     #[serde(default)]
     pub two_way: Option<TwoWayStatus>,
-    /// What the state alone does not say: what could not be checked, and which settings differ.
+    /// Notes on the state: checks that were not possible, and settings that differ.
     #[serde(default)]
     pub notes: Vec<String>,
     /// The first keys of which the target serves another current version than the source.

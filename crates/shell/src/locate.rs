@@ -31,7 +31,7 @@ pub(crate) enum Selection<'a> {
     Folder(&'a str, &'a Filter),
 }
 
-/// What kind of place holds data.
+/// The kind of a place that holds data.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 enum Kind {

@@ -20,7 +20,7 @@ pub(crate) async fn heal_status(State(state): State<AdminState>) -> Answer<HealS
     Ok(Json(report::heal(state.maintenance.heal_report().await?)))
 }
 
-/// Where a listing continues.
+/// The cursor of a listing.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Continuation {

@@ -1,4 +1,4 @@
-//! What a restore or a merge checks before it changes anything: denials, the quota, and encryption keys.
+//! The checks before a restore or a merge changes anything: denials, the quota, and encryption keys.
 //!
 //! Each request checks its own page. A client checks all pages first with `dry-run`, and passes `checked` from each
 //! response to the next request.
@@ -14,7 +14,7 @@ use crate::request::Request;
 /// Pages of 1,000 versions that one request checks of an atomic restore.
 const PAGE_COUNT_MAX: usize = 100;
 
-/// How a whole bucket is restored.
+/// The method by which a whole bucket is restored.
 pub(super) enum Whole {
     /// In one step. The cursor, if any, is where a dry run continues its check.
     Atomic(Option<String>),

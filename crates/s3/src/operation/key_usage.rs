@@ -1,4 +1,4 @@
-//! Which buckets, forks and snapshots need which encryption key. Only the operator may ask.
+//! Lists the encryption keys that buckets, forks and snapshots need. Only the operator may ask.
 
 use s3_wire::past::{KeyUsage, KeyUsagePage};
 

@@ -155,7 +155,7 @@ impl<'a> Heir<'a> {
             self.forget().await?;
             return Ok(comparison);
         }
-        // What is reinstated is the bucket's own again, unless the offer is still to replace it.
+        // A reinstated value is the bucket's own again, unless the offer is still to replace it.
         let offered = self.state.offer.as_ref().map(|offer| offer.settings.values()).unwrap_or_default();
         for kind in std::mem::take(&mut self.state.set_aside).into_keys().filter(|kind| !offered.contains_key(kind)) {
             let stamp = self.current.get(&kind).map(|value| value.stamp(kind));
@@ -169,7 +169,7 @@ impl<'a> Heir<'a> {
         Ok(comparison)
     }
 
-    /// What the operator's promotion would change, and what would still differ from the source.
+    /// Lists the settings that the operator's promotion would change, and those that would still differ.
     pub(crate) async fn compare(&self) -> Comparison {
         let differing = |setting: &str, note: &str| Difference {
             setting: setting.to_owned(),
@@ -214,7 +214,7 @@ impl<'a> Heir<'a> {
         self.frontend.store.records().require_level()?;
         let (previous, mut changes, mut undo) = (self.state.clone(), Changes::new(), Changes::new());
         let source = claim.binding.source;
-        // What is set aside must outlast a crash before the bucket is bound, and one after it is released.
+        // Values that are set aside must outlast a crash before the bucket is bound, and one after it is released.
         self.state = Inheritance { source, offer, is_takeover: true, outlasts_binding: true, ..previous.clone() };
         for &kind in obstacles {
             let Some(value) = self.current.get(&kind).cloned() else { continue };

@@ -1,4 +1,4 @@
-//! What one setting of a source means at its replica: whether it fits there, and what of it applies before promotion.
+//! Validates a setting of a source for its replica, and restricts it until the promotion.
 
 use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, Lifecycle, LoggingStatus, Payer, Tags};
 use canonical::settings::{Offer, QUOTA, RETENTION, Value, Values};
@@ -72,7 +72,7 @@ pub(super) fn is_deferred(kind: u8, current: &Values) -> bool {
     deferred.contains(&kind) || kind == Schedule::KIND.0.get() || tags_decide
 }
 
-/// What a replica has of a value before its promotion: no ACL, the Deny statements of a policy, and disabled
+/// Restricts a value until the promotion: no ACL, the Deny statements of a policy, and disabled
 /// lifecycle rules.
 pub(super) fn restricted(kind: u8, value: Value, bucket: &str) -> Result<Option<Value>> {
     Ok(match (kind, value) {
@@ -101,7 +101,7 @@ pub(super) fn is_public(kind: u8, value: &Value, bucket: &str) -> bool {
     }
 }
 
-/// What an operator should know before a value takes effect.
+/// Describes the effect of a value for the operator.
 pub(super) fn consequence(kind: u8, value: &Value, bucket: &str) -> String {
     match (kind, value) {
         _ if is_public(kind, value, bucket) => "it allows public access".to_owned(),

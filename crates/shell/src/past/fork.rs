@@ -10,7 +10,7 @@ use crate::text::{count, number};
 use crate::usage::FolderSizes;
 use crate::{Error, Mode, Result};
 
-/// How to merge.
+/// The options of a merge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergeOptions {
     /// The side that wins a conflict: `source`, `target`, `newest`, or one of the two buckets.

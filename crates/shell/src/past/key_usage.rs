@@ -16,7 +16,7 @@ impl Past {
     ///
     /// # Errors
     ///
-    /// What the service says.
+    /// Fails if the service refuses or does not know the request.
     pub async fn key_usage(&self, name: Option<&str>) -> Result<()> {
         let service = Remote::parse(&self.services, "s3://")?;
         let (mut rows, mut next) = (BTreeMap::<_, KeyUsage>::new(), Some(String::new()));

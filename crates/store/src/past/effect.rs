@@ -44,7 +44,7 @@ pub struct NewObject {
     pub tags: BTreeMap<String, String>,
     /// Its storage class, unless that is the standard one.
     pub storage_class: Option<String>,
-    /// How it is encrypted.
+    /// Its encryption method.
     pub encryption: Option<Method>,
     /// The entity tag of the object that it replaces.
     pub replaces: Option<String>,

@@ -57,7 +57,7 @@ pub struct Plan {
     cause: Option<Cause>,
     /// One for each key that is to be copied, in the same order.
     effects: Vec<Effect>,
-    /// What the quota of the target still admits.
+    /// The remaining quota of the target.
     headroom: Growth,
     /// The keys that differ, from the target to the source.
     pub keys: Vec<(ChangedKey, Fate)>,
@@ -91,7 +91,7 @@ impl Past<'_> {
         plan.await
     }
 
-    /// What it takes to give `bucket` what has changed in a fork, or a snapshot of one, since each key's merge base.
+    /// Plans to give `bucket` the changes of a fork, or of a snapshot of one, since each key's merge base.
     ///
     /// # Errors
     ///
