@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use env::{Env, OpenMode, UserFiles};
+use env::{Env, UserFiles};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use zeroize::Zeroizing;
 
@@ -37,13 +37,8 @@ impl Key {
     /// [`Error::File`].
     pub fn create(env: &Env, path: &Path) -> Result<Self> {
         let key = Self::random(env);
-        let write = || {
-            let file = env.files.open(path, OpenMode::CreateNew)?;
-            file.write_all_at(&[Zeroizing::new(hex::encode(key.0.as_slice())).as_bytes(), b"\n"], 0)?;
-            file.sync_data()?;
-            env.files.sync_directory(env.files.canonical(path)?.parent().unwrap_or(path))
-        };
-        write().map_err(|source| Error::File { path: path.to_owned(), source })?;
+        let created = env.create_secret_file(path, &Zeroizing::new(hex::encode(key.0.as_slice())));
+        created.map_err(|source| Error::File { path: path.to_owned(), source })?;
         Ok(key)
     }
 

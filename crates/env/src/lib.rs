@@ -31,11 +31,13 @@ pub use memory::{memory_allowed, memory_installed};
 pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive};
 pub use probe::{Bug, Moment};
 pub use process::ProcessUsage;
-pub use task::{Pace, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker};
+pub use task::{DeferredWork, DeferringSpawn, Pace, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker};
 pub use throttle::Throttle;
 pub use user_files::{FileKind, FileStat, UserFiles};
 
 use std::any::Any;
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
@@ -78,6 +80,18 @@ impl Env {
         let mut bytes = [0; 16];
         self.entropy.fill(&mut bytes);
         u128::from_le_bytes(bytes)
+    }
+
+    /// Creates a file with mode 0600 that holds `line` and a line feed. Blocks; durable on return.
+    ///
+    /// # Errors
+    ///
+    /// `AlreadyExists` if the file exists; otherwise as `open(2)`, `write(2)` and `fsync(2)`.
+    pub fn create_secret_file(&self, path: &Path, line: &str) -> io::Result<()> {
+        let file = self.files.open(path, OpenMode::CreateNew)?;
+        file.write_all_at(&[line.as_bytes(), b"\n"], 0)?;
+        file.sync_data()?;
+        self.files.sync_directory(self.files.canonical(path)?.parent().unwrap_or(path))
     }
 
     /// Runs `work` where blocking is allowed (off the reactor) and waits for its result.

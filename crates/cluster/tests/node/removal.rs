@@ -1,46 +1,19 @@
 //! The removal of a disk, interleaved with other commands.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
 use cluster::{Cluster, DiskCommand, Error, Topology};
-use env::{Env, RealSpawn, Spawn, Task, Work, Worker};
+use env::{DeferringSpawn, Env};
 use placement::Slot;
 use tokio::sync::mpsc;
 
 use crate::disks::in_flight;
 use crate::world::{World, config, disk_at, slots};
 
-type Job = Box<dyn FnOnce() + Send>;
-
-tokio::task_local! {
-    static DEFERRED: mpsc::Sender<Job>;
-}
-
-/// Sends the blocking work of a future in the scope of [`DEFERRED`] to the test, which runs it later.
-struct Deferring;
-
-impl Spawn for Deferring {
-    fn task(&self, name: &'static str, future: Pin<Box<dyn Future<Output = ()> + Send>>) -> Task {
-        RealSpawn.task(name, future)
-    }
-
-    fn worker(&self, name: String, work: Work) -> Worker {
-        RealSpawn.worker(name, work)
-    }
-
-    fn blocking(&self, work: Job) {
-        match DEFERRED.try_with(Clone::clone) {
-            Ok(deferred) => deferred.try_send(work).unwrap(),
-            Err(_) => RealSpawn.blocking(work),
-        }
-    }
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
     let world = World::new(51);
-    let node = Cluster::open(&Env { spawn: Arc::new(Deferring), ..world.env() }, config(7)).await.unwrap();
+    let node = Cluster::open(&Env { spawn: Arc::new(DeferringSpawn), ..world.env() }, config(7)).await.unwrap();
     let disk = disk_at(&node.topology(), 7);
     let name = disk.to_string();
     let held = |topology: &Topology| slots(topology, |slot| slot.read_sources().any(|holder| holder == disk));
@@ -51,7 +24,7 @@ async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
 
     let (sender, mut deferred) = mpsc::channel(1);
     // The block drops the sender when the command ends.
-    let removal = async { DEFERRED.scope(sender, node.command_disk(&name, DiskCommand::Remove)).await };
+    let removal = async { DeferringSpawn::defer(sender, node.command_disk(&name, DiskCommand::Remove)).await };
     let (removed, ()) = tokio::join!(removal, async {
         let scan_of_manifests = deferred.recv().await.unwrap();
         node.command_disk(&name, DiskCommand::Undrain).await.unwrap();

@@ -1,9 +1,11 @@
 //! Tasks, workers and blocking work.
 
+mod deferring;
 pub(crate) mod executor;
 mod simulated;
 mod worker;
 
+pub use deferring::{DeferredWork, DeferringSpawn};
 pub use simulated::{Pace, SimSpawn};
 pub use worker::{Work, Worker};
 

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use admin_api::root::{NewRootSecret, NodeRotation, Rotation};
 use anyhow::{Context, ensure};
-use env::{Env, OpenMode};
+use env::Env;
 use http::Method;
 use iam::SecretKey;
 
@@ -41,13 +41,7 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
 
 /// A generated secret is durable before any node learns it, so an interrupted command cannot lock the operator out.
 fn read_or_generate(env: &Env, path: &Path) -> anyhow::Result<SecretKey> {
-    let generate = || {
-        let file = env.files.open(path, OpenMode::CreateNew)?;
-        file.write_all_at(&[(ROOT.generate)(env).secret_key.expose().as_bytes(), b"\n"], 0)?;
-        file.sync_data()?;
-        env.files.sync_directory(env.files.canonical(path)?.parent().unwrap_or(path))
-    };
-    match generate() {
+    match env.create_secret_file(path, (ROOT.generate)(env).secret_key.expose()) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
         generated => generated.with_context(|| format!("cannot write {path:?}"))?,
     }

@@ -1,11 +1,10 @@
 //! The removal of a disk loses no acknowledged object, whatever happens during its checks (decision 0039).
 
-use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::{DiskCommand, SlotSeen, Topology};
-use env::{Env, RealSpawn, SimFiles, Spawn, Task, Work, Worker};
+use env::{DeferredWork, DeferringSpawn, Env, SimFiles};
 use futures_util::stream;
 use placement::{DiskId, Group, GroupId, Slot};
 use store::bucket::NewBucket;
@@ -19,32 +18,6 @@ use crate::node::{Node, bytes, disk_path, held_by};
 const STRIPES: usize = 24;
 const STRIPE_SIZE: usize = 4 << 10;
 
-type Job = Box<dyn FnOnce() + Send>;
-
-tokio::task_local! {
-    static DEFERRED: mpsc::Sender<Job>;
-}
-
-/// Sends the blocking work of a future in the scope of [`DEFERRED`] to the test. For a removal, those are its scans.
-struct Deferring;
-
-impl Spawn for Deferring {
-    fn task(&self, name: &'static str, future: Pin<Box<dyn Future<Output = ()> + Send>>) -> Task {
-        RealSpawn.task(name, future)
-    }
-
-    fn worker(&self, name: String, work: Work) -> Worker {
-        RealSpawn.worker(name, work)
-    }
-
-    fn blocking(&self, work: Job) {
-        match DEFERRED.try_with(Clone::clone) {
-            Ok(deferred) => assert!(deferred.try_send(work).is_ok()),
-            Err(_) => RealSpawn.blocking(work),
-        }
-    }
-}
-
 /// An upload that has sent its body, and commits when `end` is dropped.
 struct Upload {
     number: u64,
@@ -54,8 +27,8 @@ struct Upload {
 
 /// A removal that waits for a scan. The scan has taken its view of the metadata already.
 struct Removal {
-    scan: Job,
-    scans: mpsc::Receiver<Job>,
+    scan: DeferredWork,
+    scans: mpsc::Receiver<DeferredWork>,
 }
 
 /// A store without parity, and the disk that leaves it.
@@ -92,7 +65,7 @@ async fn drain(node: &Node, disk: DiskId) {
 
 impl History {
     async fn start() -> Self {
-        let env = Env { spawn: Arc::new(Deferring), ..Env::real() };
+        let env = Env { spawn: Arc::new(DeferringSpawn), ..Env::real() };
         let config = store::StoreConfig { shard_unit: STRIPE_SIZE, inline_size_max: 1 << 10, ..Node::config() };
         let node = Node::open_in(env, SimFiles::new(1), 2, "1+0", config).await;
         node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
@@ -143,7 +116,7 @@ impl History {
                 let ((sender, scans), cluster) = (mpsc::channel(1), self.node.cluster.clone());
                 let name = self.disk.to_string();
                 let remove = async move { cluster.command_disk(&name, DiskCommand::Remove).await.is_ok() };
-                (scans, tokio::spawn(DEFERRED.scope(sender, remove)))
+                (scans, tokio::spawn(DeferringSpawn::defer(sender, remove)))
             }
         };
         match scans.recv().await {
