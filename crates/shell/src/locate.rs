@@ -70,7 +70,7 @@ impl Shell {
     /// Fails if the name is invalid or no such bucket is known. A place that cannot be searched counts as a failure.
     pub async fn locate(&self, place: &str) -> Result<()> {
         let (target, everything) = (self.past().keys_named(place)?, Filter::default());
-        let is_folder = target.key.is_empty() || target.key.ends_with('/');
+        let is_folder = target.is_folder();
         let selection =
             if is_folder { Selection::Folder(&target.key, &everything) } else { Selection::Key(&target.key) };
         let family = Family::of(&target).await?;

@@ -126,10 +126,14 @@ impl Remote {
         if self.key.is_empty() { Err(Error::Usage("name an object, too, as in s3://BUCKET/KEY")) } else { Ok(self) }
     }
 
+    /// Returns whether this names a whole bucket, or a prefix that ends in a slash.
+    pub(crate) fn is_folder(&self) -> bool {
+        self.key.is_empty() || self.key.ends_with('/')
+    }
+
     /// The same with a key that ends in a slash, if it has one: all that is below it, and not beside it.
     pub(crate) fn as_folder(&self) -> Self {
-        let is_folder = self.key.is_empty() || self.key.ends_with('/');
-        self.at(if is_folder { self.key.clone() } else { format!("{}/", self.key) })
+        self.at(if self.is_folder() { self.key.clone() } else { format!("{}/", self.key) })
     }
 
     /// Makes an error of what the service says about it.

@@ -103,7 +103,7 @@ impl Shell {
         let parse = |text: &String| Remote::parse(&self.services, text)?.in_bucket();
         let targets = targets.iter().map(parse).collect::<Result<Vec<_>>>()?;
         for target in &targets {
-            let is_folder = target.key.is_empty() || target.key.ends_with('/');
+            let is_folder = target.is_folder();
             if is_folder && !options.is_recursive {
                 return Err(Error::Usage("all that is below a name is deleted with --recursive"));
             }
