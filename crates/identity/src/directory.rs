@@ -18,6 +18,7 @@ use crate::policy::Policies;
 use crate::provider::Providers;
 use crate::record::{Grants, GroupRecord, KeyOwner, KeyRecord, PolicyRecord, RoleRecord, SEAL, UserRecord};
 use crate::role::Roles;
+use crate::root_secret::session_binding;
 use crate::seal::Seals;
 use crate::session::{SessionRecord, Subject};
 use crate::transaction::Transaction;
@@ -125,6 +126,11 @@ impl Directory {
             Some(known) => known,
             None => self.load(reading.view, access_key, token).await?,
         };
+        // A rotation does not invalidate the cache, so each request compares the binding.
+        let is_outdated = |binding: &String| *binding != session_binding(&self.documents.root().credential.secret_key);
+        if known.root_binding.as_ref().is_some_and(is_outdated) {
+            return Err(LookUpError::BadToken);
+        }
         match known.expires {
             Some(expires) if expires <= self.documents.env.clock.now() => {
                 Err(if known.temporary { LookUpError::Expired } else { LookUpError::UnknownKey })
@@ -235,7 +241,8 @@ fn load_session(
     let principal = principal.with_session(session);
     let expires = Some(UnixMillis(*expires));
     let (external, transitive_tags) = (matches!(record.subject, Subject::External { .. }), record.transitive_tags());
-    Ok(Known { credential, principal, policies, expires, temporary: true, external, transitive_tags })
+    let root_binding = record.root_binding;
+    Ok(Known { credential, principal, policies, expires, temporary: true, external, transitive_tags, root_binding })
 }
 
 /// A user of a provider or a directory. The session ends with any of its policies: that one might have denied.

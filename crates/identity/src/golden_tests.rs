@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 
 use crate::given::{Begun, Given};
 use crate::record::*;
+use crate::root_secret::session_binding;
 use crate::seal::Seals;
 use crate::session::{SessionRecord, Subject};
 
@@ -133,6 +134,7 @@ fn golden_sessions() {
         transitive: Vec::new(),
         source_identity: limit.map(text),
         provider: limit.map(text),
+        root_binding: None,
     };
     let (name, id) = (text("name"), text("ID"));
     let subjects = variants!(Subject {
@@ -158,6 +160,8 @@ fn golden_sessions() {
         add(level, &name, record(&subject, None));
     }
     add(2, "transitive", SessionRecord { transitive: vec![text("tag")], ..record(&Subject::Root, Some("limit")) });
+    let root_binding = Some(session_binding(&SecretKey::parse("root-secret").unwrap()));
+    add(7, "root-binding", SessionRecord { root_binding, ..record(&Subject::Root, None) });
     samples.check();
 }
 

@@ -23,6 +23,8 @@ pub struct Known {
     pub(crate) external: bool,
     /// Tags that sessions begun by this one inherit.
     pub(crate) transitive_tags: BTreeMap<String, String>,
+    /// For a session that the root secret has started: the binding to that secret.
+    pub(crate) root_binding: Option<String>,
 }
 
 impl Known {
@@ -46,6 +48,7 @@ impl Known {
             temporary: false,
             external: false,
             transitive_tags: BTreeMap::new(),
+            root_binding: None,
         }
     }
 

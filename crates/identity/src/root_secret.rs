@@ -11,7 +11,16 @@ use crate::error::Result;
 /// Returns the hexadecimal HMAC-SHA256 of `new` under `current`. It shows that the sender knows the current secret,
 /// which the holder of a session of the root user does not.
 pub fn rotation_proof(current: &str, new: &SecretKey) -> String {
-    hex::encode(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, current.as_bytes()), new.expose().as_bytes()))
+    hexadecimal_hmac(current, new.expose())
+}
+
+/// Returns the value by which a session token refers to the root secret that has started the session.
+pub(crate) fn session_binding(secret: &SecretKey) -> String {
+    hexadecimal_hmac(secret.expose(), "stonecrop root session 1")
+}
+
+fn hexadecimal_hmac(key: &str, message: &str) -> String {
+    hex::encode(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), message.as_bytes()))
 }
 
 impl Directory {

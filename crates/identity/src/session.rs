@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use env::UnixMillis;
-use iam::{Policy, PolicyLimit};
+use iam::{Credential, Policy, PolicyLimit};
 use meta::level::Level;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,7 @@ use crate::known::Known;
 use crate::name::fold;
 use crate::policy;
 use crate::record::{PolicyRecord, RoleRecord, UserRecord};
+use crate::root_secret::session_binding;
 use crate::seal::Seals;
 use crate::tags;
 
@@ -49,6 +50,9 @@ pub(crate) struct SessionRecord {
     pub(crate) source_identity: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) provider: Option<String>,
+    /// For a session that the root secret has started: its [`session_binding`]. A rotation ends the session.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) root_binding: Option<String>,
 }
 
 impl SessionRecord {
@@ -93,6 +97,8 @@ pub enum SessionSubject {
         account: String,
         /// `None` for the root user.
         user: Option<String>,
+        /// The key that has signed the request.
+        credential: Box<Credential>,
     },
     /// Whoever takes a role.
     Role {
@@ -151,7 +157,8 @@ impl SessionOrder {
     pub fn own(known: &Known, duration: Duration) -> Self {
         let account = known.credential.account.account_id().to_owned();
         let user = known.principal.user_name().map(str::to_owned);
-        Self::new(SessionSubject::Own { account, user }, duration)
+        let credential = Box::new(known.credential.clone());
+        Self::new(SessionSubject::Own { account, user, credential }, duration)
     }
 
     /// A session without tags and limits.
@@ -199,13 +206,20 @@ impl Directory {
             return Err(Error::LimitExceeded { what: "SessionPolicyArns", limit: POLICY_ARNS_MAX });
         }
         let seals = self.documents.seals().await?;
+        // The secret is that of the request, because a rotation may have happened since its signature was checked.
+        let root_binding = match &order.subject {
+            SessionSubject::Own { credential, .. } if credential.access_key == self.documents.root_key => {
+                Some(session_binding(&credential.secret_key))
+            }
+            _ => None,
+        };
         let (wanted, arns) = (order.subject, order.policy_arns.clone());
         let (account, subject) = self
             .documents
             .view(move |transaction| {
                 let (account, subject) = match wanted {
-                    SessionSubject::Own { account, user: None } => (account, Subject::Root),
-                    SessionSubject::Own { account, user: Some(name) } => {
+                    SessionSubject::Own { account, user: None, .. } => (account, Subject::Root),
+                    SessionSubject::Own { account, user: Some(name), .. } => {
                         let found: Option<UserRecord> = transaction.find(&account, &fold(&name))?;
                         let user = found.ok_or_else(|| Error::no_such("user", &name))?;
                         (account, Subject::User { name: fold(&name), id: user.id })
@@ -248,6 +262,7 @@ impl Directory {
             transitive: order.transitive,
             source_identity: order.source_identity,
             provider: order.provider,
+            root_binding,
         };
         let access_key = self.documents.random_id("ASIA");
         let mut plain = serde_json::to_vec(&record).expect("sessions have text for keys");
