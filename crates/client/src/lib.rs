@@ -23,6 +23,7 @@ mod sign;
 mod skew;
 mod streamed;
 mod uploads;
+mod verifier;
 
 pub use checksum::{Checksum, ChecksumKind, Summing};
 pub use connection::{Answer, Connection, Keep};
@@ -36,3 +37,4 @@ pub use replicas::Details;
 pub use service::{BucketEntry, Service};
 pub use sign::Cover;
 pub use uploads::{Part, Upload};
+pub use verifier::Verifier;

@@ -6,11 +6,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Description, Download, Summing};
+use client::{Checksum, ChecksumKind, Description, Download, Summing, Verifier};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::partial::Partial;
-use super::verifier::Verifier;
 use super::{Mover, PART_SIZE, PARTS_AT_ONCE, part_size, ranges};
 use crate::freshness::file_date;
 use crate::place::Remote;
@@ -58,7 +57,7 @@ impl Mover {
     /// Writes a small object.
     async fn store(&self, source: &Remote, found: Description, pieces: Vec<Bytes>, target: &Path) -> Result<()> {
         let (env, path, size, name) = (self.env.clone(), target.to_owned(), found.size, source.shown());
-        let verifier = Verifier::of(source, &found).await?;
+        let verifier = verifier_of(source, &found).await?;
         let stored = self.env.blocking(move || {
             check(verifier, size, &pieces, || name)?;
             let written = Partial::open(&path).and_then(|partial| {
@@ -114,7 +113,7 @@ impl Mover {
 
     /// Reads the file again in order, for a digest that cannot be combined from ranges. Returns whether it matches.
     async fn reread(&self, source: &Remote, found: &Description, partial: &Arc<Partial>) -> Result<bool> {
-        let Some(mut verifier) = Verifier::of(source, found).await? else { return Ok(true) };
+        let Some(mut verifier) = verifier_of(source, found).await? else { return Ok(true) };
         let (size, partial) = (found.size, partial.clone());
         let matches = self.env.blocking(move || {
             for start in (0..size).step_by(WRITE_SIZE) {
@@ -182,9 +181,20 @@ impl<'a> RangeReader<'a> {
     }
 }
 
+/// Returns what verifies the bytes of `source`, if its service reports a digest.
+pub(super) async fn verifier_of(source: &Remote, found: &Description) -> Result<Option<Verifier>> {
+    Verifier::of(&source.service, source.name(), found).await.map_err(|error| {
+        if error.has_code(&["PreconditionFailed"]) {
+            Error::Changed { name: source.shown() }
+        } else {
+            source.error()(error)
+        }
+    })
+}
+
 /// Compares a whole object with the digest that its service reports.
 pub(super) async fn verify(source: &Remote, found: &Description, body: &Bytes) -> Result<()> {
-    check(Verifier::of(source, found).await?, found.size, std::slice::from_ref(body), || source.shown())
+    check(verifier_of(source, found).await?, found.size, std::slice::from_ref(body), || source.shown())
 }
 
 fn check(verifier: Option<Verifier>, size: u64, pieces: &[Bytes], name: impl FnOnce() -> String) -> Result<()> {

@@ -12,7 +12,6 @@ mod source;
 mod stream;
 mod upload;
 mod upload_record;
-mod verifier;
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Description};
+use client::{Checksum, ChecksumKind, Description, Verifier};
 use env::{Env, FileStat, UserFiles};
 use http::{HeaderMap, HeaderValue};
 
 use super::PART_SIZE;
 use super::download::RangeReader;
-use super::verifier::Verifier;
+use super::download::verifier_of;
 use crate::place::Remote;
 use crate::{Error, Result};
 
@@ -131,7 +131,7 @@ impl Source {
         let Self::Object { remote, description, .. } = self else { return Ok(None) };
         match Checksum::in_headers(&description.headers) {
             Some((ChecksumKind::Crc64Nvme, _)) => Ok(None),
-            _ => Verifier::of(remote, description).await,
+            _ => verifier_of(remote, description).await,
         }
     }
 

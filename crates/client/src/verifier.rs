@@ -5,15 +5,15 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use client::{ChecksumKind, Description, ETags, Summing, is_md5};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use md5::{Digest, Md5};
 use sha1::Sha1;
 use sha2::Sha256;
 
-use super::PARTS_AT_ONCE;
-use crate::place::Remote;
-use crate::{Error, Result};
+use crate::{ChecksumKind, Description, ETags, Error, ObjectName, Result, Service, Summing, is_md5};
+
+/// Concurrent requests for the sizes of parts.
+const PARTS_AT_ONCE: usize = 8;
 
 #[derive(Clone, Copy)]
 enum Algorithm {
@@ -109,7 +109,7 @@ impl Reported {
 }
 
 /// Takes all bytes of an object, in order.
-pub(super) struct Verifier {
+pub struct Verifier {
     reported: Reported,
     /// The digest of the object, or of its current part.
     hasher: Hasher,
@@ -123,19 +123,18 @@ impl Verifier {
     ///
     /// # Errors
     ///
-    /// Fails if the sizes of the parts are needed and the service cannot be reached.
-    pub(super) async fn of(source: &Remote, found: &Description) -> Result<Option<Self>> {
-        let Some(reported) = Reported::best(found, source.service.endpoint().etags) else { return Ok(None) };
+    /// Fails if the sizes of the parts are needed and the service cannot be reached. The code is `PreconditionFailed`
+    /// if the object has changed.
+    pub async fn of(service: &Service, name: ObjectName<'_>, found: &Description) -> Result<Option<Self>> {
+        let Some(reported) = Reported::best(found, service.endpoint().etags) else { return Ok(None) };
         let Some(count) = reported.part_count else { return Ok(Some(Self::new(reported, Vec::new()))) };
-        let sizes = stream::iter(1..=count).map(|number| source.service.part_size(source.name(), &found.etag, number));
+        let sizes = stream::iter(1..=count).map(|number| service.part_size(name, &found.etag, number));
         let sizes: Vec<u64> = match sizes.buffered(PARTS_AT_ONCE).try_collect().await {
             Ok(sizes) => sizes,
-            Err(error) if error.has_code(&["PreconditionFailed"]) => {
-                return Err(Error::Changed { name: source.shown() });
-            }
+            Err(error) if error.has_code(&["PreconditionFailed"]) => return Err(error),
             // The service does not support `partNumber`, or its parts are not those of the ETag.
-            Err(client::Error::Refused { status, .. }) if status.is_client_error() || status == 501 => return Ok(None),
-            Err(error) => return Err(source.error()(error)),
+            Err(Error::Refused { status, .. }) if status.is_client_error() || status == 501 => return Ok(None),
+            Err(error) => return Err(error),
         };
         let is_complete = sizes.iter().try_fold(0_u64, |sum, size| sum.checked_add(*size)) == Some(found.size);
         Ok((is_complete && !sizes.is_empty()).then(|| Self::new(reported, sizes)))
@@ -146,7 +145,8 @@ impl Verifier {
         Self { hasher: Hasher::new(reported.algorithm), reported, missing: part_sizes, part_digests: Vec::new() }
     }
 
-    pub(super) fn add(&mut self, mut bytes: &[u8]) {
+    /// Takes the next bytes.
+    pub fn add(&mut self, mut bytes: &[u8]) {
         while let Some(missing) = self.missing.last_mut() {
             let Some((end, rest)) = usize::try_from(*missing).ok().and_then(|size| bytes.split_at_checked(size)) else {
                 *missing -= bytes.len() as u64;
@@ -162,7 +162,7 @@ impl Verifier {
     }
 
     /// Returns whether the bytes have the reported digest.
-    pub(super) fn matches(mut self) -> bool {
+    pub fn matches(mut self) -> bool {
         // This ends empty parts. After the last part, the hasher is fresh and takes the digests of the parts.
         self.add(&[]);
         self.hasher.add(&self.part_digests);
