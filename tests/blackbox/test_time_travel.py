@@ -1,8 +1,6 @@
 """Locks, schedules, restores, forks, diffs and merges: typed as commands, and looked at through boto3."""
 
 import json
-import os
-import pty
 import subprocess
 import sys
 import urllib.error
@@ -14,7 +12,8 @@ from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, admin, binary, body, wait_until
+from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, admin, body, wait_until
+from support.terminal import typed
 from test_client import Commands
 from test_identities import Identity, allow, code, deny, policy
 from test_snapshots import keys, read
@@ -80,17 +79,6 @@ def test_a_bucket_is_restored_and_that_is_undone(run, s3, bucket):
     assert contents(s3, bucket) == FIRST
     run("restore", f"s3://{bucket}", "--undo", "--yes")
     assert contents(s3, bucket) == spoiled
-
-
-def typed(run, answer, *words):
-    """Runs a command on a terminal, at which somebody answers."""
-    keyboard, terminal = pty.openpty()
-    os.write(keyboard, answer)
-    try:
-        return subprocess.run([binary(), *words], env=run.environment, stdin=terminal, capture_output=True, text=True, timeout=120)
-    finally:
-        os.close(keyboard)
-        os.close(terminal)
 
 
 def test_no_snapshot_is_ended_unasked_on_a_terminal_or_by_a_dry_run(run, s3, bucket):

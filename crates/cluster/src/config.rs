@@ -80,6 +80,8 @@ pub struct ClusterConfig {
     pub node: Option<NodeConfig>,
     /// Redundancy to begin with; by the number of disks when `None`. Later starts may repeat it, not change it.
     pub profile: Option<Profile>,
+    /// Asks the operator whether a store without parity may take the new directories. It may block.
+    pub confirm_disks_without_parity: Option<fn() -> bool>,
     /// Largest size of a disk's extents, in bytes.
     pub extent_size_max: u64,
     /// Files that each disk may keep open for reading.
@@ -110,6 +112,7 @@ impl ClusterConfig {
             purpose: Purpose::Serve,
             node: None,
             profile: None,
+            confirm_disks_without_parity: None,
             extent_size_max: 256 << 20,
             disk_files_max: 256,
             disk_queue_bytes: 64 << 20,

@@ -66,6 +66,12 @@ pub enum Error {
         /// Directories named.
         disks: usize,
     },
+    /// Name only the former directories, or confirm the new ones.
+    #[error("no disk was added: name only the former directories, or confirm the new ones with --erasure {profile}")]
+    DisksDeclined {
+        /// The store's profile, which has no parity.
+        profile: Profile,
+    },
     /// Start without choosing a profile: it was chosen when the cluster began.
     #[error("the cluster keeps its data as {existing}, which cannot become {wanted}: start without another profile")]
     ProfileChanged {

@@ -68,6 +68,7 @@ pub use capacity::Capacity;
 pub use cluster::{Cluster, SlotSeen};
 pub use config::{ClusterConfig, Entry, Gathering, NodeConfig, Purpose};
 pub use disk_state::{DesiredState, DiskState, ObservedState};
+pub use disks::NO_PARITY_WARNING;
 pub use error::{Error, Result};
 pub use handle::{Destination, DiskHandle, ShardError};
 pub use health::{DiskHealth, Health};

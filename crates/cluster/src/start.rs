@@ -20,7 +20,9 @@ use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, Purpose};
 use crate::controller::Controller;
 use crate::disk_monitor::{Monitor, SCRUB_PAUSE_MIN};
-use crate::disks::{DiskSet, Found, Roster, RosterKeeper, Site, Step, meta_directory, reconcile, refuse, survey};
+use crate::disks::{
+    DiskSet, Found, Roster, RosterKeeper, Site, Step, confirm_new_disks, meta_directory, reconcile, refuse, survey,
+};
 use crate::divergence::{Comparison, MarksHandler};
 use crate::documents;
 use crate::error::{Error, Result};
@@ -182,6 +184,9 @@ impl Parts {
         let mut members: BTreeMap<DiskId, Member> = BTreeMap::new();
         let steps = reconcile(disks.roster(), &sites);
         let steps = if self.inspects() { without_admissions(steps)? } else { steps };
+        if let Some(kept) = Kept::load(consensus.as_ref()).await? {
+            confirm_new_disks(&self.env, &self.config, kept.table.profile(), &steps).await?;
+        }
         let mut admitted = Vec::new();
         for step in steps {
             let is_new = matches!(step, Step::Admit { .. });

@@ -6,6 +6,7 @@
 
 mod flags;
 mod marker;
+mod no_parity;
 mod open;
 mod reconcile;
 mod roster;
@@ -13,6 +14,8 @@ mod set;
 mod survey;
 
 pub(crate) use marker::is_marked;
+pub use no_parity::NO_PARITY_WARNING;
+pub(crate) use no_parity::confirm_new_disks;
 pub(crate) use open::{format, meta_directory, open_known};
 pub(crate) use reconcile::{Step, reconcile, refuse};
 pub(crate) use roster::{Entry, Roster, RosterKeeper, roster_name};

@@ -38,6 +38,7 @@ use crate::cli::{
     AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, RebalanceAction, ScrubAction, Watch,
 };
 use crate::{exit, terminal};
+pub(crate) use parity::confirm_at_start;
 pub(crate) use quantity::span;
 use session::Session;
 
@@ -83,7 +84,10 @@ pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
 async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     let AdminArguments { command, json, .. } = arguments;
     if let AdminCommand::Disk(DiskAction::Add { yes, .. }) = command {
-        parity::confirm_another_disk(session, crate::shell::consent_on_terminal(*yes)).await?;
+        parity::confirm_another_disk(session, crate::shell::consent_on_terminal(*yes), "Add the disk?").await?;
+    }
+    if let AdminCommand::Token = command {
+        parity::confirm_another_disk(session, shell::Consent::AskOnTerminal, "Make a token for more nodes?").await?;
     }
     let mut answer = session.ask(command).await?;
     if let AdminCommand::SafeToStop { node: None } = command {

@@ -2,16 +2,19 @@
 
 use std::io::{IsTerminal, stdin};
 
+use cluster::NO_PARITY_WARNING;
 use shell::Consent;
 
 use super::session::Session;
 use crate::cli::{AdminCommand, Watch};
 
-const WARNING: &str = "This store has no parity, and another disk does not add any. Objects are spread over all disks, \
-                       so the loss of any one disk loses objects.";
+/// Asks on a terminal whether a start may add directories. The start has logged the warning.
+pub(crate) fn confirm_at_start() -> bool {
+    Consent::AskOnTerminal.confirm(&format!("{NO_PARITY_WARNING} Add the new directories?")).is_ok()
+}
 
 /// Asks only on a terminal. A script gets a warning, because scripts add a disk in order to drain the old one.
-pub(super) async fn confirm_another_disk(session: &Session, consent: Consent) -> anyhow::Result<()> {
+pub(super) async fn confirm_another_disk(session: &Session, consent: Consent, question: &str) -> anyhow::Result<()> {
     if consent == Consent::Given {
         return Ok(());
     }
@@ -21,7 +24,7 @@ pub(super) async fn confirm_another_disk(session: &Session, consent: Consent) ->
         return Ok(());
     }
     if !stdin().is_terminal() {
-        eprintln!("stonecrop: {WARNING}");
+        eprintln!("stonecrop: {NO_PARITY_WARNING}");
     }
-    Ok(consent.confirm(&format!("{WARNING} Add the disk?"))?)
+    Ok(consent.confirm(&format!("{NO_PARITY_WARNING} {question}"))?)
 }
