@@ -1,6 +1,5 @@
 """The client checks before it deletes, verifies what it copies, and closes a bucket when it says so."""
 
-import contextlib
 import hashlib
 import http.client
 import http.server
@@ -15,6 +14,7 @@ from boto3.s3.transfer import TransferConfig
 
 from migration import shadow
 from stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, wait_until
+from support.other_store import other_store
 from test_client import Commands, write
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
@@ -116,29 +116,6 @@ def test_public_none_closes_a_bucket_whatever_opened_it(run, server, s3, bucket)
     run("public", f"s3://{bucket}", "none", code=1, said="aws:UserAgent")
 
 
-class OtherStore(http.server.BaseHTTPRequestHandler):
-    """A proxy that hides checksums, as a store without them, and changes the first byte of an object on request."""
-
-    protocol_version = "HTTP/1.1"
-
-    def do_GET(self):
-        with contextlib.closing(http.client.HTTPConnection(*self.server.behind)) as behind:
-            behind.request(self.command, self.path, headers=dict(self.headers))
-            response = behind.getresponse()
-            content = response.read()
-        if self.server.corrupts and content and self.headers.get("range", "bytes=0-").startswith("bytes=0-"):
-            content = bytes([content[0] ^ 1]) + content[1:]
-        self.send_response_only(response.status)
-        for name, value in response.getheaders():
-            if "checksum" not in name:
-                self.send_header(name, value)
-        self.end_headers()
-        with contextlib.suppress(ConnectionError):
-            self.wfile.write(content)
-
-    do_HEAD = do_GET
-
-
 @pytest.mark.parametrize(("size", "part_size"), [(17, 32), (17, 6), (7, 5)])
 def test_a_copy_is_verified_by_its_etag_where_the_source_has_no_checksum(run, server, s3, bucket, tmp_path, size, part_size):
     content = body(size * MIB)
@@ -147,15 +124,13 @@ def test_a_copy_is_verified_by_its_etag_where_the_source_has_no_checksum(run, se
     s3.upload_file(tmp_path / "original", bucket, "large", Config=parts)
     # Without the proxy, an upload in parts has a composite checksum.
     run("cp", f"s3://{bucket}/large", "direct")
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), OtherStore) as proxy:
-        proxy.behind, alias = server.address, f"http://{ACCESS_KEY}:{SECRET_KEY}@127.0.0.1:{proxy.server_port}"
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+    with other_store(server) as proxy:
+        alias = f"http://{ACCESS_KEY}:{SECRET_KEY}@127.0.0.1:{proxy.server_port}"
         for proxy.corrupts in (True, False):
             for target in ("file", f"s3://{bucket}/copy"):
                 said = "checksum differs" if proxy.corrupts else ""
                 run("cp", f"other/{bucket}/large", target, code=int(proxy.corrupts), said=said, MC_HOST_other=alias)
             assert (tmp_path / "file").exists() == ("copy" in keys(s3, bucket)) == (not proxy.corrupts)
-        proxy.shutdown()
     assert hashlib.md5((tmp_path / "file").read_bytes()).digest() == hashlib.md5(content).digest()
 
 

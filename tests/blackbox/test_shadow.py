@@ -1,17 +1,20 @@
 """Buckets that shadow one of an old store. With MINIO=path that is a MinIO. Races are the simulator's: `sim --shadow`."""
 
 import http.server
+import io
 import json
 import random
 import threading
 
 import pytest
+from boto3.s3.transfer import TransferConfig
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
 from migration import imported, run, shadow, versions
 from old_store import HOSTILE, fill_with_everything, seen
-from stonecrop import SECRET_KEY, wait_until
+from stonecrop import SECRET_KEY, admin, body, wait_until
+from support.other_store import other_store
 
 
 def begin(old, new, bucket, keys=()):
@@ -114,6 +117,33 @@ def test_what_cannot_be_kept_is_answered_and_keeps_the_shadow_from_ending(old, n
     assert "quota" in wait_until(lambda: shadow(new, old_bucket, code=1)["previous"])["problems"][0]["reason"]
     assert shadow(new, old_bucket, "abandon")["state"] == "abandoned"
     assert contents(ours, old_bucket) == {}
+
+
+def upload_in_parts(s3, bucket, mebibytes):
+    content = body(mebibytes << 20)
+    s3.upload_fileobj(io.BytesIO(content), bucket, "parts", Config=TransferConfig(multipart_threshold=5 << 20, multipart_chunksize=5 << 20))
+    return content
+
+
+@pytest.mark.parametrize("mebibytes", [6, pytest.param(257, marks=pytest.mark.nightly)])
+def test_an_object_that_does_not_match_its_multipart_etag_is_not_kept(old, new, old_bucket, mebibytes):
+    content = upload_in_parts(old.client(), old_bucket, mebibytes)
+    with other_store(old) as proxy:
+        proxy.corrupts = True
+        shadow(new, old_bucket, "--from", f"http://127.0.0.1:{proxy.server_port}/{old_bucket}")
+        first_pass = wait_until(lambda: json.loads(admin(new.admin_port, "bucket", "shadow", old_bucket, "--json").stdout)["previous"])
+        assert first_pass["failed"] == 1 and "does not match" in first_pass["problems"][0]["reason"]
+        proxy.corrupts = False
+        assert new.client().get_object(Bucket=old_bucket, Key="parts", PartNumber=1)["ContentLength"]
+    assert new.client().get_object(Bucket=old_bucket, Key="parts")["Body"].read() == content
+
+
+def test_etags_are_not_compared_if_they_are_declared_opaque(old, make_server, old_bucket):
+    new = make_server(flags=["--shadow-opaque-etags"]).start()
+    upload_in_parts(old.client(), old_bucket, 6)
+    with other_store(old) as proxy:
+        proxy.corrupts = True
+        assert shadow(new, old_bucket, "--from", f"http://127.0.0.1:{proxy.server_port}/{old_bucket}", "--wait")["state"] == "complete"
 
 
 def test_an_old_store_that_is_away_is_no_empty_one(make_server):

@@ -141,7 +141,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let Opened { env, stack, directories, pair, origin, token, directory, keyring } = opened;
     let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
-    let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities);
+    let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities, config.shadow_etags);
     let (notifier, deliveries) = notifications::start(&env, &config, &stack.store, &authorities).await?;
     let frontend = Frontend::new(
         env.clone(),
@@ -339,6 +339,7 @@ async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
 
 fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let mut cluster = config.cluster.clone();
+    cluster.confirm_disks_without_parity = Some(crate::admin::confirm_at_start);
     cluster.disk_files_max = resources.descriptors.disk_files_max;
     resources.memory.limit_cluster(&mut cluster);
     let usual = config.store.memory_size_max;

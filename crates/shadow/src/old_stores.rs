@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bucket_config::{BucketEncryption, Document};
-use client::{Endpoint, Service};
+use client::{ETags, Endpoint, Service};
 use encryption::Protection;
 use env::Env;
 use futures_util::future::BoxFuture;
@@ -28,15 +28,16 @@ pub struct OldStores {
     env: Env,
     directory: Arc<Directory>,
     authorities: Arc<[u8]>,
+    etags: ETags,
     kept: Mutex<BTreeMap<BucketId, (Source, Service)>>,
 }
 
 impl OldStores {
     /// Has the shadows of `store` ask by S3. `directory` seals their secrets; `authorities` (PEM) may vouch for old
     /// stores besides those of the machine.
-    pub fn install(env: &Env, store: &Store, directory: Arc<Directory>, authorities: &[u8]) -> Arc<Self> {
-        let own =
-            Arc::new(Self { env: env.clone(), directory, authorities: authorities.into(), kept: Mutex::default() });
+    pub fn install(env: &Env, store: &Store, directory: Arc<Directory>, authorities: &[u8], etags: ETags) -> Arc<Self> {
+        let (env, authorities) = (env.clone(), authorities.into());
+        let own = Arc::new(Self { env, directory, authorities, etags, kept: Mutex::default() });
         store.shadows().connect_by(own.clone());
         own
     }
@@ -97,12 +98,13 @@ impl OldStores {
             let secret = self.directory.open_foreign(&sealed, &url).await;
             keys = Some((access_key, secret.map_err(|error| store::Error::Unavailable { reason: error.to_string() })?));
         }
-        let authorities = self.authorities.clone();
+        let (authorities, etags) = (self.authorities.clone(), self.etags);
         let endpoint = self.env.blocking(move || {
-            let endpoint = match keys {
+            let mut endpoint = match keys {
                 Some((access_key, secret)) => Endpoint::new(&url, &region, &access_key, &secret)?,
                 None => Endpoint::anonymous(&url, &region)?,
             };
+            endpoint.etags = etags;
             let endpoint = if authorities.is_empty() { endpoint } else { endpoint.trust(&authorities)? };
             guarded(endpoint, &fingerprint)
         });

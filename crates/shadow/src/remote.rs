@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Checksum, Details, Download, Histories, KeyRange, Object, ObjectName, Service, Summing};
+use client::{Details, Download, Histories, KeyRange, Object, ObjectName, Service, Verifier};
 use encryption::Protection;
 use env::Env;
 use futures_util::future::BoxFuture;
@@ -21,6 +21,8 @@ use crate::error::failure;
 const PATIENCE: Duration = Duration::from_secs(25);
 /// A page of keys ends once it has so many versions.
 const PAGE_VERSIONS_MAX: usize = 10_000;
+const MISMATCH: &str = "an object does not match its checksum or ETag. If the ETags of the old store are not MD5 \
+                        digests, start the server with --shadow-opaque-etags";
 
 /// A bucket of an S3 service.
 pub(crate) struct RemoteBucket {
@@ -66,13 +68,12 @@ impl OldBucket for RemoteBucket {
             }
             let details = in_time(&self.env, self.service.details(name, &found)).await?;
             let mut request = self.put_request(&details);
-            let checksum = Checksum::in_headers(&found.headers).filter(|_| is_whole);
             request.expected.size = Some(version.size);
-            if let (Some(Etag::Md5(md5)), None, false) = (&version.etag, &checksum, details.is_encrypted) {
-                request.expected.md5 = Some(*md5);
+            let mut verifier = None;
+            if is_whole {
+                verifier = Verifier::of(&self.service, name, &found).await.map_err(failure)?;
             }
-            let checksum = checksum.map(|(kind, expected)| (Summing::new(kind), expected));
-            let body = Verified { env: self.env.clone(), download, left: range.end - range.start, checksum };
+            let body = Verified { env: self.env.clone(), download, left: range.end - range.start, verifier };
             Ok((request, Box::pin(stream::try_unfold(body, Verified::next)) as ObjectBody))
         })
     }
@@ -120,12 +121,12 @@ impl RemoteBucket {
     }
 }
 
-/// A body whose last piece is held back unless all of it has the checksum that the old store keeps.
+/// A body whose last piece is held back unless all of it has the checksum or the ETag that the old store keeps.
 struct Verified {
     env: Env,
     download: Download,
     left: u64,
-    checksum: Option<(Summing, String)>,
+    verifier: Option<Verifier>,
 }
 
 impl Verified {
@@ -133,11 +134,11 @@ impl Verified {
         let piece = in_time(&self.env, self.download.next()).await?;
         let Some(piece) = piece.filter(|_| 0 < self.left) else { return Ok(None) };
         self.left = self.left.saturating_sub(piece.len() as u64);
-        if let Some((summing, expected)) = &mut self.checksum {
-            summing.add(&piece);
-            if self.left == 0 && summing.sum().encode() != *expected {
-                return Err(Error::OldStore("an object does not match its checksum".to_owned()));
-            }
+        if let Some(verifier) = &mut self.verifier {
+            verifier.add(&piece);
+        }
+        if self.verifier.take_if(|_| self.left == 0).is_some_and(|verifier| !verifier.matches()) {
+            return Err(Error::OldStore(MISMATCH.to_owned()));
         }
         Ok(Some((piece, self)))
     }

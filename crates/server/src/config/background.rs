@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use client::ETags;
 use serde::Deserialize;
 use store::StoreConfig;
 use store::past::Schedule;
@@ -39,9 +40,17 @@ pub(super) struct BackgroundSettings {
     /// Accept replicated and restored version ids that are up to this many hours in the future [default: 1].
     #[arg(long, value_name = "HOURS", env = "STONECROP_VERSION_ID_LEAD_HOURS", value_parser = whole_number)]
     version_id_lead_hours: Option<u32>,
+
+    /// Do not verify the objects of shadows by their ETags. Use this for `minio server --no-compat`.
+    #[arg(long, env = "STONECROP_SHADOW_OPAQUE_ETAGS")]
+    shadow_opaque_etags: bool,
 }
 
 impl BackgroundSettings {
+    pub(super) fn shadow_etags(&self) -> ETags {
+        if self.shadow_opaque_etags { ETags::Opaque } else { ETags::Digests }
+    }
+
     pub(super) fn check(self, store: &mut StoreConfig, s3: &mut s3::Config) -> Result<(), Error> {
         store.scrub_period = check_scrub_days(self.scrub_days.unwrap_or(14))?;
         store.snapshots = check_schedule(self.snapshots.as_deref().unwrap_or_default())?;

@@ -101,6 +101,8 @@ pub(crate) struct Config {
     pub(crate) cluster: ClusterConfig,
     pub(crate) store: StoreConfig,
     pub(crate) s3: s3::Config,
+    /// The kind of ETags that the sources of shadows return.
+    pub(crate) shadow_etags: client::ETags,
     /// `None`: clients speak plain HTTP.
     pub(crate) tls: Option<TlsConfig>,
     pub(crate) memory: MemoryBounds,
@@ -166,6 +168,7 @@ impl Settings {
         self.clients.check(&mut s3)?;
         let tls = self.tls.check()?;
         let memory = self.memory.check()?;
+        let shadow_etags = self.background.shadow_etags();
         self.background.check(&mut store, &mut s3)?;
         let root = self.root.check(files)?;
         if root.lone_secret.is_some() && cluster.disks.iter().all(|disk| matches!(files.exists(disk), Ok(false))) {
@@ -179,6 +182,7 @@ impl Settings {
             cluster,
             store,
             s3,
+            shadow_etags,
             tls,
             memory,
             keys,

@@ -11,6 +11,7 @@ use meta::record::PART_NUMBER_MAX;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::splitter::Splitter;
 use super::{History, OldBucket, OldVersion, Shadows};
 use crate::bucket::{Bucket, BucketId};
 use crate::complete_upload::{CompleteRequest, CompletedPart};
@@ -18,6 +19,7 @@ use crate::condition::Precondition;
 use crate::copy::SourceBody;
 use crate::delete::Deletion;
 use crate::error::{Error, Result};
+use crate::get::ObjectBody;
 use crate::list::ListRequest;
 use crate::put::{ExpectedBody, PutRequest};
 use crate::store::Store;
@@ -129,13 +131,14 @@ impl KeyCopy {
 
     async fn copy_large(&self, bucket: &Bucket, version: &OldVersion, replica: Option<Replica>) -> Result<()> {
         let (key, uploads) = (&self.history.key, self.store.uploads());
-        let PutRequest { headers, user_metadata, storage_class, tags, acl, protection, lock, .. } =
-            self.old.read(key, version, 0..0).await?.0;
+        // One request reads all parts, because the old store has a digest only of the whole object.
+        let (PutRequest { headers, user_metadata, storage_class, tags, acl, protection, lock, .. }, body) =
+            self.old.read(key, version, 0..version.size).await?;
         let request =
             CreateUploadRequest { headers, user_metadata, storage_class, tags, acl, protection, lock, checksum: None };
         let upload = uploads.create(bucket, key, request).await?.id;
         let completing = async {
-            let parts = self.copy_parts(bucket, &upload, version).await?;
+            let parts = self.copy_parts(bucket, &upload, version.size, body).await?;
             uploads.complete(bucket, &upload, CompleteRequest { parts, replica, ..CompleteRequest::default() }).await
         };
         let completed = completing.await;
@@ -146,13 +149,19 @@ impl KeyCopy {
         completed.map(drop)
     }
 
-    async fn copy_parts(&self, bucket: &Bucket, upload: &UploadId, version: &OldVersion) -> Result<Vec<CompletedPart>> {
-        let part_size = PART_SIZE.max(version.size.div_ceil(PART_NUMBER_MAX.into()));
-        let mut parts = Vec::new();
-        for (index, number) in (0..version.size.div_ceil(part_size)).zip(1_u16..) {
-            let range = index * part_size..version.size.min((index + 1).saturating_mul(part_size));
-            let expected = ExpectedBody { size: Some(range.end - range.start), ..ExpectedBody::default() };
-            let (body, failure) = SourceBody::new(self.old.read(&upload.key, version, range).await?.1);
+    async fn copy_parts(
+        &self,
+        bucket: &Bucket,
+        upload: &UploadId,
+        size: u64,
+        body: ObjectBody,
+    ) -> Result<Vec<CompletedPart>> {
+        let part_size = PART_SIZE.max(size.div_ceil(PART_NUMBER_MAX.into()));
+        let (splitter, mut parts) = (Splitter::new(body), Vec::new());
+        for (index, number) in (0..size.div_ceil(part_size)).zip(1_u16..) {
+            let length = part_size.min(size - index * part_size);
+            let expected = ExpectedBody { size: Some(length), ..ExpectedBody::default() };
+            let (body, failure) = SourceBody::new(splitter.next_part(length));
             let put = self.store.uploads().put_part(bucket, upload, number, expected, Box::new(body)).await;
             let etag = put.map_err(|error| failure.lock().take().unwrap_or(error))?.etag.to_string();
             parts.push(CompletedPart { number, etag, checksum: None });

@@ -9,6 +9,7 @@ mod fill;
 mod list;
 mod old;
 mod read;
+mod splitter;
 mod sweep;
 
 use std::sync::{Arc, OnceLock};
