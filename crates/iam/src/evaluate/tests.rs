@@ -189,6 +189,20 @@ fn a_denial_wins_wherever_it_stands() {
 }
 
 #[test]
+fn all_of_s3_includes_our_own_actions_only_in_a_denial() {
+    for action in Action::matching("stonecrop:*") {
+        let is_allowed = |granted: &[(&str, &str)], policy: Option<Policy>| {
+            let granted = granted.iter().map(|(effect, pattern)| of_identity(effect, pattern)).collect();
+            Case { action, granted, policy, ..Case::of(user(&home())) }.is_allowed()
+        };
+        assert!(is_allowed(&[("Allow", "*"), ("Deny", "s3:Put*")], None), "{action:?}");
+        assert!(!is_allowed(&[("Allow", "*"), ("Deny", "s3:*")], None), "{action:?}");
+        assert!(!is_allowed(&[("Allow", "*")], Some(of_bucket("Deny", &named(&home(), "*"), "S3:*"))), "{action:?}");
+        assert!(!is_allowed(&[("Allow", "s3:*")], None), "{action:?}");
+    }
+}
+
+#[test]
 fn an_account_cannot_be_locked_out_of_the_policy_of_its_bucket() {
     let (home, abroad) = (home(), abroad());
     let policy = || Some(of_bucket("Deny", &named(&home, "*"), "s3:*"));

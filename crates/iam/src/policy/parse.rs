@@ -165,7 +165,7 @@ impl Reader<'_> {
         };
         let principals = self.principals(&fields, effect)?;
         let (resources, coverage) = self.resources(&fields)?;
-        let actions = self.actions(&fields, coverage)?;
+        let actions = self.actions(&fields, effect, coverage)?;
         let conditions = fields.get("Condition").map(|json| self.conditions(json)).transpose()?.unwrap_or_default();
         let sid = fields.text("Sid")?.map(str::to_owned);
         Ok(Statement { sid, effect, principals, actions, resources, conditions })
@@ -222,7 +222,7 @@ impl Reader<'_> {
         Ok((patterns, covered))
     }
 
-    fn actions(&self, fields: &Fields<'_>, coverage: Coverage) -> Result<ActionSet, PolicyError> {
+    fn actions(&self, fields: &Fields<'_>, effect: Effect, coverage: Coverage) -> Result<ActionSet, PolicyError> {
         let (json, all_but) = match fields.either("Action", "NotAction")? {
             Either::Only(json) => (json, false),
             Either::AllBut(json) => (json, true),
@@ -239,6 +239,10 @@ impl Reader<'_> {
                 return Err(PolicyError::ActionDoesNotApply);
             }
             named.extend(set);
+            // A denial of all of S3 is meant to close the bucket. `NotAction` and `Allow` keep their literal meaning.
+            if effect == Effect::Deny && !all_but && text.eq_ignore_ascii_case("s3:*") {
+                named.extend(ActionSet::matching("stonecrop:*"));
+            }
         }
         Ok(if all_but { named.complement() } else { named })
     }
