@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use iam::Action;
 use iam::acl::Acl;
 use iam::condition::ConditionKey;
-use store::VersionName;
-use store::bucket::Hlc;
+use store::bucket::{Bucket, Hlc};
+use store::{Object, VersionName};
 
 use super::{BucketAccess, more_actions, snapshot};
 use crate::error::Result;
@@ -86,21 +86,31 @@ impl Frontend {
         }
         // What a shadow copies has no ACL: only tags are a reason to ask its old store.
         let bucket = if tags_count { bucket } else { &bucket.without_shadow() };
-        let object = match self.store.head_object(bucket, key, version).await {
-            Ok(object) => object,
-            // The operation itself will say what is wrong with it.
-            Err(
-                store::Error::NoSuchKey
-                | store::Error::KeyDeleted(_)
-                | store::Error::NoSuchVersion(_)
-                | store::Error::IsDeleteMarker(_),
-            ) => return Ok(None),
-            Err(error) => return Err(error.into()),
-        };
+        // The operation itself reports a missing object.
+        let Some(object) = self.object_if_present(bucket, key, version).await? else { return Ok(None) };
         let acl = object.acl.filter(|_| bucket.snapshot_of.is_none());
         let acl = acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
         let today = if tags_count { self.tags_today(bucket, key, object.version).await? } else { None };
         let today = today.filter(|tags| *tags != object.tags).map(|tags| Box::new(ObjectFacts::new(None, tags)));
         Ok(Some(ObjectFacts { acl, tags: object.tags, today }))
+    }
+
+    /// Returns a version of `key`, unless it does not exist or is a delete marker.
+    pub(super) async fn object_if_present(
+        &self,
+        bucket: &Bucket,
+        key: &str,
+        version: Option<VersionName>,
+    ) -> Result<Option<Object>> {
+        match self.store.head_object(bucket, key, version).await {
+            Ok(object) => Ok(Some(object)),
+            Err(
+                store::Error::NoSuchKey
+                | store::Error::KeyDeleted(_)
+                | store::Error::NoSuchVersion(_)
+                | store::Error::IsDeleteMarker(_),
+            ) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
     }
 }

@@ -59,16 +59,8 @@ impl Frontend {
             return Ok(None);
         }
         let bucket = self.store.buckets().source_of(snapshot).await?.without_shadow();
-        match self.store.head_object(&bucket, key, Some(version.unwrap_or(VersionName::Null))).await {
-            Ok(object) => Ok(Some(object.tags)),
-            Err(
-                store::Error::NoSuchKey
-                | store::Error::KeyDeleted(_)
-                | store::Error::NoSuchVersion(_)
-                | store::Error::IsDeleteMarker(_),
-            ) => Ok(None),
-            Err(error) => Err(error.into()),
-        }
+        let object = self.object_if_present(&bucket, key, Some(version.unwrap_or(VersionName::Null))).await?;
+        Ok(object.map(|object| object.tags))
     }
 }
 
