@@ -1,5 +1,7 @@
 //! The JSON answers of the requests that Stonecrop adds to S3 (`docs/time-travel-api.md`). Times are ISO 8601.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The snapshots of a bucket.
@@ -129,6 +131,31 @@ pub struct KeyUsagePage {
     pub usage: Vec<KeyUsage>,
     /// What to send as `after` for the next page; `None` at the end.
     pub next: Option<String>,
+}
+
+impl KeyUsagePage {
+    /// Requests all pages from `page`, which is given the cursor. Returns the sums, ordered by key and bucket.
+    ///
+    /// # Errors
+    ///
+    /// The first error of `page`.
+    pub async fn sum_all<E, F>(page: impl Fn(String) -> F) -> Result<Vec<KeyUsage>, E>
+    where
+        F: Future<Output = Result<Self, E>>,
+    {
+        let (mut sums, mut cursor) = (BTreeMap::new(), Some(String::new()));
+        while let Some(after) = cursor {
+            let Self { usage, next } = page(after).await?;
+            for row in usage {
+                let entry = sums.entry((row.key.clone(), row.bucket.clone()));
+                let sum = entry.or_insert_with(|| KeyUsage { versions: 0, unreadable: 0, ..row.clone() });
+                sum.versions += row.versions;
+                sum.unreadable += row.unreadable;
+            }
+            cursor = next;
+        }
+        Ok(sums.into_values().collect())
+    }
 }
 
 /// The use of one encryption key in one bucket, fork or snapshot.

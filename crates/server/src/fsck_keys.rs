@@ -1,13 +1,13 @@
 //! The part of `stonecrop fsck` that checks the keys of encrypted objects.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::Path;
 
 use encryption::MASTER_KEY_NAME;
 use env::Env;
+use s3_wire::past::{KeyUsage, KeyUsagePage};
 use serde::Serialize;
-use store::past::KeyUsage;
 
 use crate::config::{KeyServiceConfig, KeysConfig};
 use crate::keyring::stored_master_key;
@@ -37,19 +37,9 @@ impl KeyReport {
         let service = key_file.map(|path| KeyServiceConfig::File(path.to_owned()));
         let config = KeysConfig { service, s3_key: None, lost_keys: Vec::new() };
         stack.store.keys().unlock(envelopes(&env, master, &config, &[])?);
-        let (mut rows, mut next) = (BTreeMap::<_, KeyUsage>::new(), Some(String::new()));
-        while let Some(cursor) = next {
-            let (page, rest) = stack.store.past().key_usage(&cursor).await?;
-            for row in page {
-                let entry = rows.entry((row.key.clone(), row.bucket.clone()));
-                let sum = entry.or_insert_with(|| KeyUsage { versions: 0, unreadable: 0, ..row.clone() });
-                sum.versions += row.versions;
-                sum.unreadable += row.unreadable;
-            }
-            next = rest;
-        }
+        let rows = KeyUsagePage::sum_all(|after| async move { s3::key_usage_page(&stack.store, &after).await }).await?;
         let mut report = Self::default();
-        for row in rows.into_values().filter(|row| 0 < row.unreadable) {
+        for row in rows.into_iter().filter(|row| 0 < row.unreadable) {
             if key_file.is_some() || row.key == MASTER_KEY_NAME {
                 report.missing_keys.push(row);
             } else {

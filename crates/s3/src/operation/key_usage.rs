@@ -1,6 +1,7 @@
 //! Lists the encryption keys that buckets, forks and snapshots need. Only the operator may ask.
 
 use s3_wire::past::{KeyUsage, KeyUsagePage};
+use store::Store;
 
 use crate::error::Result;
 use crate::frontend::Frontend;
@@ -10,7 +11,16 @@ use crate::response::{self, Response};
 /// `GET /?stonecrop-keys`.
 pub(super) async fn list_key_usage(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&["after"])?;
-    let (rows, next) = frontend.store.past().key_usage(request.query.get("after").unwrap_or_default()).await?;
+    Ok(response::json(&key_usage_page(&frontend.store, request.query.get("after").unwrap_or_default()).await?))
+}
+
+/// Returns the page of key usage behind the cursor `after`. The first cursor is empty.
+///
+/// # Errors
+///
+/// As [`store::past::Past::key_usage`].
+pub async fn key_usage_page(store: &Store, after: &str) -> store::Result<KeyUsagePage> {
+    let (rows, next) = store.past().key_usage(after).await?;
     let encode = |store::past::KeyUsage { key, bucket, kind, versions, unreadable }| KeyUsage {
         key,
         bucket,
@@ -18,5 +28,5 @@ pub(super) async fn list_key_usage(frontend: &Frontend, request: Request) -> Res
         versions,
         unreadable,
     };
-    Ok(response::json(&KeyUsagePage { usage: rows.into_iter().map(encode).collect(), next }))
+    Ok(KeyUsagePage { usage: rows.into_iter().map(encode).collect(), next })
 }

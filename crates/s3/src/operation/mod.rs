@@ -21,7 +21,7 @@ pub(crate) mod fuzzing;
 mod get_object;
 mod get_part;
 mod inventory;
-mod key_usage;
+pub(crate) mod key_usage;
 mod lifecycle;
 mod list_buckets;
 mod list_objects;
