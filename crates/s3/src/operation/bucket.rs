@@ -14,7 +14,7 @@ use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{self, single};
-use crate::operation::snapshot::create_snapshot;
+use crate::operation::snapshot::{create_snapshot, log_if_pinned};
 use crate::operation::{bucket_configuration, fork};
 use crate::request::Request;
 use crate::response::{self, Response};
@@ -200,6 +200,7 @@ pub(super) async fn head_bucket(frontend: &Frontend, request: Request) -> Result
 /// DeleteBucket.
 pub(super) async fn delete_bucket(frontend: &Frontend, request: Request) -> Result<Response> {
     frontend.store.buckets().delete(request.found()).await?;
+    log_if_pinned(&request, request.found(), "deleted");
     if request.found().snapshot_of.is_none() {
         frontend.store.past().forget(request.found()).await;
     }

@@ -7,7 +7,7 @@ use http::header::LOCATION;
 use iam::Action;
 use s3_wire::past::{self, SnapshotList};
 use s3_wire::timestamp::iso_8601;
-use store::bucket::SNAPSHOT_SEPARATOR;
+use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use store::past::{
     Schedule, Snapshot, SnapshotKind, SnapshotSize, SnapshotTerm, TakeSnapshot, is_time_name, time_name,
 };
@@ -93,8 +93,26 @@ pub(super) async fn put_snapshot_expiry(frontend: &Frontend, request: Request) -
 async fn set_term(frontend: &Frontend, request: Request, term: SnapshotTerm) -> Result<Response> {
     request.check_parameters(&["name", "seconds"])?;
     let (past, bucket, name) = (frontend.store.past(), request.found(), request.required("name")?);
-    past.set_term(&past.find(bucket, name).await?.bucket, term).await?;
+    let (snapshot, expires) = (past.find(bucket, name).await?.bucket, matches!(term, SnapshotTerm::Expiry(Some(_))));
+    past.set_term(&snapshot, term).await?;
+    if expires {
+        log_if_pinned(&request, &snapshot, "given an expiry");
+    }
     Ok(response::json(&encode(frontend, &past.find(bucket, name).await?, None)))
+}
+
+/// Logs a warning if `changed` is a snapshot that a replication or a backup has pinned. Those release their own
+/// snapshots by other requests.
+pub(super) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
+    let name = changed.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default();
+    if changed.snapshot_of.is_some() && Hold::is_name(name) {
+        tracing::warn!(
+            snapshot = changed.name,
+            caller = request.caller.principal.caller_arn(),
+            "a snapshot that a replication or a backup has pinned was {change}: without it, the next run compares all \
+             objects, and a two-way replication brings back those that only one site has deleted"
+        );
+    }
 }
 
 /// `POST ?stonecrop-schedule`.

@@ -167,6 +167,11 @@ pub(crate) async fn lock(visit: &Visit) -> Result<Response> {
 }
 
 pub(crate) async fn expire(visit: &Visit) -> Result<Response> {
+    let name = visit.required("snapshot")?;
+    let warning = time::deletion_warning(name);
+    if !warning.is_empty() && visit.number("period")?.is_some() {
+        visit.confirm(format!("{warning}Let the snapshot {name} expire?"))?;
+    }
     set_period(visit, "stonecrop-expiry").await
 }
 
@@ -181,7 +186,8 @@ async fn set_period(visit: &Visit, subresource: &str) -> Result<Response> {
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
-    visit.confirm(format!("Delete the snapshot {} for good?", visit.required("snapshot")?))?;
+    let name = visit.required("snapshot")?;
+    visit.confirm(format!("{}Delete the snapshot {name} for good?", time::deletion_warning(name)))?;
     visit.api().bucket(Method::DELETE, &full_name(visit)?).run().await?;
     visit.done_at(&url("time", &[("bucket", visit.parameter("bucket"))]), "The snapshot is deleted.")
 }

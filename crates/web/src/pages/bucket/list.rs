@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use s3_wire::xml::Element;
 use shell::{count, number, size};
 
-use super::settings;
+use super::{AT, settings, time};
 use crate::api::Xml;
 use crate::failure::{Failure, Result, permitted};
 use crate::view::table::{Column, pager, table};
@@ -118,7 +118,8 @@ pub(crate) async fn create(visit: &Visit) -> Result<Response> {
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
     let bucket = visit.required("bucket")?;
-    visit.confirm(format!("Delete the bucket {bucket} with its settings?"))?;
+    let warning = bucket.rsplit_once(AT).map_or("", |(_, snapshot)| time::deletion_warning(snapshot));
+    visit.confirm(format!("{warning}Delete the bucket {bucket} with its settings?"))?;
     visit.api().bucket(Method::DELETE, bucket).run().await?;
     visit.done_at("/console/buckets", format!("The bucket {bucket} is deleted."))
 }

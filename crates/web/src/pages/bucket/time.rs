@@ -4,6 +4,7 @@ use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::past::{Snapshot, SnapshotList};
+use shell::Hold;
 
 use crate::failure::Result;
 use crate::view::table::{ROWS_SIZE_MAX, paged};
@@ -63,6 +64,16 @@ pub(super) fn dates(snapshot: &Snapshot) -> Markup {
             @if let Some(end) = &snapshot.expires { " · expires " (date(end)) }
         }
     }
+}
+
+/// Returns the warning that precedes the question before the snapshot `name` is deleted. Most snapshots have none.
+pub(super) fn deletion_warning(name: &str) -> &'static str {
+    if !Hold::is_name(name) {
+        return "";
+    }
+    "A replication or a backup compares with this snapshot. Without it, the next run compares all objects, and a \
+     two-way replication brings back objects that only one site has deleted so far. In a paired bucket, stop writing \
+     and wait for “stonecrop replicate status” to succeed first. "
 }
 
 pub(crate) async fn take(visit: &Visit) -> Result<Response> {
