@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use parking_lot::Mutex;
+
 use crate::envelope::{Envelope, WrappedKey, Wrapping};
 use crate::envelopes::{Envelopes, context};
 use crate::error::{Error, Result};
@@ -9,12 +11,18 @@ use crate::error::{Error, Result};
 /// Stands for the master key among the names of keys. No named key can have this name.
 pub const MASTER_KEY_NAME: &str = "(master)";
 
-/// Checks many envelopes. A remote service is asked once for each version of a key.
+/// Checks many envelopes. A remote service is asked once about each wrapped key, and once about a key that it lacks.
+///
+/// One success proves nothing about other wrapped keys: a key that was deleted and created again under its name unwraps
+/// only the newer ones.
 #[derive(Default)]
 pub struct KeyCheck {
-    /// Whether a remote key is usable, by its name and version.
-    remote: BTreeMap<(String, Vec<u8>), bool>,
+    /// Whether the remote service has unwrapped a key.
+    remote: Mutex<BTreeMap<Question, bool>>,
 }
+
+/// The name of a key, a wrapped key and its context. Without the last two, it stands for all that the key has wrapped.
+type Question = (String, Option<(Vec<u8>, Vec<u8>)>);
 
 impl KeyCheck {
     /// Returns the keys that an envelope of `bucket` needs, and for each whether it unwraps its data key. Keys of
@@ -23,12 +31,7 @@ impl KeyCheck {
     /// # Errors
     ///
     /// `ServiceUnavailable`.
-    pub async fn check(
-        &mut self,
-        envelopes: &Envelopes,
-        envelope: &Envelope,
-        bucket: u64,
-    ) -> Result<Vec<(String, bool)>> {
+    pub async fn check(&self, envelopes: &Envelopes, envelope: &Envelope, bucket: u64) -> Result<Vec<(String, bool)>> {
         let mut keys = Vec::new();
         for (key, layer) in envelope.keys.iter().zip(0..) {
             let Some(name) = key.name() else { continue };
@@ -36,21 +39,30 @@ impl KeyCheck {
                 Wrapping::Bucket { name, key } => (Wrapping::Named(name.clone()), key),
                 under => (under.clone(), &key.bytes),
             };
-            let is_remote = envelopes.service_of(&under).is_ok_and(|(service, _)| service.is_remote());
-            let entry = is_remote.then(|| (name.to_owned(), key_version(wrapped).to_vec()));
-            let is_usable = match entry.as_ref().and_then(|entry| self.remote.get(entry).copied()) {
-                Some(is_usable) => is_usable,
-                None => {
-                    match envelopes.unwrap_under(&under, wrapped, &context(&envelope.method, layer, bucket)).await {
-                        Err(error @ Error::ServiceUnavailable { .. }) => return Err(error),
-                        unwrapped => unwrapped.is_ok(),
-                    }
-                }
-            };
-            self.remote.extend(entry.map(|entry| (entry, is_usable)));
+            let is_usable = self.unwraps(envelopes, &under, wrapped, context(&envelope.method, layer, bucket)).await?;
             keys.push((name.to_owned(), is_usable));
         }
         Ok(keys)
+    }
+
+    /// Asks the service itself. The cache of unwrapped keys would hide a recent deletion.
+    async fn unwraps(&self, envelopes: &Envelopes, under: &Wrapping, wrapped: &[u8], context: Vec<u8>) -> Result<bool> {
+        let Ok((service, name)) = envelopes.service_of(under) else { return Ok(false) };
+        if !service.is_remote() {
+            return Ok(service.unwrap(&name, wrapped, &context).await.is_ok());
+        }
+        let (all, own) = ((name.to_string(), None), (name.to_string(), Some((wrapped.to_vec(), context.clone()))));
+        let known = [&all, &own].into_iter().find_map(|question| self.remote.lock().get(question).copied());
+        if let Some(is_usable) = known {
+            return Ok(is_usable);
+        }
+        let (question, is_usable) = match service.unwrap(&name, wrapped, &context).await {
+            Err(error @ Error::ServiceUnavailable { .. }) => return Err(error),
+            Err(Error::NoSuchKey { .. } | Error::KeyRefused { .. }) => (all, false),
+            unwrapped => (own, unwrapped.is_ok()),
+        };
+        self.remote.lock().insert(question, is_usable);
+        Ok(is_usable)
     }
 }
 
@@ -69,9 +81,4 @@ impl WrappedKey {
             Wrapping::Customer => None,
         }
     }
-}
-
-/// Returns the prefix of a ciphertext of Vault, such as `vault:v3`. Vault can retire single versions of a key.
-fn key_version(wrapped: &[u8]) -> &[u8] {
-    &wrapped[..wrapped.iter().rposition(|byte| *byte == b':').unwrap_or(0)]
 }

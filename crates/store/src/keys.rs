@@ -110,7 +110,7 @@ impl ObjectKeys {
     /// Returns the keys that the `envelopes` of one version need, and for each whether it opens all of them.
     pub(crate) async fn check(
         &self,
-        check: &mut KeyCheck,
+        check: &KeyCheck,
         envelopes: &[Envelope],
         bucket: BucketId,
     ) -> Result<BTreeMap<String, bool>> {

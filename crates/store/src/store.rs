@@ -158,7 +158,7 @@ impl Store {
     /// Where snapshots are taken, and buckets are restored, forked, compared and merged.
     pub fn past(&self) -> Past<'_> {
         let default_schedule = self.config().snapshots.as_ref();
-        Past { metadata: self.metadata(), default_schedule, held: &self.shared.held, keys: self.keys() }
+        Past { store: self, metadata: self.metadata(), default_schedule, held: &self.shared.held, keys: self.keys() }
     }
 
     /// Where the keys and the versions of a bucket are listed.

@@ -1,7 +1,7 @@
 //! Explicit denials of S3 actions that also apply to the `stonecrop:` actions with the same effect.
 //!
-//! `s3:*` includes no `stonecrop:` action. Without these checks, a `Deny` of `s3:*` would not stop a merge from writing
-//! or the change feed from listing keys. An `Allow` of the S3 action is not required.
+//! Without these checks, a `Deny` of `s3:PutObject` would not stop a merge from writing, nor a `Deny` of
+//! `s3:ListBucket` the change feed from listing keys. An `Allow` of the S3 action is not required.
 
 use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
 use encryption::Method;
@@ -100,6 +100,11 @@ pub(crate) fn check_removal(frontend: &Frontend, request: &Request) -> Result<()
         return Err(Error::with_message(ErrorCode::AccessDenied, message));
     }
     Ok(())
+}
+
+/// Whether a policy explicitly denies `action` on the bucket of `request`.
+pub(crate) fn is_denied(frontend: &Frontend, request: &Request, action: Action) -> bool {
+    denial(request, request.access(), action, None, &bucket_context(frontend, request, request.access())).is_some()
 }
 
 fn may_exclude(frontend: &Frontend, request: &Request, action: Action) -> bool {

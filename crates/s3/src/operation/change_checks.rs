@@ -1,10 +1,12 @@
-//! The checks before a restore or a merge changes anything: denials, the quota, and encryption keys.
+//! The checks before a restore or a merge changes anything: denials, the quota, encryption keys and shards.
 //!
 //! Each request checks its own page. A client checks all pages first with `dry-run`, and passes `checked` from each
 //! response to the next request.
 
+use std::time::Duration;
+
 use store::bucket::Bucket;
-use store::past::{Growth, MissingKeys, Plan};
+use store::past::{Effect, Growth, MissingKeys, Plan};
 
 use crate::access::denial::{check_effects, may_deny_effects};
 use crate::error::{Error, ErrorCode, Result};
@@ -13,6 +15,8 @@ use crate::request::Request;
 
 /// Pages of 1,000 versions that one request checks of an atomic restore.
 const PAGE_COUNT_MAX: usize = 100;
+/// After this time, such a request checks the readability of no further page.
+const READABILITY_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The method by which a whole bucket is restored.
 pub(super) enum Whole {
@@ -35,7 +39,7 @@ pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
     }
     if !request.flag("allow-unreadable")? {
         let mut missing = MissingKeys::default();
-        frontend.store.past().find_missing_keys(request.found(), plan.effects(), &mut missing).await?;
+        check_readable(frontend, request.found(), plan.effects(), &mut missing).await?;
         refuse_missing(missing)?;
     }
     let Growth { bytes, objects } = plan.growth(earlier);
@@ -44,22 +48,25 @@ pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
 
 /// Checks the restore of a whole bucket to `snapshot`, and decides how it is made.
 pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snapshot: &Bucket) -> Result<Whole> {
-    let (checks_keys, may_deny) = (!request.flag("allow-unreadable")?, may_deny_effects(frontend, request));
-    if !checks_keys && !may_deny {
+    let (mut checks_reading, may_deny) = (!request.flag("allow-unreadable")?, may_deny_effects(frontend, request));
+    if !checks_reading && !may_deny {
         return Ok(Whole::Atomic(None));
     }
     let (past, bucket, mut missing) = (frontend.store.past(), request.found().clone(), MissingKeys::default());
-    let mut cursor = request.query.get("checked").map(str::to_owned);
+    let (mut cursor, mut unchecked) = (request.query.get("checked").map(str::to_owned), None);
+    let deadline = frontend.env.clock.monotonic() + READABILITY_TIME_MAX;
     for _ in 0..PAGE_COUNT_MAX {
         let (effects, next) = past.whole_effects(&bucket, snapshot, cursor).await?;
         if may_deny && check_effects(frontend, request, &effects).is_err() {
             return Ok(Whole::ByKey);
         }
-        if checks_keys {
-            past.find_missing_keys(&bucket, &effects, &mut missing).await?;
+        if checks_reading {
+            check_readable(frontend, &bucket, &effects, &mut missing).await?;
+            unchecked.clone_from(&next);
+            checks_reading = frontend.env.clock.monotonic() < deadline;
         }
         cursor = next;
-        if cursor.is_none() {
+        if cursor.is_none() || !checks_reading && !may_deny {
             break;
         }
     }
@@ -68,10 +75,28 @@ pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
         return Ok(Whole::ByKey);
     }
     refuse_missing(missing)?;
-    Ok(Whole::Atomic(cursor))
+    Ok(Whole::Atomic(unchecked))
 }
 
-fn refuse_missing(MissingKeys { names, first_object, .. }: MissingKeys) -> Result<()> {
+/// Refuses an object with too few shards, and adds the keys that the server cannot use to `missing`.
+async fn check_readable(
+    frontend: &Frontend,
+    bucket: &Bucket,
+    effects: &[Effect],
+    missing: &mut MissingKeys,
+) -> Result<()> {
+    let past = frontend.store.past();
+    if let Some((object, cause)) = past.find_missing_shards(effects).await? {
+        let message = format!(
+            "This would put unreadable objects into the bucket, such as {object}: {cause}. Bring the disks back, \
+             repair the objects from a backup or a replica, or pass --allow-unreadable"
+        );
+        return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
+    }
+    Ok(past.find_missing_keys(bucket, effects, missing).await?)
+}
+
+fn refuse_missing(MissingKeys { names, first_object }: MissingKeys) -> Result<()> {
     let Some(object) = first_object else { return Ok(()) };
     let names = Vec::from_iter(names).join(", ");
     let message = format!(

@@ -7,6 +7,7 @@ use s3_wire::timestamp::iso_8601;
 use store::lifecycle::{self, Lifecycle};
 use store::past::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, ObjectBase, Plan};
 
+use crate::access::denial::is_denied;
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
 use crate::operation::change_checks::{Whole, check_page, check_whole};
@@ -38,8 +39,11 @@ pub(super) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let (undo, keeps_lifecycle) = (undo_name(&request)?, request.flag("keep-lifecycle")?);
     let to = request.required("to")?;
     let snapshot = past.find(&bucket, to).await?.bucket;
-    // Key by key no version is removed, so no locked one is.
-    let is_whole = bucket.lock.is_none() && !SELECTING.iter().any(|name| request.query.has(name));
+    // The objects come back with their old dates, by which the rules would expire them again.
+    let acting = request.settings().lifecycle.clone().filter(|rules| !keeps_lifecycle && !rules.enabled().is_empty());
+    let keeps_rules = acting.is_some() && is_denied(frontend, &request, Action::PutLifecycleConfiguration);
+    // Key by key no version is removed, so no locked one is. Objects get new dates, so no rule has to be disabled.
+    let is_whole = bucket.lock.is_none() && !keeps_rules && !SELECTING.iter().any(|name| request.query.has(name));
     let whole = if is_whole { check_whole(frontend, &mut request, &snapshot).await? } else { Whole::ByKey };
     let Whole::Atomic(checked) = whole else {
         let attempt = undo.map(|undo| Attempt::new(&snapshot, &selection, undo));
@@ -55,8 +59,6 @@ pub(super) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let Some(undo) = undo else {
         return Ok(response::json(&ChangePage { atomic: true, checked, warning, ..ChangePage::default() }));
     };
-    // The objects come back with their old dates, by which the rules would expire them again.
-    let acting = request.settings().lifecycle.clone().filter(|rules| !keeps_lifecycle && !rules.enabled().is_empty());
     let disabled = acting.map(|mut document| {
         document.disable();
         let rules = lifecycle::rules(frontend.config.lifecycle_day, document.enabled());
@@ -83,12 +85,17 @@ pub(super) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> R
     let from = frontend.authorize_other(&mut request, &from, Action::ListBucketVersions).await?;
     frontend.check_reads_all(&request, &from)?;
     let (past, attempt) = (frontend.store.past(), undo.map(|undo| Attempt::new(&from.bucket, &selection, undo)));
-    let source = match &attempt {
-        Some(attempt) => past.pin_source(request.found(), &from.bucket, attempt).await?,
-        None => from.bucket,
+    let (bucket, from) = (request.found().clone(), from.bucket);
+    let Some(attempt) = attempt else {
+        let plan = past.plan_merge(&bucket, &from, selection, conflicts).await?;
+        return carry_out(frontend, request, plan, None).await;
     };
-    let plan = past.plan_merge(request.found(), &source, selection, conflicts).await?;
-    carry_out(frontend, request, plan, attempt).await
+    let page = Box::pin(async {
+        let source = past.pin_source(&bucket, &from, &attempt).await?;
+        let plan = past.plan_merge(&bucket, &source, selection, conflicts).await?;
+        carry_out(frontend, request, plan, Some(attempt)).await
+    });
+    past.with_merge_lease(&bucket, &from, page).await?
 }
 
 /// Checks a page, and copies its keys. A dry run has no `attempt`.

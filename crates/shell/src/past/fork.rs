@@ -15,7 +15,7 @@ use crate::{Error, Mode, Result};
 pub struct MergeOptions {
     /// The side that wins a conflict: `source`, `target`, `newest`, or one of the two buckets.
     pub conflicts: Option<String>,
-    /// Whether objects are merged although their encryption key is missing.
+    /// Whether objects are merged although their encryption key or too many shards are missing.
     pub allows_unreadable: bool,
     /// Whether anything changes at all.
     pub mode: Mode,
@@ -88,7 +88,7 @@ impl Past {
                 format!("would merge {what}: {}, {}", tally.text(), count(tally.conflicts, "conflict"))
             });
         }
-        // The dry run also has the server check all pages against policies, the quota and the encryption keys.
+        // The dry run also has the server check all pages against policies, the quota, keys and shards.
         if let keys @ 1.. = self.tell_changes(&mut trial, is_left).await?.conflicts {
             return Err(Error::Conflicts { keys });
         }

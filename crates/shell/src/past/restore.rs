@@ -24,7 +24,7 @@ pub struct RestoreOptions {
     pub to: Option<String>,
     /// Whether lifecycle rules stay enabled.
     pub keeps_lifecycle: bool,
-    /// Whether objects are restored although their encryption key is missing.
+    /// Whether objects are restored although their encryption key or too many shards are missing.
     pub allows_unreadable: bool,
     /// Whether anything changes at all.
     pub mode: Mode,

@@ -1,9 +1,9 @@
-//! [`Effect`]: what a restore or a merge would do to a key. Policies, quotas and encryption keys are checked against
+//! [`Effect`]: what a restore or a merge would do to a key. Policies, quotas and readability are checked against
 //! the effects before anything changes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use encryption::{Envelope, KeyCheck, Method};
+use encryption::{Envelope, Method};
 use meta::query::{Annotations, VersionKey};
 use meta::record::{ObjectRecord, VersionName, VersionRecord, Versioning};
 use meta::{View, query};
@@ -48,7 +48,9 @@ pub struct NewObject {
     pub encryption: Option<Method>,
     /// The entity tag of the object that it replaces.
     pub replaces: Option<String>,
-    envelopes: Vec<Envelope>,
+    pub(super) envelopes: Vec<Envelope>,
+    /// The bucket and the version that it is copied from, unless it can have no shards.
+    pub(super) striped: Option<(BucketId, VersionName)>,
 }
 
 /// An amount that is added to a bucket, or removed from it if negative.
@@ -58,16 +60,6 @@ pub struct Growth {
     pub bytes: i64,
     /// Current objects.
     pub objects: i64,
-}
-
-/// Collects the encryption keys that effects need and this server cannot use.
-#[derive(Default)]
-pub struct MissingKeys {
-    /// The names of the keys.
-    pub names: BTreeSet<String>,
-    /// The key of the first object that needs one of them.
-    pub first_object: Option<String>,
-    check: KeyCheck,
 }
 
 impl Past<'_> {
@@ -102,24 +94,6 @@ impl Past<'_> {
             Ok((effects, next))
         });
         page.await
-    }
-
-    /// Adds to `missing` the keys that the objects of `effects` need in `bucket` and this server cannot use.
-    ///
-    /// # Errors
-    ///
-    /// `Key` if the key service does not answer.
-    pub async fn find_missing_keys(self, bucket: &Bucket, effects: &[Effect], missing: &mut MissingKeys) -> Result<()> {
-        for effect in effects {
-            let EffectKind::Put(object) = &effect.kind else { continue };
-            for (name, is_usable) in self.keys.check(&mut missing.check, &object.envelopes, bucket.origin).await? {
-                if !is_usable {
-                    missing.names.insert(name);
-                    missing.first_object.get_or_insert_with(|| effect.key.clone());
-                }
-            }
-        }
-        Ok(())
     }
 }
 
@@ -204,6 +178,7 @@ fn put(
 ) -> meta::Result<EffectKind> {
     Ok(EffectKind::Put(NewObject {
         envelopes: envelopes(view, source, key, &object)?,
+        striped: (!object.segments().is_empty() || 0 < object.annotations).then(|| (source, object.version.into())),
         encryption: envelope_of(&object).map(|envelope| envelope.method),
         replaces: replaced.map(|replaced| replaced.etag.to_string()),
         tags: object.tags,
@@ -222,7 +197,12 @@ fn size(view: &dyn View, bucket: BucketId, key: &str, object: Option<&ObjectReco
     Ok(signed(object.size + annotations.iter().map(|annotation| annotation.size).sum::<u64>()))
 }
 
-fn annotations(view: &dyn View, bucket: BucketId, key: &str, object: &ObjectRecord) -> meta::Result<Vec<ObjectRecord>> {
+pub(super) fn annotations(
+    view: &dyn View,
+    bucket: BucketId,
+    key: &str,
+    object: &ObjectRecord,
+) -> meta::Result<Vec<ObjectRecord>> {
     if object.annotations == 0 {
         return Ok(Vec::new());
     }

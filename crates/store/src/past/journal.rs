@@ -20,7 +20,7 @@ const RUN_COUNT_MAX: usize = 100;
 /// The restores and merges of one bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Journal {
-    /// In the order of their last requests.
+    /// The leases, and then the runs in the order of their last requests.
     runs: Vec<Run>,
     /// By fork.
     pub(super) forks: BTreeMap<BucketId, BaseHistory>,
@@ -41,6 +41,10 @@ pub(super) struct Run {
     has_skipped: bool,
     pub(super) is_finished: bool,
 }
+
+/// The right to carry out one page of a merge from one fork. It is stored as an unfinished run of no keys, whose
+/// attempts are these two values.
+pub(super) type Lease = [String; 2];
 
 /// Identifies the run and the attempt to which a request belongs.
 #[derive(Clone, Debug)]
@@ -116,15 +120,37 @@ impl Journal {
         self.runs.iter().rfind(|run| run.is_for(attempt) && run.attempts.last() == Some(&attempt.undo))
     }
 
+    /// Returns the snapshot of the fork that the run of `attempt` merges. A concurrent attempt may have taken it.
+    pub(super) fn pinned(&self, attempt: &Attempt) -> Option<BucketId> {
+        self.runs.iter().rfind(|run| run.is_for(attempt) && run.attempts.contains(&attempt.undo))?.pinned
+    }
+
+    /// Returns the holder of the lease for `fork`, and its number of renewals.
+    pub(super) fn lease(&self, fork: BucketId) -> Option<Lease> {
+        self.runs.iter().find(|run| run.is_lease() && run.source == fork)?.attempts.clone().try_into().ok()
+    }
+
+    /// Replaces or removes the lease for `fork`.
+    pub(super) fn set_lease(&mut self, fork: BucketId, lease: Option<Lease>) {
+        self.runs.retain(|run| !run.is_lease() || run.source != fork);
+        if let Some(lease) = lease {
+            let scope = KeyRange { start: String::new(), end: Some(String::new()) };
+            self.runs.insert(0, Run { attempts: lease.into(), ..Run::new(fork, scope) });
+        }
+    }
+
     /// Records a request, and returns its run. An unfinished run with the same source and scope is continued.
     pub(super) fn enter(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) -> &mut Run {
         let is_last = |run: &Run| run.attempts.last() == Some(&attempt.undo);
         let index = self.runs.iter().rposition(|run| run.is_for(attempt) && (!run.is_finished || is_last(run)));
-        let mut run = index.map_or_else(|| Run::new(attempt), |index| self.runs.remove(index));
+        let mut run =
+            index.map_or_else(|| Run::new(attempt.source, attempt.scope.clone()), |index| self.runs.remove(index));
         if !is_last(&run) {
-            run.attempts.retain(|name| undo_snapshot(snapshots, name).is_some());
+            // Concurrent attempts alternate, and share the newer one's snapshot of the fork.
+            run.pinned = run.pinned.filter(|_| run.attempts.contains(&attempt.undo));
+            let mut seen = BTreeSet::new();
+            run.attempts.retain(|name| undo_snapshot(snapshots, name).is_some() && seen.insert(name.clone()));
             run.attempts.push(attempt.undo.clone());
-            run.pinned = None;
         }
         run.has_skipped &= !attempt.is_first_page;
         run.is_finished = false;
@@ -156,7 +182,8 @@ impl Journal {
 
     fn finish(&mut self, attempt: &Attempt, snapshots: &[Snapshot], supersedes: impl Fn(&Run) -> bool) {
         if !self.enter(attempt, snapshots).has_skipped {
-            for run in self.runs.iter_mut().filter(|run| attempt.scope.covers(&run.scope) && supersedes(run)) {
+            let runs = self.runs.iter_mut().filter(|run| !run.is_lease());
+            for run in runs.filter(|run| attempt.scope.covers(&run.scope) && supersedes(run)) {
                 (run.is_finished, run.pinned) = (true, None);
             }
         }
@@ -181,21 +208,25 @@ impl Journal {
         let last = self.runs.pop();
         self.runs.retain(|run| !run.is_finished || 1 < run.attempts.len());
         self.runs.extend(last);
-        self.runs.drain(..self.runs.len().saturating_sub(RUN_COUNT_MAX));
+        let leases = self.runs.iter().take_while(|run| run.is_lease()).count();
+        self.runs.drain(leases..self.runs.len().saturating_sub(RUN_COUNT_MAX).max(leases));
         let ids: BTreeSet<BucketId> = snapshots.iter().map(|snapshot| snapshot.bucket.id).collect();
         self.forks.values_mut().for_each(|history| history.prune(&ids));
     }
 }
 
 impl Run {
-    fn new(attempt: &Attempt) -> Self {
-        let (source, scope) = (attempt.source, attempt.scope.clone());
+    fn new(source: BucketId, scope: KeyRange) -> Self {
         Self { source, scope, attempts: Vec::new(), pinned: None, has_skipped: false, is_finished: false }
     }
 
     /// Returns the state before the first attempt that has changed anything.
     pub(super) fn first_snapshot<'a>(&self, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
         self.attempts.iter().find_map(|name| undo_snapshot(snapshots, name))
+    }
+
+    fn is_lease(&self) -> bool {
+        self.scope.end.as_deref() == Some("")
     }
 
     fn is_for(&self, attempt: &Attempt) -> bool {

@@ -4,12 +4,12 @@
 //! the state before it, so a snapshot costs only what has changed.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use encryption::{Envelope, KeyCheck};
 use meta::query::{ListUploads, UploadEntry, VersionKey};
 use meta::record::UploadId;
 use meta::{Reading, View, query};
-use serde::Serialize;
 
 use super::Past;
 use super::effect::{VERSION_COUNT_MAX, envelopes, format_cursor, parse_cursor};
@@ -18,13 +18,15 @@ use crate::error::Result;
 
 /// A page ends after about this many versions.
 const PAGE_COST_MAX: usize = 50_000;
+/// A page begins no further step after this time. A key service is asked about each version.
+const PAGE_TIME_MAX: Duration = Duration::from_secs(5);
 /// The cost of one comparison of two states, in versions.
 const COMPARISON_COST: usize = 20;
 /// An id that no bucket has. Its tree is empty.
 const NO_BUCKET: BucketId = BucketId(u64::MAX);
 
 /// The use of one key in one bucket, fork or snapshot. The counts of all pages add up.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyUsage {
     /// The name of the key.
     pub key: String,
@@ -64,7 +66,9 @@ impl Past<'_> {
         let reading = self.metadata.read().await?;
         let mut scan = Scan { past: self, reading, check: KeyCheck::default(), cost: 0, rows: BTreeMap::new() };
         let mut next = Some(cursor.to_owned());
-        while let Some(cursor) = next.take_if(|_| scan.cost < PAGE_COST_MAX) {
+        let clock = &self.store.env().clock;
+        let deadline = clock.monotonic() + PAGE_TIME_MAX;
+        while let Some(cursor) = next.take_if(|_| scan.cost < PAGE_COST_MAX && clock.monotonic() < deadline) {
             next = scan.step(&cursor).await?;
         }
         Ok((scan.rows.into_values().collect(), next))
@@ -106,8 +110,10 @@ impl Scan<'_> {
 
     async fn count(&mut self, counts: &mut Counts, origin: BucketId, deltas: Vec<Delta>) -> Result<()> {
         self.cost += COMPARISON_COST + deltas.len();
-        for (sign, envelopes) in deltas {
-            for (name, is_usable) in self.past.keys.check(&mut self.check, &envelopes, origin).await? {
+        let versions: Vec<&[Envelope]> = deltas.iter().map(|(_, envelopes)| envelopes.as_slice()).collect();
+        let checked = self.past.check_keys(&self.check, &versions, origin).await?;
+        for (&(sign, _), needed) in deltas.iter().zip(checked) {
+            for (name, is_usable) in needed {
                 let [versions, unreadable] = counts.entry(name).or_default();
                 *versions += sign;
                 *unreadable += if is_usable { 0 } else { sign };

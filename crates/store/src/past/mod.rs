@@ -1,7 +1,8 @@
 //! [`Past`]: snapshots of buckets, and the restores and forks that are made of them. Each is one command, whatever the
 //! bucket holds. `keys` compares, restores and merges key by key; `schedule` says which snapshots to take and to keep,
 //! and `held` how much space they take. `effect` describes a restore or a merge for the checks before it. `run` carries
-//! it out and records it in the bucket's `journal`, which also has the merge `bases`.
+//! it out and records it in the bucket's `journal`, which also has the merge `bases` and the `lease` that
+//! serializes merges. `readable` checks the keys and shards of the objects that a restore or a merge would put.
 
 mod bases;
 mod effect;
@@ -9,7 +10,9 @@ mod held;
 mod journal;
 mod key_usage;
 mod keys;
+mod lease;
 mod range;
+mod readable;
 mod run;
 mod schedule;
 
@@ -20,18 +23,20 @@ pub use meta::query::{ChangePage, ChangedKey, KeySelection};
 pub use meta::record::SnapshotKind;
 use meta::{Command, View, level, query};
 
-pub use self::effect::{Effect, EffectKind, Growth, MissingKeys, NewObject};
+pub use self::effect::{Effect, EffectKind, Growth, NewObject};
 pub use self::held::Held;
 pub(crate) use self::held::HeldCache;
 pub use self::journal::Attempt;
 pub use self::key_usage::KeyUsage;
 pub use self::keys::{Conflicts, Fate, Plan};
+pub use self::readable::MissingKeys;
 pub use self::schedule::{Schedule, is_time_name, time_name};
 use crate::bucket::{Bucket, BucketId, NewBucket, SNAPSHOT_SEPARATOR, Usage};
 use crate::error::{Error, Result};
 use crate::keys::ObjectKeys;
 use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
+use crate::store::Store;
 
 /// Bodies that are compared to tell what one snapshot would free, which bounds the memory; and for a whole list, which
 /// bounds the time.
@@ -82,6 +87,7 @@ impl Snapshot {
 /// `UpgradeUnfinished` below level 3.
 #[derive(Clone, Copy)]
 pub struct Past<'a> {
+    pub(crate) store: &'a Store,
     pub(crate) metadata: &'a Metadata,
     pub(crate) default_schedule: Option<&'a Schedule>,
     pub(crate) held: &'a HeldCache,

@@ -35,6 +35,7 @@ impl State {
         for fork in journal.forks.keys().copied().collect::<Vec<_>>() {
             if query::bucket_by_id(view, fork)?.is_none() {
                 journal.forks.remove(&fork);
+                journal.set_lease(fork, None);
             }
         }
         let snapshots = query::snapshots_by_age(view, bucket)?.into_iter();
@@ -107,6 +108,7 @@ impl Past<'_> {
     }
 
     /// Returns the snapshot that `attempt` merges into `bucket`: `from` itself, or one that the first page takes of it.
+    /// The caller holds the [lease](Past::with_merge_lease).
     ///
     /// # Errors
     ///
@@ -121,7 +123,7 @@ impl Past<'_> {
         if from.origin == from.id {
             return Err(Error::InvalidRequest(NO_BASE));
         }
-        let pinned = self.load(bucket.id).await?.journal.run(attempt).and_then(|run| run.pinned);
+        let pinned = self.load(bucket.id).await?.journal.pinned(attempt);
         if let Some(snapshot) = self.list(from).await?.into_iter().find(|snapshot| Some(snapshot.bucket.id) == pinned) {
             return Ok(snapshot.bucket);
         }
@@ -261,7 +263,7 @@ impl Past<'_> {
     }
 
     /// Changes the journal of `bucket` by compare-and-swap, and returns the result. `change` must be idempotent.
-    async fn update(self, bucket: BucketId, change: impl Fn(&mut Journal, &[Snapshot])) -> Result<State> {
+    pub(super) async fn update(self, bucket: BucketId, change: impl Fn(&mut Journal, &[Snapshot])) -> Result<State> {
         for _ in 0..TRY_COUNT_MAX {
             let mut state = self.load(bucket).await?;
             let before = state.journal.clone();

@@ -86,6 +86,20 @@ impl Records<'_> {
         })
     }
 
+    /// Looks up the shards of `stripes`. Returns the key of a stripe that cannot be read, and the cause.
+    pub(crate) async fn first_unreadable(self, stripes: &[(String, Stripe)]) -> Result<Option<(String, Cause)>> {
+        for batch in stripes.chunks(LOOKED_UP_STRIPES_MAX) {
+            let mut selected = Vec::new();
+            for (key, stripe) in batch.iter().cloned() {
+                selected.push(Selected { name: Name { key, id: None }, stripe, shard_size: 0 });
+            }
+            if let Some((name, cause)) = self.inspect_stripes(&selected, Depth::Index).await?.pop_first() {
+                return Ok(Some((name.key, cause)));
+            }
+        }
+        Ok(None)
+    }
+
     /// Reads all shards of a stripe, and reports the faulty ones for repair.
     pub(super) async fn read_shards(self, stripe: &Stripe, size: usize) -> Vec<Result<Bytes, ShardFault>> {
         let shards = self.store.shards();

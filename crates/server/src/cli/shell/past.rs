@@ -192,7 +192,7 @@ pub(crate) struct RestoreArguments {
     #[arg(long)]
     pub(crate) keep_lifecycle: bool,
 
-    /// Restore objects even if their encryption key is missing. This skips the check of the keys.
+    /// Restore objects even if their encryption key or too many shards are missing. This skips both checks.
     #[arg(long)]
     pub(crate) allow_unreadable: bool,
 
@@ -235,7 +235,7 @@ pub(crate) struct MergeArguments {
     #[arg(long, value_name = "SIDE")]
     pub(crate) conflicts: Option<String>,
 
-    /// Merge objects even if their encryption key is missing.
+    /// Merge objects even if their encryption key or too many shards are missing.
     #[arg(long)]
     pub(crate) allow_unreadable: bool,
 
