@@ -116,8 +116,14 @@ class History:
     def restore(self):
         if self.snapshots:
             name = self.dice.choice(sorted(self.snapshots))
-            self.primary.run("restore", BUCKET, "--to", name, "--yes")
-            self.expected = self.snapshots[name]
+            lost, before = self.unreadable(), self.expected
+            if succeeds(self.primary, "restore", BUCKET, "--to", name, "--yes"):
+                self.expected = self.snapshots[name]
+                assert all(key in lost and self.expected[key] == before[key] for key in self.unreadable())
+            else:
+                self.primary.run("restore", BUCKET, "--to", name, "--yes", code=1, said="unreadable objects")
+                with pytest.raises((BotoCoreError, ClientError)):
+                    contents(self.primary.s3, f"{BUCKET}--at-{name}")
 
     def merge(self):
         fork = f"fork-{next(self.numbers)}"
