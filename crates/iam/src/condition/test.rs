@@ -92,7 +92,14 @@ impl Test {
 
     /// Whether what it accepts of `key` is fixed, or a network of a reasonable size.
     pub(super) fn is_narrow(&self, key: &ConditionKey) -> bool {
+        let is_anonymous = |pattern: &Pattern| pattern.literal_head().eq_ignore_ascii_case("anonymous");
         match self {
+            // Every unsigned request has this user id.
+            Self::Equals(patterns) | Self::EqualsIgnoreCase(patterns) | Self::Like(patterns)
+                if *key == ConditionKey::UserId && patterns.iter().any(is_anonymous) =>
+            {
+                false
+            }
             Self::Equals(patterns) | Self::EqualsIgnoreCase(patterns) => patterns.iter().all(Pattern::is_fixed),
             // The role's id decides; the names of its sessions may vary.
             Self::Like(patterns) if *key == ConditionKey::UserId => {

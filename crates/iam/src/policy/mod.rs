@@ -97,6 +97,11 @@ impl Policy {
         self.statements.iter().any(Statement::is_public)
     }
 
+    /// Returns whether a statement allows something to the principal `*`, whatever its conditions are.
+    pub fn allows_everyone(&self) -> bool {
+        self.statements.iter().any(Statement::allows_everyone)
+    }
+
     /// Whether a decision about `action` may depend on a key that `is_sought` accepts, so that its values must be
     /// there.
     pub fn needs(&self, action: Action, is_sought: impl Fn(&ConditionKey) -> bool) -> bool {
@@ -169,9 +174,12 @@ impl Statement {
             }
     }
 
+    fn allows_everyone(&self) -> bool {
+        self.effect == Effect::Allow && !self.principals.as_ref().is_none_or(Principals::is_confined)
+    }
+
     fn is_public(&self) -> bool {
-        let confined = self.principals.as_ref().is_none_or(Principals::is_confined);
-        self.effect == Effect::Allow && !confined && !self.conditions.iter().any(Condition::confines)
+        self.allows_everyone() && !self.conditions.iter().any(Condition::confines)
     }
 
     fn keys(&self) -> impl Iterator<Item = &ConditionKey> {

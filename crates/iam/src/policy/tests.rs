@@ -178,6 +178,7 @@ fn the_public_is_whom_nobody_can_count() {
         (r#""*""#, r#"{"ArnEquals": {"aws:PrincipalArn": "arn:aws:iam::123456789012:role/r"}}"#, false),
         (r#""*""#, r#"{"ForAllValues:StringEquals": {"aws:PrincipalOrgID": "o-1"}}"#, true),
         (r#""*""#, r#"{"StringEquals": {"aws:UserAgent": "me"}}"#, true),
+        (r#""*""#, r#"{"StringEquals": {"aws:userid": "anonymous"}}"#, true),
     ] {
         assert_eq!(statement(principal, condition), public, "{principal} {condition}");
     }
