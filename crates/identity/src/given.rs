@@ -36,6 +36,17 @@ impl Given {
         Sha256::digest(text).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
     }
 
+    /// Explains why an entry that a plan gives the earlier value `wanted` again still has the value `found`.
+    ///
+    /// The earlier value is not applied, because it may come from a node with an outdated file. Returns `None` if the
+    /// plan is current, or if the entry was changed by hand.
+    pub fn why_not_reverted(&self, wanted: &str, found: Option<&str>) -> Option<&'static str> {
+        let last = self.values.last().map(String::as_str);
+        (last != Some(wanted) && last == found).then_some(
+            "it keeps the value of a later plan, because plans never return to an earlier one: change it by hand",
+        )
+    }
+
     /// The document.
     pub fn encode(&self) -> Vec<u8> {
         record::encode(self)

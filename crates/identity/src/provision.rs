@@ -191,6 +191,11 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
     let name = Given::document_name(&wanted.entry());
     let mut given: Given = transaction.read(&name)?.unwrap_or_default();
     if given.values.contains(&value) {
+        if let Found::Value(found) = find(transaction, account, wanted)?
+            && let Some(reason) = given.why_not_reverted(&value, Some(&found))
+        {
+            return Ok(Some(format!("{title} was not set: {reason}")));
+        }
         return other_secret(transaction, account, prepared);
     }
     let left = match find(transaction, account, wanted)? {

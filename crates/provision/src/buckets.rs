@@ -45,6 +45,11 @@ impl Plan {
             }
             if bucket.is_private {
                 place.withdraw_policy(&bucket.name).await?;
+            } else if bucket.settings.iter().all(|setting| setting.name() != "policy")
+                && place.planned_opening(&bucket.name).await?.is_some()
+            {
+                let name = &bucket.name;
+                left.push(format!("the bucket {name} keeps the public access of an earlier plan: `private` ends it"));
             }
         }
         Ok(left)
@@ -150,17 +155,23 @@ impl Buckets<'_> {
         attempt(outcome)
     }
 
-    /// Removes the policy of a bucket if it is public and the last one that a plan has set. Any other policy stays.
-    async fn withdraw_policy(&self, name: &str) -> Result<()> {
-        let Some(bucket) = self.bucket(name).await? else { return Ok(()) };
+    /// Returns a bucket, its policy and the version of the policy's note, if the policy allows something to everyone
+    /// and is the last one that a plan has set.
+    async fn planned_opening(&self, name: &str) -> Result<Option<(Bucket, Setting, u64)>> {
+        let Some(bucket) = self.bucket(name).await? else { return Ok(None) };
         let document = self.store.buckets().configuration(&bucket, kind::<BucketPolicy>()).await?;
-        let policy = document.and_then(|document| Setting::policy(&document, name).ok());
-        let Some(policy @ Setting::Configuration { opens: true, .. }) = &policy else { return Ok(()) };
-        let entry = Entry { bucket: name, setting: Some(policy) };
+        let opens = |document: &[u8]| BucketPolicy::parse(document, name).is_ok_and(|it| it.policy().allows_everyone());
+        let policy = document.filter(|it| opens(it)).and_then(|document| Setting::policy(&document, name).ok());
+        let Some(policy) = policy else { return Ok(None) };
+        let entry = Entry { bucket: name, setting: Some(&policy) };
         let (version, given) = self.recall(&entry).await?;
-        if given.values.last() != Some(&entry.value()) {
-            return Ok(());
-        }
+        Ok((given.values.last() == Some(&entry.value())).then_some((bucket, policy, version)))
+    }
+
+    /// Removes the policy that [`Self::planned_opening`] finds. Any other policy stays.
+    async fn withdraw_policy(&self, name: &str) -> Result<()> {
+        let Some((bucket, policy, version)) = self.planned_opening(name).await? else { return Ok(()) };
+        let entry = Entry { bucket: name, setting: Some(&policy) };
         let removed = self.store.buckets().change_configuration(&bucket, kind::<BucketPolicy>(), None).await;
         if attempt(removed)? == Attempt::Done {
             // Without the note, a later plan can open the bucket again.

@@ -120,7 +120,9 @@ pub(crate) async fn give<P: Place>(place: &P, me: &str, entry: &P::Entry, value:
         let (version, given) = place.recall(entry).await?;
         let found = place.find(entry, given.begun.as_ref()).await?;
         let (attempt, next) = match step(me, value, &given, &found, waited_at == Some(version)) {
-            Step::End => return Ok(reason),
+            Step::End => {
+                return Ok(reason.or_else(|| given.why_not_reverted(value, found.value.as_deref()).map(str::to_owned)));
+            }
             Step::Wait => {
                 place.be_patient().await;
                 waited_at = Some(version);
