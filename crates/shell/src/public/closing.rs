@@ -11,7 +11,8 @@ use crate::{Error, Result, Shell};
 
 const BLOCK: &str = "PublicAccessBlockConfiguration";
 const IGNORE_ACLS: &str = "IgnorePublicAcls";
-const SWITCHES: [&str; 4] = ["BlockPublicAcls", IGNORE_ACLS, "BlockPublicPolicy", "RestrictPublicBuckets"];
+const RESTRICT: &str = "RestrictPublicBuckets";
+const SWITCHES: [&str; 4] = ["BlockPublicAcls", IGNORE_ACLS, "BlockPublicPolicy", RESTRICT];
 
 impl Shell {
     /// Removes the anonymous grants of `policy` that lie entirely within `target`. Returns them.
@@ -44,11 +45,11 @@ impl Shell {
             }
             Ok(false) => {}
             Err(error) if error.has_code(&["AccessDenied"]) => {
-                if is_public(target).await?.is_none() {
-                    let message = "its ACL may be public: this user may neither check that nor set IgnorePublicAcls";
+                if !has_no_acls(target).await? {
+                    let message =
+                        "its ACLs or those of its objects may be public: this user may not set IgnorePublicAcls";
                     return Err(Error::Refused { place: target.shown(), message: message.to_owned() });
                 }
-                self.output.notice("objects with a public ACL stay public: this user may not set IgnorePublicAcls");
             }
             // MinIO has neither this setting nor ACLs.
             Err(error) if is_unsupported(&error) => {}
@@ -60,7 +61,7 @@ impl Shell {
     /// Fails if anonymous users still have access to `target`.
     pub(super) async fn check_closed(target: &Remote, policy: &Value) -> Result<()> {
         let is_public = is_public(target).await? == Some(true);
-        let opens = |it: &&Value| is_for_anybody(it) && overlaps(it, target) && (is_public || is_unconditional(it));
+        let opens = |it: &&Value| is_for_anybody(it) && overlaps(it, target) && !needs_identity(it);
         let reason = match statements(policy).find(opens) {
             Some(statement) => format!("this statement of the bucket policy: {}", printable(&statement.to_string())),
             None if is_public && !public_permissions(target).await?.is_empty() => "the bucket's ACL".to_owned(),
@@ -69,6 +70,36 @@ impl Shell {
         };
         Err(Error::StillPublic { name: target.shown(), reason })
     }
+}
+
+/// What a bucket's public access block does to the grants that are shown.
+pub(super) struct Block {
+    /// Public ACLs of objects may be in force.
+    pub(super) admits_acls: bool,
+    /// The statements of a public policy have no effect (`RestrictPublicBuckets`).
+    pub(super) restricts_policy: bool,
+}
+
+impl Block {
+    pub(super) async fn of(target: &Remote) -> Result<Self> {
+        let block = match target.service.bucket_document(&target.bucket, "publicAccessBlock").await {
+            Ok(block) => block.and_then(|block| Element::parse(&block, BLOCK).ok()),
+            // MinIO has neither this setting nor ACLs.
+            Err(error) if is_unsupported(&error) => return Ok(Self { admits_acls: false, restricts_policy: false }),
+            Err(error) if error.has_code(&["AccessDenied"]) => None,
+            Err(error) => return Err(target.error()(error)),
+        };
+        let is_on = |switch| block.as_ref().is_some_and(|block| is_true(block, switch));
+        let admits_acls = !is_on(IGNORE_ACLS) && !has_no_acls(target).await?;
+        Ok(Self { admits_acls, restricts_policy: is_on(RESTRICT) })
+    }
+}
+
+/// Returns whether the bucket is known to have ACLs disabled (`BucketOwnerEnforced`).
+async fn has_no_acls(target: &Remote) -> Result<bool> {
+    let controls = optional_document(target, "ownershipControls", "OwnershipControls").await?;
+    let is_enforced = |rule: &Element| rule.child_text("ObjectOwnership").ok().flatten() == Some("BucketOwnerEnforced");
+    Ok(controls.is_some_and(|controls| controls.children("Rule").any(is_enforced)))
 }
 
 /// Returns the service's own verdict, GetBucketPolicyStatus. Stonecrop's covers the policy and the ACL, and is the one
@@ -108,24 +139,41 @@ fn is_unconditional(statement: &Value) -> bool {
     conditions(statement).all(|(key, _)| key == "s3:prefix")
 }
 
+/// Returns whether a condition demands an identity, so that no anonymous request satisfies the statement.
+fn needs_identity(statement: &Value) -> bool {
+    const OPERATORS: [&str; 5] = ["StringEquals", "StringEqualsIgnoreCase", "StringLike", "ArnEquals", "ArnLike"];
+    const KEYS: [&str; 5] =
+        ["aws:PrincipalAccount", "aws:PrincipalArn", "aws:PrincipalOrgID", "aws:userid", "aws:username"];
+    let is_identity = |value: &str| {
+        let start = value.split(['*', '?', '$']).next().unwrap_or_default();
+        !"anonymous".starts_with(&start.to_ascii_lowercase())
+    };
+    let mut tests = OPERATORS.iter().filter_map(|operator| statement["Condition"][operator].as_object()).flatten();
+    tests.any(|(key, values)| {
+        KEYS.iter().any(|known| known.eq_ignore_ascii_case(key)) && texts(values).into_iter().all(is_identity)
+    })
+}
+
 fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &Value)> {
     let operators = statement["Condition"].as_object().into_iter().flat_map(|operators| operators.values());
     operators.filter_map(Value::as_object).flatten()
 }
 
 /// Returns the patterns of the keys that a statement lets anybody use or list.
-fn key_patterns<'a>(statement: &'a Value, bucket: &str) -> Vec<&'a str> {
+fn key_patterns(statement: &Value, bucket: &str) -> Vec<String> {
     let arn = format!("arn:aws:s3:::{bucket}");
-    let mut patterns = Vec::from_iter(statement.get("NotResource").map(|_| "*"));
+    let mut patterns = Vec::from_iter(statement.get("NotResource").map(|_| "*".to_owned()));
     for resource in texts(&statement["Resource"]) {
         match resource.strip_prefix(&arn) {
             Some("") if texts(&statement["Action"]) == ["s3:GetBucketLocation"] => {}
             Some("") => {
                 let like = |operator: &str| texts(&statement["Condition"][operator]["s3:prefix"]);
                 let listed = [like("StringLike"), like("StringEquals")].concat();
-                patterns.extend(if listed.is_empty() { vec!["*"] } else { listed });
+                // A listing shows every key that starts with its prefix.
+                let listed = if listed.is_empty() { vec![""] } else { listed };
+                patterns.extend(listed.into_iter().map(|prefix| format!("{prefix}*")));
             }
-            rest => patterns.push(rest.and_then(|rest| rest.strip_prefix('/')).unwrap_or("*")),
+            rest => patterns.push(rest.and_then(|rest| rest.strip_prefix('/')).unwrap_or("*").to_owned()),
         }
     }
     patterns
@@ -137,7 +185,7 @@ fn lies_within(statement: &Value, target: &Remote) -> bool {
 }
 
 fn overlaps(statement: &Value, target: &Remote) -> bool {
-    key_patterns(statement, &target.bucket).into_iter().any(|pattern| {
+    key_patterns(statement, &target.bucket).iter().any(|pattern| {
         let start = pattern.split(['*', '?', '$']).next().unwrap_or_default();
         start.starts_with(&target.key) || start != pattern && target.key.starts_with(start)
     })

@@ -40,8 +40,8 @@ pub enum Openness {
 struct Grant<'a> {
     status: &'static str,
     bucket: &'a str,
-    actions: Vec<&'a str>,
-    resources: Vec<&'a str>,
+    actions: Vec<String>,
+    resources: Vec<String>,
 }
 
 impl Shell {
@@ -90,11 +90,19 @@ impl Shell {
         let by_acl = Vec::from_iter(permissions.iter().map(|permission| format!("acl:{permission}")));
         let arn = format!("arn:aws:s3:::{}", target.bucket);
         let for_anybody = statements(policy).filter(|statement| is_for_anybody(statement));
-        let mut grants = Vec::from_iter(for_anybody.map(|it| (texts(&it["Action"]), texts(&it["Resource"]))));
+        let granted = |it| (named(it, "Action", "NotAction"), named(it, "Resource", "NotResource"));
+        let mut grants = Vec::from_iter(for_anybody.map(granted));
+        let block = closing::Block::of(target).await?;
+        if block.restricts_policy && !grants.is_empty() {
+            self.output.notice("RestrictPublicBuckets is set: a public policy gives anonymous users nothing");
+        }
+        if block.admits_acls {
+            self.output.notice("objects with a public ACL are not shown; `none` on the whole bucket disables them");
+        }
         if !by_acl.is_empty() {
-            grants.push((by_acl.iter().map(String::as_str).collect(), vec![&arn]));
+            grants.push((by_acl, vec![arn]));
         } else if is_public && grants.is_empty() {
-            grants.push((vec!["unknown actions"], vec![&arn]));
+            grants.push((vec!["unknown actions".to_owned()], vec![arn]));
         }
         let is_private = grants.is_empty();
         for (actions, resources) in grants {
@@ -180,6 +188,14 @@ fn is_for_anybody(statement: &Value) -> bool {
     let principal = &statement["Principal"];
     statement["Effect"] == "Allow"
         && texts(principal).into_iter().chain(texts(&principal["AWS"])).any(|name| name == "*")
+}
+
+/// Returns the values of `field` in a statement, or one phrase for those of `negated`.
+fn named(statement: &Value, field: &str, negated: &str) -> Vec<String> {
+    match statement.get(negated) {
+        Some(excluded) => vec![format!("all but {}", texts(excluded).join(" and "))],
+        None => texts(&statement[field]).into_iter().map(str::to_owned).collect(),
+    }
 }
 
 /// One text or a list of them.
