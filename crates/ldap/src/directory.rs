@@ -91,7 +91,7 @@ impl Directory {
         bound.success()?;
         self.bind_service_account(&mut ldap).await?;
         let (Lookup::Dn(lookup) | Lookup::Search(Search { filter: lookup, .. })) = &self.config.users;
-        let naming = NamingAttribute::of(lookup);
+        let naming = NamingAttribute::of(lookup, &dn);
         let wanted = [naming.as_ref().map_or("cn", |naming| naming.name)];
         let entry = only(search(&mut ldap, &dn, Scope::Base, "(objectClass=*)", &wanted).await?)?;
         let values = Vec::from_iter(entry.attrs.values().flatten().map(String::as_str));

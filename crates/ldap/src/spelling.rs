@@ -11,15 +11,22 @@ pub(crate) struct NamingAttribute<'a> {
 }
 
 impl<'a> NamingAttribute<'a> {
-    /// Returns the assertion of `template` that contains the typed name. Of several it prefers an account name, which
-    /// users cannot edit and which `memberUid` refers to.
-    pub(crate) fn of(template: &'a str) -> Option<Self> {
+    /// Returns the assertion of `template` that contains the typed name of the user `dn`.
+    ///
+    /// Of several it prefers an account name, then the attribute that starts the DN: users can edit neither, and
+    /// `memberUid` refers to them. An address comes last. The order in the template has no influence.
+    pub(crate) fn of(template: &'a str, dn: &str) -> Option<Self> {
         let assertions = template.split(['(', ')', ',', '+']).filter_map(|assertion| assertion.split_once('='));
         let naming = assertions.filter_map(|(name, value)| {
             let (before, after) = value.split_once("%s")?;
             Some(Self { name: name.split([':', '~']).next()?.trim(), before, after })
         });
-        naming.min_by_key(|it| !["uid", "sAMAccountName"].iter().any(|name| name.eq_ignore_ascii_case(it.name)))
+        let in_dn = dn.split('=').next().unwrap_or_default();
+        naming.min_by_key(|it| {
+            let is = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(it.name));
+            let is_address = is(&["mail", "userPrincipalName"]);
+            (!is(&["uid", "userid", "sAMAccountName"]), !is(&[in_dn]), is_address, it.name.to_ascii_lowercase())
+        })
     }
 
     /// Returns the names in the `values` of this attribute. The DN stands in for an attribute that cannot be read.
@@ -45,6 +52,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_order_of_the_filter_does_not_choose_the_attribute() {
+        for (one, other, expected) in
+            [("mail", "cn", "cn"), ("alias", "cn", "cn"), ("mail", "sn", "sn"), ("cn", "userid", "userid")]
+        {
+            for filter in [format!("(|({one}=%s)({other}=%s))"), format!("(|({other}=%s)({one}=%s))")] {
+                assert_eq!(NamingAttribute::of(&filter, "cn=ann,dc=lab").unwrap().name, expected, "{filter}");
+            }
+        }
+    }
+
+    #[test]
     fn names_come_from_the_entry() {
         for (template, attribute, values, expected) in [
             ("uid=%s,ou=people,dc=lab", "uid", vec![], vec!["ann"]),
@@ -53,7 +71,7 @@ mod tests {
             ("(|(mail=%s)(uid=%s))", "uid", vec!["ann"], vec!["ann"]),
             ("(cn=%s)", "cn", vec![], vec![]),
         ] {
-            let naming = NamingAttribute::of(template).unwrap();
+            let naming = NamingAttribute::of(template, "uid=ann,dc=lab").unwrap();
             assert_eq!((naming.name, naming.names(values, "uid=ann,dc=lab")), (attribute, expected), "{template}");
         }
     }
