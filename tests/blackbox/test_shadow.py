@@ -120,7 +120,7 @@ def test_what_cannot_be_kept_is_answered_and_keeps_the_shadow_from_ending(old, n
 
 
 def upload_in_parts(s3, bucket, mebibytes):
-    content = body(mebibytes << 20)
+    content = b"".join(body(1 << 20, seed) for seed in range(mebibytes))
     s3.upload_fileobj(io.BytesIO(content), bucket, "parts", Config=TransferConfig(multipart_threshold=5 << 20, multipart_chunksize=5 << 20))
     return content
 
