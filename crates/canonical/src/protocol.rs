@@ -48,6 +48,8 @@ pub enum Export {
     CompareSettings,
     /// Answers, for each key, the name of its current object in a snapshot, if it has one.
     Current(Hold, Vec<String>),
+    /// Answers the [kinds](crate::settings::KINDS) of its settings that a takeover by the caller replaces.
+    SettableKinds,
 }
 
 /// Changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.

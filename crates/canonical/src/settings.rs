@@ -6,6 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocol::{Settings, Versioning};
 
+/// The kind of the bucket policy.
+pub const POLICY: u8 = 1;
+/// The kind of the bucket's ACL.
+pub const ACL: u8 = 4;
+/// The kind of the default encryption.
+pub const ENCRYPTION: u8 = 23;
 /// The kind of the lifecycle rules.
 pub const LIFECYCLE: u8 = 21;
 /// Numbers the default retention among the kinds of configurations.
@@ -20,9 +26,9 @@ pub const KINDS: [(u8, &str); 17] = [
     (5, "tags"),
     (27, "ABAC"),
     (7, "request payment"),
-    (1, "policy"),
-    (4, "ACL"),
-    (23, "default encryption"),
+    (POLICY, "policy"),
+    (ACL, "ACL"),
+    (ENCRYPTION, "default encryption"),
     (RETENTION, "default retention"),
     (QUOTA, "quota"),
     (6, "CORS"),

@@ -71,6 +71,11 @@ impl Peer {
         self.export_if_known(&Export::CompareSettings).await
     }
 
+    /// The kinds of its settings that this key may replace; `None` if the peer is of an older release.
+    pub async fn settable_kinds(&self) -> Result<Option<Vec<u8>>> {
+        self.export_if_known(&Export::SettableKinds).await
+    }
+
     /// Promotes it, and applies the settings of its source.
     pub async fn promote_with_settings(&self) -> Result<Comparison> {
         Ok(message::decode(&self.post("receive", message::encode(&Receive::PromoteWithSettings)).await?)?)

@@ -17,6 +17,7 @@ use crate::frontend::Frontend;
 use crate::request::Request;
 use crate::response::Response;
 use crate::settings::inherited::Heir;
+use crate::settings::rights;
 
 const EXPORT_SIZE_MAX: usize = 256 * 1024;
 const READS_AT_ONCE: usize = 8;
@@ -63,6 +64,7 @@ pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
             return Err(ErrorCode::MaxMessageLengthExceeded.into());
         }
         Export::Current(snapshot, keys) => answer(&records.current(bucket, snapshot, keys).await?),
+        Export::SettableKinds => answer(&rights::replaceable_kinds(frontend, &request)),
         Export::CompareSettings => answer(&Heir::load(frontend, bucket).await?.compare().boxed().await),
     })
 }

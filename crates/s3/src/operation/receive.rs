@@ -6,7 +6,6 @@ use canonical::Record;
 use canonical::message::{self, Malformed};
 use canonical::protocol::{BATCH_COUNT_MAX, Binding, Claim, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
 use futures_util::{FutureExt, StreamExt, stream};
-use iam::Action;
 use store::bucket::Hlc;
 use store::records::Payload;
 
@@ -19,6 +18,7 @@ use crate::request::Request;
 use crate::response::Response;
 use crate::settings::backup;
 use crate::settings::inherited::{Heir, Trust};
+use crate::settings::rights::{check_replaces_all, settable_kinds};
 
 /// The record of 10,000 parts and 1000 annotations fits.
 const HEAD_SIZE_MAX: u64 = 2 << 20;
@@ -43,8 +43,10 @@ pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -
         Receive::Write(binding, writes) => {
             return Ok(answer(&Receiver::of(frontend, &request).write_all(binding, writes, payload).await?));
         }
-        Receive::Claim(claim) if claim.overwrites && trust == Trust::Operator => {
-            Heir::load(frontend, bucket).await?.claim(claim).boxed().await?;
+        Receive::Claim(claim) if claim.overwrites => {
+            check_claim(frontend, &request, &claim)?;
+            let settable = settable_kinds(frontend, &request);
+            Heir::load(frontend, bucket).await?.claim(claim, &settable).boxed().await?;
         }
         Receive::Claim(claim) => {
             check_claim(frontend, &request, &claim)?;
@@ -64,7 +66,8 @@ pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -
             return Ok(answer(&Heir::load(frontend, bucket).await?.promote(trust).boxed().await?));
         }
         Receive::Offer(binding, offer) => {
-            Heir::load(frontend, bucket).await?.receive(binding, offer, trust).boxed().await?;
+            let settable = settable_kinds(frontend, &request);
+            Heir::load(frontend, bucket).await?.receive(binding, offer, trust, settable).boxed().await?;
         }
         Receive::ClaimForRestore(claim, offer, rules) => {
             request.caller.require_operator()?;
@@ -99,17 +102,6 @@ fn check_claim(frontend: &Frontend, request: &Request, claim: &Claim) -> Result<
         return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
     }
     if claim.overwrites { check_replaces_all(frontend, request) } else { Ok(()) }
-}
-
-/// Who takes a bucket over, or pairs it, can replace all that it holds, and lift what locks can be lifted.
-fn check_replaces_all(frontend: &Frontend, request: &Request) -> Result<()> {
-    if request.caller.is_operator() {
-        return Ok(());
-    }
-    if request.found().lock.is_some() {
-        request.caller.require_operator()?;
-    }
-    frontend.check_bucket(request, request.access(), Action::RestoreBucket)
 }
 
 impl<'a> Receiver<'a> {

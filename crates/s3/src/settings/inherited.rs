@@ -4,7 +4,8 @@
 //!
 //! 1. A value that somebody has set at the replica stays. Only a takeover replaces it, and never a public access block.
 //! 2. Nothing that grants access or deletes data applies before the promotion (`translation`).
-//! 3. Only a request of the operator applies offered values. Others have no right to set a policy this way.
+//! 3. A request of the operator applies all offered values. Another one applies those that its caller may set
+//!    (`rights`), during a takeover or where the bucket already has a value of the source.
 
 use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
 use canonical::message;
@@ -26,7 +27,7 @@ const KIND: ConfigurationKind = ConfigurationKind::new(47).expect("not zero");
 pub(crate) enum Trust {
     /// It may.
     Operator,
-    /// It may only store an offer, and reinstate the bucket's own values.
+    /// It may store an offer, and reinstate the bucket's own values. Anything else needs the right to set the value.
     Limited,
 }
 
@@ -69,8 +70,14 @@ impl<'a> Heir<'a> {
         Ok(Self { frontend, bucket, binding, current, saved: state.clone(), state })
     }
 
-    /// Takes the offer of the source with this binding, and applies what a replica may have.
-    pub(crate) async fn receive(mut self, binding: Binding, offer: Offer, trust: Trust) -> Result<()> {
+    /// Takes the offer of the source with this binding, and applies what a replica may have of the `settable` kinds.
+    pub(crate) async fn receive(
+        mut self,
+        binding: Binding,
+        offer: Offer,
+        trust: Trust,
+        mut settable: Vec<u8>,
+    ) -> Result<()> {
         self.require_binding(binding).await?;
         let store = &self.frontend.store;
         store.records().follow_versioning(&self.bucket, offer.versioning).await?;
@@ -80,20 +87,25 @@ impl<'a> Heir<'a> {
         if let Some(Value::Document(text)) = self.state.set_aside.get_mut(&Lifecycle::KIND) {
             *text = translation::disabled(text, &self.bucket.name)?;
         }
-        if trust == Trust::Operator {
+        if self.state.is_takeover {
             // Access that the source does not grant must end, even if the source has no policy or ACL at all.
-            for kind in [BucketPolicy::KIND, Acl::KIND].into_iter().filter(|_| self.state.is_takeover) {
+            for kind in [BucketPolicy::KIND, Acl::KIND].into_iter().filter(|kind| settable.contains(kind)) {
                 self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
             }
-            self.take_over().await;
-            self.restrict().await?;
+        } else if trust == Trust::Limited {
+            // A new Deny statement could shut this key out, and nobody has asked for it.
+            settable.retain(|kind| self.current.contains_key(kind));
         }
+        self.take_over(&settable).await;
+        self.restrict(&settable).await?;
         self.save().await
     }
 
-    /// Binds a bucket that may have settings of its own to a new source. Its lifecycle rules are set aside.
-    pub(crate) async fn claim(self, claim: Claim) -> Result<()> {
-        self.claim_without(claim, None, &[Lifecycle::KIND], LifecycleRules::Kept).await
+    /// Binds a bucket that may have settings of its own to a new source. Its lifecycle rules are set aside if they
+    /// are `settable`, and refuse the claim otherwise.
+    pub(crate) async fn claim(self, claim: Claim, settable: &[u8]) -> Result<()> {
+        let obstacles = settable.contains(&Lifecycle::KIND).then_some(Lifecycle::KIND);
+        self.claim_without(claim, None, obstacles.as_slice(), LifecycleRules::Kept).await
     }
 
     /// Binds a bucket for a restore. Sets aside its lifecycle rules, its quota, and a default encryption whose key
@@ -139,7 +151,7 @@ impl<'a> Heir<'a> {
         let applies_offer = trust == Trust::Operator && self.state.offer.is_some();
         // The first write after the promotion must get its encryption and its retention.
         if applies_offer && self.binding.is_some() {
-            self.restrict().await?;
+            self.restrict(&all_kinds()).await?;
         }
         self.frontend.store.records().promote(&self.bucket).await?;
         self.binding = None;
@@ -231,7 +243,7 @@ impl<'a> Heir<'a> {
             changes.push((kind, harmless));
             undo.push((kind, Some(value)));
         }
-        self.take_over().await;
+        self.take_over(&all_kinds()).await;
         self.save().await?;
         self.apply(changes).await?;
         let records = self.frontend.store.records();
@@ -244,24 +256,26 @@ impl<'a> Heir<'a> {
         Ok(claimed?)
     }
 
-    /// Lets the first offer of a takeover replace the bucket's own values.
-    async fn take_over(&mut self) {
+    /// Lets the first offer of a takeover replace the bucket's own values of these kinds.
+    async fn take_over(&mut self, kinds: &[u8]) {
         if !self.state.is_takeover || self.state.offer.is_none() {
             return;
         }
-        for (kind, _) in KINDS.into_iter().filter(|(kind, _)| *kind != PublicAccessBlock::KIND) {
-            if let Some(Ok(_)) = self.offered(kind).await {
+        for &kind in kinds {
+            if kind != PublicAccessBlock::KIND
+                && let Some(Ok(_)) = self.offered(kind).await
+            {
                 self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
             }
         }
         self.state.is_takeover = false;
     }
 
-    /// Applies what a replica may have before its promotion.
-    async fn restrict(&mut self) -> Result<()> {
+    /// Applies what a replica may have of these kinds before its promotion.
+    async fn restrict(&mut self, kinds: &[u8]) -> Result<()> {
         let mut changes = Changes::new();
         for (kind, _) in KINDS {
-            if self.is_own(kind) || translation::is_deferred(kind, &self.current) {
+            if !kinds.contains(&kind) || self.is_own(kind) || translation::is_deferred(kind, &self.current) {
                 continue;
             }
             let value = self.outcome(kind).await.value;
@@ -394,4 +408,9 @@ impl<'a> Heir<'a> {
     async fn forget(&mut self) -> Result<()> {
         Ok(self.frontend.store.buckets().set_configuration(&self.bucket, KIND, None).await?)
     }
+}
+
+/// The numbers of all [`KINDS`].
+pub(super) fn all_kinds() -> Vec<u8> {
+    KINDS.map(|(kind, _)| kind).to_vec()
 }

@@ -6,6 +6,7 @@
 pub(crate) mod backup;
 mod defaults;
 pub(crate) mod inherited;
+pub(crate) mod rights;
 mod translation;
 
 use std::collections::BTreeMap;
