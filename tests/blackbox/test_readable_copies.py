@@ -53,8 +53,8 @@ def with_vault(side):
     return side
 
 
-def linked(make_server, **target):
-    here, there = Side(make_server().start()), Side(make_server(**target).start())
+def linked(make_server, source=(), **target):
+    here, there = Side(make_server(**dict(source)).start()), Side(make_server(**target).start())
     add_site(here.run, "tokyo", there.server.endpoint)
     return here, there
 
@@ -252,8 +252,8 @@ def test_a_failback_repairs_the_old_site_and_keeps_what_was_never_replicated(mak
     assert home.s3.get_object(Bucket=bucket, Key="sealed", **CUSTOMER)["Body"].read() == b"secret"
 
 
-def test_a_pair_with_an_unreadable_side_is_not_proven(make_server):
-    here, there = linked(make_server, disks=6)
+def test_a_pair_without_a_good_copy_is_not_proven(make_server):
+    here, there = linked(make_server, source={"disks": 6}, disks=6)
     bucket = here.bucket({"key": body(100_000)}, is_versioned=True)
     here.run("replicate", bucket, "tokyo", "--two-way")
     here.wait(bucket)
@@ -261,8 +261,63 @@ def test_a_pair_with_an_unreadable_side_is_not_proven(make_server):
     base = here.snapshots(bucket)[0]
     here.run("rb", f"s3://{base}", "--dry-run", said="come back")
     here.run("snapshot", "delete", bucket, base.rpartition("--at-")[2], code=2, said="come back")
-    lose_disks(there.server)
-    here.wait(bucket, "failing", saying="cannot be read")
+    there.server.stop()
+    for side in here, there:
+        lose_disks(side.server)
+    here.wait(bucket, "failing", saying="the repair has failed")
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_each_side_of_a_pair_is_repaired_from_the_other_after_any_history(make_server, seed):
+    here, there = linked(make_server, source={"disks": 6}, disks=6)
+    bucket = here.bucket({"small": body(50_000), "large": body(3 * MIB)}, is_versioned=True)
+    here.run("replicate", bucket, "tokyo", "--two-way")
+    here.wait(bucket)
+    for number, side in enumerate([here, there]):
+        history = RandomChanges(side.s3, bucket, 2 * seed + number)
+        for _ in range(10):
+            history.step()
+        here.wait(bucket)
+        expected = observe(side.s3, bucket)
+        lose_disks(side.server)
+        assert here.wait(bucket)["twoWay"]["conflicts"] == 0
+        assert observe(side.s3, bucket) == expected
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("is_lost_here", [True, False])
+def test_a_pair_replaces_versions_whose_key_is_missing(make_server, tmp_path, is_lost_here):
+    keyed = {"flags": key_flags(tmp_path)}
+    here, there = linked(make_server, source=keyed) if is_lost_here else linked(make_server, **keyed)
+    objects, side = {"inline": b"small", "striped": body(50_000)}, here if is_lost_here else there
+    bucket = there.bucket(name=here.bucket(is_versioned=True), is_versioned=True)
+    write(side.s3, bucket, objects, **KMS)
+    here.run("replicate", bucket, "tokyo", "--two-way")
+    here.wait(bucket)
+    before = versions(side.s3, bucket)
+    retire_key(side.server)
+    assert here.wait(bucket)["twoWay"]["conflicts"] == 0
+    assert contents(side.s3, bucket) == objects and versions(side.s3, bucket) == before
+
+
+def test_a_source_that_has_lost_versions_is_not_proven_and_gets_them_back_from_its_replica(make_server):
+    home, tokyo = linked(make_server, source={"disks": 6})
+    objects = {"lost": body(100_000), "renamed": body(100_000, 1)}
+    bucket = home.bucket(objects)
+    home.run("replicate", bucket, "tokyo")
+    home.wait(bucket)
+    lose_disks(home.server)
+    assert home.wait(bucket, "failing", saying="the source has lost")["failed"] == 2
+    assert f"stonecrop replicate promote {bucket}" in home.run("replicate", "status", bucket, code=1)
+    home.s3.rename_object(Bucket=bucket, Key="new", RenameSource=f"{bucket}/renamed")
+    wait_until(lambda: [key for key, _ in home.status(bucket)["failures"]] == ["new", "renamed"])
+    assert contents(tokyo.s3, bucket) == objects
+
+    tokyo.run("replicate", "promote", bucket, "--yes")
+    add_site(tokyo.run, "home", home.server.endpoint)
+    tokyo.run("replicate", bucket, "home", "--to", bucket, "--overwrite", "--yes")
+    tokyo.wait(bucket)
+    assert contents(home.s3, bucket) == objects
 
 
 def test_a_target_that_serves_a_newer_kept_version_is_not_proven(make_server):

@@ -163,14 +163,14 @@ def test_nothing_is_dropped_that_the_operator_has_not_given_up(here, there):
 
 
 @pytest.mark.nightly
-def test_too_many_failures_in_both_directions_hold_a_pair_up_until_their_objects_are_deleted(here, there, link):
+def test_too_many_failures_in_both_directions_end_when_their_objects_are_deleted(here, there, link):
     bucket = pair(here, here.bucket({"first": b"1"}), ANY_WINS)
     link.cut()
     for side, prefix in (here, "ours"), (there, "theirs"):
         side.run("bench", "put", "--endpoint", side.server.endpoint, "--bucket", bucket, "--prefix", prefix, "--count", "1010", "--size", "10")
         admin(side.server.admin_port, "bucket", "quota", bucket, "--bytes", "5").check_returncode()
     link.mend()
-    wait_until(lambda: "both directions wait" in json.dumps(here.status(bucket)), 120)
+    wait_until(lambda: "from the site, 1010 versions fail" in json.dumps(here.status(bucket)), 120)
     write(there.s3, bucket, {"first": None})
     here.run("rm", "--recursive", f"s3://{bucket}/ours/")
     there.run("rm", "--recursive", f"s3://{bucket}/theirs/")

@@ -210,15 +210,8 @@ def attempt_read(side, bucket, key):
         return None
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize(("is_full_here", "bursts"), [(False, 2), *(pytest.param(it, 5, marks=pytest.mark.nightly) for it in (False, True))])
-def test_other_changes_travel_both_ways_while_more_than_1000_versions_fail(here, there, link, is_full_here, bursts, seed):
-    dice, expected = random.Random(seed), {f"small/{number}": b"0" for number in range(8)}
-    bucket = pair(here, here.bucket(expected), ANY_WINS)
-    full, sender = (here, there) if is_full_here else (there, here)
-    set_quota(full, bucket, "--bytes", "90")
-    link.cut()
-    fill(sender, bucket, "large", 1010, 100)
+def change_in_bursts(here, there, link, bucket, expected, bursts, dice):
+    """Changes small objects on both sides, and waits for each burst to arrive. Returns the objects."""
     for burst in range(bursts):
         # Each key changes on one side only, so the result is known. The last key is new.
         for number in range(9 + burst):
@@ -230,10 +223,47 @@ def test_other_changes_travel_both_ways_while_more_than_1000_versions_fail(here,
             interrupt(link, after=dice.randrange(500_000), victim=dice.choice([here, there, None]))
         link.mend()
         wait_until(lambda expected=expected: small_objects(here, bucket) == small_objects(there, bucket) == expected, 120)
+    return expected
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(("is_full_here", "bursts"), [(False, 2), *(pytest.param(it, 5, marks=pytest.mark.nightly) for it in (False, True))])
+def test_other_changes_travel_both_ways_while_more_than_1000_versions_fail(here, there, link, is_full_here, bursts, seed):
+    dice, expected = random.Random(seed), {f"small/{number}": b"0" for number in range(8)}
+    bucket = pair(here, here.bucket(expected), ANY_WINS)
+    full, sender = (here, there) if is_full_here else (there, here)
+    set_quota(full, bucket, "--bytes", "90")
+    link.cut()
+    fill(sender, bucket, "large", 1010, 100)
+    expected = change_in_bursts(here, there, link, bucket, expected, bursts, dice)
     here.wait(bucket, "failing", saying="1010 versions fail")
     set_quota(full, bucket, "--none")
     here.run("replicate", "status", bucket, "--wait", "3m")
     assert small_objects(full, bucket) == expected and len(versions(full.s3, bucket)) == 1010 + len(expected)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("overwritten", [0, 1010])
+def test_other_changes_travel_while_more_than_1000_versions_fail_in_each_direction(here, there, link, overwritten, seed):
+    dice, expected = random.Random(seed), {f"small/{number}": b"0" for number in range(8)}
+    bucket, sides = here.bucket(expected), {"ours": here, "theirs": there}
+    for prefix in sides if overwritten else ():
+        fill(here, bucket, prefix, overwritten, 1)
+    pair(here, bucket, ANY_WINS)
+    link.cut()
+    for prefix, side in sides.items():
+        fill(side, bucket, prefix, 1010, 100)
+        set_quota(side, bucket, "--bytes", str(1010 * 100 + overwritten + 90))
+    expected = change_in_bursts(here, there, link, bucket, expected, 3, dice)
+    assert "to the site, 1010 versions fail" in here.wait(bucket, "failing", saying="from the site, 1010 versions fail")["error"]
+    for side in here, there:
+        set_quota(side, bucket, "--none")
+    here.run("replicate", "status", bucket, "--wait", "3m")
+    assert here.status(bucket)["twoWay"]["conflicts"] == 0
+    for side in here, there:
+        assert small_objects(side, bucket) == expected
+        assert sorted(version["Size"] for version in versions(side.s3, bucket)) == [1] * len(expected) + [100] * 2020
 
 
 def set_expiration(side, bucket, status):
@@ -316,7 +346,7 @@ def test_an_older_leader_does_not_trust_the_base_during_a_return_pass(make_serve
         fill(side, bucket, prefix, 1010, 10)
         set_quota(side, bucket, "--objects", "1012")
     here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
-    wait_until(lambda: "both directions wait" in json.dumps(here.status(bucket)), 120)
+    wait_until(lambda: "from the site, 1010 versions fail" in json.dumps(here.status(bucket)), 120)
     returning = set(here.snapshots(bucket))
     here.server.binary = older
     here.server.restart()

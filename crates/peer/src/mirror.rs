@@ -38,6 +38,15 @@ pub trait Source: Sync {
     /// Whether the replica loses a version that the source lacks.
     fn removes(&self, name: &Name) -> bool;
 
+    /// Why the replica must keep its version `had` instead of `new`, or instead of a removal.
+    fn objection(
+        &self,
+        _had: &Record,
+        _new: Option<&Record>,
+    ) -> impl Future<Output = Result<Option<&'static str>>> + Send {
+        async { Ok(None) }
+    }
+
     /// Whether access control lists go along. Without the settings of their bucket they might let the public in.
     fn has_acls(&self) -> bool {
         false
@@ -131,10 +140,21 @@ impl<S: Source> Mirror<'_, S> {
             let needed = self.needed(ours, theirs).await?;
             let extra = needed.iter().filter(|change| change.after.is_none()).flat_map(|change| &change.before);
             tally.kept += extra.filter(|had| !self.removes(had)).count();
-            let writes = needed.into_iter().filter_map(|change| self.write(change));
-            let pass_of = |write: &Write| if write.record().is_some() { Pass::Put } else { Pass::Remove };
-            let (now, later): (Vec<_>, Vec<_>) = writes.partition(|write| pass_of(write) == pass);
-            tally.left += later.len();
+            let mut now = Vec::new();
+            for change in needed {
+                let had = change.before.clone();
+                let Some(write) = self.write(change) else { continue };
+                let own_pass = if write.record().is_some() { Pass::Put } else { Pass::Remove };
+                if own_pass != pass {
+                    tally.left += 1;
+                } else if let Some(had) = &had
+                    && let Some(reason) = self.source.objection(had, write.record()).await?
+                {
+                    failures.add(&had.name.key, reason);
+                } else {
+                    now.push(write);
+                }
+            }
             let sender = Sender { target: self.target, binding: self.binding, read: &|it| self.source.read(it) };
             sender.send(now).await?.iter().for_each(|(name, reason)| failures.add(&name.key, reason));
             (ours, span.after) = (rest, next);

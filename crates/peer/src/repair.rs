@@ -1,15 +1,16 @@
-//! Finds the versions that a replica cannot read, and repairs them from the source (decision 0036).
+//! Finds the versions that a bucket cannot read, and repairs them from a good copy (decision 0036).
 
 use std::collections::BTreeMap;
 
 use canonical::protocol::{BATCH_COUNT_MAX, Write};
 use canonical::readability::{Cause, Depth, Inspection, Position, Readability};
 use canonical::{Name, Record};
+use env::Env;
 
-use crate::error::{Failures, Result};
+use crate::error::{Error, Failures, Result};
 use crate::mirror::{Mirror, Source};
 use crate::peer::Peer;
-use crate::send::Sender;
+use crate::send::{Failed, Sender};
 
 /// Requests with which one round advances an incomplete inspection.
 const REQUESTS_PER_ROUND_MAX: usize = 16;
@@ -34,15 +35,46 @@ pub enum Verdict {
     Unknown,
 }
 
-/// The result of [`Mirror::repair`].
+/// The result of a [`repair()`].
 #[derive(Debug)]
 pub struct Repaired {
     /// How many versions were repaired.
     pub count: u64,
     /// The state afterwards.
     pub verdict: Verdict,
-    /// Whether versions without their key were left because the bucket lacks the mirror's binding.
+    /// Whether versions without their key were left, because they need a replacement under a binding.
     pub needs_binding: bool,
+}
+
+/// A bucket together with the good copy that repairs it.
+pub trait Repair: Sync {
+    /// A failure that concerns more than one version.
+    type Error: Send;
+
+    /// Inspects the next versions of the bucket; `None` if it is of an older release.
+    fn inspect(
+        &self,
+        position: &Position,
+        depth: Depth,
+    ) -> impl Future<Output = std::result::Result<Option<Inspection>, Self::Error>> + Send;
+
+    /// For each name, the bucket's record and that of the good copy, if both have one.
+    fn find_both(
+        &self,
+        names: &[Name],
+    ) -> impl Future<Output = std::result::Result<Vec<Option<(Record, Record)>>, Self::Error>> + Send;
+
+    /// Sends `writes` to the bucket, with the bytes of the good copy.
+    fn rewrite(&self, writes: Vec<Write>) -> impl Future<Output = std::result::Result<Failed, Self::Error>> + Send;
+}
+
+/// The writes that a [`repair()`] may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Remedy {
+    /// Only lost shards are written.
+    Shards,
+    /// Versions whose key is missing are replaced too.
+    ShardsAndReplacements,
 }
 
 /// The versions whose repair was attempted, and why it has failed.
@@ -64,7 +96,25 @@ impl Verdict {
         }
     }
 
-    /// Whether [`Mirror::repair`] is worth its cost.
+    /// Repeats a question until the inspection is complete, at a cost that suits every round.
+    ///
+    /// # Errors
+    ///
+    /// Those of `ask`.
+    pub async fn settled<E, F>(ask: impl Fn() -> F) -> std::result::Result<Self, E>
+    where
+        F: Future<Output = std::result::Result<Option<Readability>, E>>,
+    {
+        for _ in 0..REQUESTS_PER_ROUND_MAX {
+            match Self::of(ask().await?) {
+                Self::Inspecting => {}
+                verdict => return Ok(verdict),
+            }
+        }
+        Ok(Self::Inspecting)
+    }
+
+    /// Whether a [`repair()`] is worth its cost.
     pub fn is_repairable(&self) -> bool {
         matches!(self, Self::Unreadable { is_repairable: true, .. })
     }
@@ -82,13 +132,7 @@ impl Peer {
     ///
     /// As the peer refuses, or the link fails.
     pub async fn verdict(&self) -> Result<Verdict> {
-        for _ in 0..REQUESTS_PER_ROUND_MAX {
-            match Verdict::of(self.readability().await?) {
-                Verdict::Inspecting => {}
-                verdict => return Ok(verdict),
-            }
-        }
-        Ok(Verdict::Inspecting)
+        Verdict::settled(|| self.readability()).await
     }
 }
 
@@ -100,65 +144,103 @@ impl<S: Source> Mirror<'_, S> {
     /// Fails if the peer, the source or the link fails. The failures of single versions are in the result.
     pub async fn repair(&self, depth: Depth) -> Result<Repaired> {
         let is_bound = self.target.describe().await?.binding == Some(self.binding);
-        let mut repaired = Repaired { count: 0, verdict: Verdict::Unknown, needs_binding: false };
-        let (mut position, mut attempts, mut failures) = (Position::default(), Attempts::new(), Failures::default());
-        while let Some(Inspection { unreadable, next }) = self.target.inspect(&position, depth).await? {
-            let is_new = |(name, cause): &&(Name, Cause)| *cause != Cause::Unavailable && !attempts.contains_key(name);
-            let new: Vec<_> = unreadable.iter().filter(is_new).take(BATCH_COUNT_MAX).cloned().collect();
-            if !new.is_empty() {
-                attempts.extend(new.iter().map(|(name, _)| (name.clone(), None)));
-                let (mut writes, mut failed) = self.plan(new).await?;
-                let planned = writes.len();
-                writes.retain(|write| is_bound || matches!(write, Write::Repair(..)));
-                repaired.needs_binding |= writes.len() < planned;
-                let (count, read) = (writes.len(), &|excerpt| self.source.read(excerpt));
-                let refused = Sender { target: self.target, binding: self.binding, read }.send(writes).await?;
-                repaired.count += count.saturating_sub(refused.len()) as u64;
-                failed.extend(refused);
-                attempts.extend(failed.into_iter().map(|(name, reason)| (name, Some(reason))));
-                continue;
-            }
-            for (name, cause) in &unreadable {
-                failures.add(&name.key, &reason(*cause, attempts.get(name).and_then(Option::as_deref)));
-            }
-            let Some(next) = next else {
-                repaired.verdict = Verdict::Readable;
-                break;
-            };
-            attempts.retain(|name, _| next.after.as_ref() < Some(name));
-            position = next;
-        }
-        if 0 < failures.count {
-            repaired.verdict = Verdict::Unreadable { failures, is_repairable: false };
-        }
-        Ok(repaired)
+        repair(self.env, self, depth, if is_bound { Remedy::ShardsAndReplacements } else { Remedy::Shards }).await
+    }
+}
+
+impl<S: Source> Repair for Mirror<'_, S> {
+    type Error = Error;
+
+    async fn inspect(&self, position: &Position, depth: Depth) -> Result<Option<Inspection>> {
+        self.target.inspect(position, depth).await
     }
 
-    /// The writes that repair these versions, and the versions that the source cannot repair.
-    async fn plan(&self, unreadable: Vec<(Name, Cause)>) -> Result<(Vec<Write>, Vec<(Name, String)>)> {
-        let names: Vec<_> = unreadable.iter().map(|(name, _)| name.clone()).collect();
-        self.source.prepare(&names).await?;
-        let mut theirs = Vec::new();
-        while theirs.len() < names.len() {
-            theirs.extend(self.target.look_up(None, &names[theirs.len()..]).await?);
-        }
-        let (mut writes, mut failed) = (Vec::new(), Vec::new());
-        for ((name, cause), found) in unreadable.into_iter().zip(theirs) {
-            let good = self.source.find(&name).await?.filter(Record::is_readable);
-            match found.record.zip(good).and_then(|(had, good)| write(had, &good, cause)) {
-                Some(Write::Put(had, _)) if self.is_irreplaceable(&had) => failed.push((name, COMPLIANCE.to_owned())),
-                Some(write) => writes.push(write),
-                None => failed.push((name, NO_GOOD_COPY.to_owned())),
+    async fn find_both(&self, names: &[Name]) -> Result<Vec<Option<(Record, Record)>>> {
+        self.source.prepare(names).await?;
+        let mut both = Vec::new();
+        while both.len() < names.len() {
+            for found in self.target.look_up(None, &names[both.len()..]).await? {
+                let good = self.source.find(&names[both.len()]).await?;
+                both.push(found.record.zip(good));
             }
         }
-        Ok((writes, failed))
+        Ok(both)
     }
 
-    /// Whether the replica would refuse a replacement, after receiving all its bytes.
-    fn is_irreplaceable(&self, had: &Record) -> bool {
-        let retention = had.object.as_ref().and_then(|object| object.retention);
-        retention.is_some_and(|retention| retention.is_compliance && self.env.clock.now().0 < retention.until)
+    async fn rewrite(&self, writes: Vec<Write>) -> Result<Failed> {
+        let read = &|excerpt| self.source.read(excerpt);
+        Sender { target: self.target, binding: self.binding, read }.send(writes).await
     }
+}
+
+/// Inspects a whole bucket, repairs what it cannot read, and inspects that again. Adds and removes no version.
+///
+/// # Errors
+///
+/// Those of `bucket`. The failures of single versions are in the result.
+pub async fn repair<R: Repair>(
+    env: &Env,
+    bucket: &R,
+    depth: Depth,
+    remedy: Remedy,
+) -> std::result::Result<Repaired, R::Error> {
+    let mut repaired = Repaired { count: 0, verdict: Verdict::Unknown, needs_binding: false };
+    let (mut position, mut attempts, mut failures) = (Position::default(), Attempts::new(), Failures::default());
+    while let Some(Inspection { unreadable, next }) = bucket.inspect(&position, depth).await? {
+        let is_new = |(name, cause): &&(Name, Cause)| *cause != Cause::Unavailable && !attempts.contains_key(name);
+        let new: Vec<_> = unreadable.iter().filter(is_new).take(BATCH_COUNT_MAX).cloned().collect();
+        if !new.is_empty() {
+            attempts.extend(new.iter().map(|(name, _)| (name.clone(), None)));
+            let (mut writes, mut failed) = plan(env, bucket, new).await?;
+            let planned = writes.len();
+            writes.retain(|write| remedy == Remedy::ShardsAndReplacements || matches!(write, Write::Repair(..)));
+            repaired.needs_binding |= writes.len() < planned;
+            let count = writes.len();
+            let refused = bucket.rewrite(writes).await?;
+            repaired.count += count.saturating_sub(refused.len()) as u64;
+            failed.extend(refused);
+            attempts.extend(failed.into_iter().map(|(name, reason)| (name, Some(reason))));
+            continue;
+        }
+        for (name, cause) in &unreadable {
+            failures.add(&name.key, &reason(*cause, attempts.get(name).and_then(Option::as_deref)));
+        }
+        let Some(next) = next else {
+            repaired.verdict = Verdict::Readable;
+            break;
+        };
+        attempts.retain(|name, _| next.after.as_ref() < Some(name));
+        position = next;
+    }
+    if 0 < failures.count {
+        repaired.verdict = Verdict::Unreadable { failures, is_repairable: false };
+    }
+    Ok(repaired)
+}
+
+/// The writes that repair these versions, and the versions that the good copy cannot repair.
+async fn plan<R: Repair>(
+    env: &Env,
+    bucket: &R,
+    unreadable: Vec<(Name, Cause)>,
+) -> std::result::Result<(Vec<Write>, Failed), R::Error> {
+    let names: Vec<_> = unreadable.iter().map(|(name, _)| name.clone()).collect();
+    let found = bucket.find_both(&names).await?;
+    let (mut writes, mut failed) = (Vec::new(), Failed::new());
+    for ((name, cause), both) in unreadable.into_iter().zip(found) {
+        match both.filter(|(_, good)| good.is_readable()).and_then(|(had, good)| write(had, &good, cause)) {
+            Some(Write::Put(had, _)) if is_irreplaceable(env, &had) => failed.push((name, COMPLIANCE.to_owned())),
+            Some(write) => writes.push(write),
+            None => failed.push((name, NO_GOOD_COPY.to_owned())),
+        }
+    }
+    Ok((writes, failed))
+}
+
+/// Whether the bucket would refuse a replacement, after receiving all its bytes.
+fn is_irreplaceable(env: &Env, had: &Record) -> bool {
+    let retention = had.object.as_ref().and_then(|object| object.retention);
+    retention.is_some_and(|retention| retention.is_compliance && env.clock.now().0 < retention.until)
 }
 
 /// The write that gives `had` the bytes of `good`. Tags, locks and the ACL stay those of `had`.

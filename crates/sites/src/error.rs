@@ -1,5 +1,8 @@
 //! Why a site or a rule is refused, or a round fails.
 
+/// The beginning of the message of [`Error::Unreadable`], by which a stored error is recognized.
+pub(crate) const UNREADABLE: &str = "unreadable versions remain";
+
 /// Why a site or a rule is refused, or a round fails.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -38,7 +41,7 @@ pub enum Error {
     #[error("the target has other writes than it has confirmed, and is looked at again")]
     Unsettled,
     /// Remove the cause.
-    #[error("so many versions fail that both directions wait, the first being {key}: {reason}")]
+    #[error("so many versions fail on both sides that both directions wait, the first being {key}: {reason}")]
     TooManyFailures {
         /// Of the first one.
         key: String,
@@ -53,6 +56,19 @@ pub enum Error {
         /// Of the first one.
         key: String,
         /// Why it has failed.
+        reason: String,
+    },
+    /// Remove both causes. All other versions of a pair are replicated meanwhile.
+    #[error("to the site, {0}; from the site, {1}")]
+    BothWays(Box<Error>, Box<Error>),
+    /// Remove the cause, or restore the versions from a backup.
+    #[error("{UNREADABLE} at {site}, the first being {key}: {reason}")]
+    Unreadable {
+        /// The side of the pair.
+        site: String,
+        /// Of the first one.
+        key: String,
+        /// Why it cannot be read, and why the repair has failed.
         reason: String,
     },
     /// Check the site.

@@ -11,12 +11,13 @@ use http::HeaderMap;
 use peer::{Failures, Mirror, Peer, Verdict};
 use store::bucket::{Bucket, BucketId, deleted};
 
-use crate::divergence::Divergence;
+use crate::divergence::{self, Divergence};
 use crate::error::{Error, Result};
 use crate::link::{Base, Existing, Link};
+use crate::losses::{Losses, Origin};
 use crate::plain::{self, PlainCopy};
 use crate::site::{Connection, Sites};
-use crate::source::{Rules, Selection};
+use crate::source::{self, Rules, Selection};
 use crate::stored::Stored;
 
 const DAY_MILLIS: u64 = 24 * 3_600_000;
@@ -131,6 +132,10 @@ impl Sites {
         let is_whole = error.is_none() && failures.count == 0;
         if !is_whole && (&error, failures.count) != (&before.error, before.failures.count) {
             tracing::warn!(bucket = bucket.name, site, error, failed = failures.count, "replication is incomplete");
+        }
+        if !Rules::of(&before)?.is_empty() {
+            // The status needs a complete inspection of the source, and one request advances it only a little.
+            source::verdict(&self.store, &bucket).await?;
         }
         Ok(is_whole)
     }
@@ -257,8 +262,8 @@ impl Round<'_> {
         }
         link.binding.round = link.binding.round.saturating_add(1);
         let binding = link.binding;
-        // An empty bucket has no objects to replace, but it may have a public policy.
-        let replaces_settings = found.exists && found.binding.is_none() && link.existing == Existing::Overwrite;
+        // An empty bucket, or this link's own replica, has no objects to replace. It may have a public policy.
+        let replaces_settings = found.exists && link.existing == Existing::Overwrite;
         self.link.save(store).await?;
         if !found.exists {
             peer.service.create_bucket(&peer.bucket, HeaderMap::new()).await?;
@@ -272,7 +277,7 @@ impl Round<'_> {
                 .order(&Receive::Claim(Claim { overwrites: claim.overwrites || replaces_settings, ..claim }))
                 .await
             {
-                // A key that may not take buckets over can still claim an empty one.
+                // A key that may not take buckets over can still claim an empty one, or its own replica.
                 Err(error) if replaces_settings && !claim.overwrites && error.has_code("AccessDenied") => {
                     peer.order(&Receive::Claim(claim)).await?;
                 }
@@ -301,6 +306,7 @@ impl Round<'_> {
             span,
             rules: Rules::of(link)?,
             limiter: self.connection.limiter.clone(),
+            losses: Losses::of(Origin::Here(store, bucket)),
         })
     }
 
@@ -334,7 +340,7 @@ impl Round<'_> {
         let Some(Base { here, there: Some(there), .. }) = &self.link.value.base else { return Ok(true) };
         let found = Divergence::find(&self.sites.store, &self.link.name).await?.map(|found| found.value);
         let is_known = Divergence::is_known(found.as_ref(), *here, Rules::of(&self.link.value)?.are_exact());
-        Ok(is_known || self.target.peer.current(*there, &[]).await?.is_none())
+        Ok(is_known || divergence::current(&self.target.peer, *there, &[]).await?.is_none())
     }
 
     /// Records the diverging keys of the snapshots that become the base. The round has found `kept` versions that only

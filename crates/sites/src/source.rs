@@ -7,12 +7,13 @@ use canonical::protocol::Excerpt;
 use canonical::{Name, Page, Record, Span, Sum};
 use env::Env;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use peer::{Bytestream, Error, Result, Source};
+use peer::{Bytestream, Error, Result, Source, Verdict};
 use store::Store;
 use store::bucket::Bucket;
 
 use crate::limit::Limiter;
 use crate::link::Link;
+use crate::losses::{KEPT, Losses};
 
 /// The enabled rules of a link.
 pub(crate) struct Rules(Vec<ReplicationRule>);
@@ -26,6 +27,7 @@ pub(crate) struct Selection<'a> {
     pub(crate) span: Span,
     pub(crate) rules: Rules,
     pub(crate) limiter: Arc<Limiter>,
+    pub(crate) losses: Losses<'a>,
 }
 
 impl Rules {
@@ -99,6 +101,15 @@ impl Source for Selection<'_> {
     fn removes(&self, name: &Name) -> bool {
         self.rules.remove(&name.key)
     }
+
+    async fn objection(&self, had: &Record, new: Option<&Record>) -> Result<Option<&'static str>> {
+        Ok(self.losses.forbid(had, new).await?.then_some(KEPT))
+    }
+}
+
+/// Whether all versions of a bucket here can be read, at a cost that suits every round.
+pub(crate) async fn verdict(store: &Store, bucket: &Bucket) -> store::Result<Verdict> {
+    Verdict::settled(|| async move { store.records().readability(bucket).await.map(Some) }).await
 }
 
 /// The bytes of an excerpt of a snapshot here. Nothing is read before the stream is polled.

@@ -32,11 +32,14 @@ impl Sites {
         let mut targets = try_join_all(links.into_iter().map(|link| self.target_status(bucket, link))).await?;
         if let Some(pair) = self.pair_of(bucket).await? {
             let peer = self.connect(&pair.value.site).await?.peer(&pair.value.target);
+            let error = pair.value.error.clone();
             let mut status = self.pair_status(bucket, pair.value).await?;
             if has_arrived(&status) {
                 let here = Verdict::of(Some(self.store.records().readability(bucket).await?));
                 qualify(&mut status, "this site", here);
                 self.check_readable(&mut status, &peer).await;
+                // The last round also knows why the repair has failed.
+                status.error = status.error.take().or(error.filter(|_| 0 < status.failed));
             }
             targets.push(status);
         }
@@ -98,6 +101,10 @@ impl Sites {
             let divergence = Divergence::find(&self.store, &name).await?.map(|found| found.value);
             link.base.iter().for_each(|base| check_current(&mut status, divergence.as_ref(), base.here));
             self.check_settings(&mut status, bucket, &target.peer, link.error).await?;
+        }
+        if status.state != TargetState::Disabled {
+            let here = Verdict::of(Some(self.store.records().readability(bucket).await?));
+            check_source(&mut status, &bucket.name, &target, here);
         }
         Ok(status)
     }
@@ -179,9 +186,15 @@ fn has_arrived(status: &TargetStatus) -> bool {
 
 /// Withdraws the claim of `status` while the target serves other current versions than the source.
 fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, base: Hold) {
-    // An older release cannot tell its current versions.
-    if !Divergence::is_known(divergence, base, status.exact) && status.state == TargetState::Proven {
-        status.state = TargetState::Behind;
+    match status.state {
+        _ if Divergence::is_known(divergence, base, status.exact) => {}
+        TargetState::Proven => status.state = TargetState::Behind,
+        TargetState::Compared => {
+            status.state = TargetState::Incomplete;
+            let note = "its current versions are not compared yet; the site's key needs s3:GetObject and s3:ListBucket";
+            status.notes.push(note.to_owned());
+        }
+        _ => {}
     }
     let Some(divergence) = divergence.filter(|divergence| divergence.base == base) else { return };
     if std::mem::take(&mut status.exact) {
@@ -191,6 +204,31 @@ fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, bas
     if has_arrived(status) && !status.diverged.is_empty() {
         status.state = TargetState::Incomplete;
     }
+}
+
+/// Withdraws the claim of `status` unless the source can read all its versions, and names the way back.
+fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, verdict: Verdict) {
+    let is_lost = verdict.is_repairable();
+    // Versions that the source could not send are among the failures already.
+    if has_arrived(status) || (status.failed == 0 && verdict != Verdict::Inspecting) {
+        qualify(status, "the source", verdict);
+    }
+    if !is_lost {
+        return;
+    }
+    let (site, copy) = (&status.site, &status.bucket);
+    let way_back = if target.is_plain {
+        format!("copy the objects back from {site}/{copy}")
+    } else {
+        format!(
+            "to fail back, run `stonecrop replicate promote {copy}` at {site}, add this cluster as a site there, and \
+             run `stonecrop replicate {copy} SITE --to {bucket} --overwrite` there"
+        )
+    };
+    status
+        .notes
+        .push(format!("the source has lost versions. Do not delete them here, or {site} may lose its good copies"));
+    status.notes.push(way_back);
 }
 
 /// Lowers the state to what the verdict of one `side` supports.

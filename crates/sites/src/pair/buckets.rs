@@ -19,6 +19,7 @@ use store::{BodyError, StreamBody};
 
 use super::{BySide, Pair, Side};
 use crate::error::{Error, Result};
+use crate::losses::{Losses, Origin};
 use crate::site::{Connection, Sites};
 use crate::source;
 
@@ -90,6 +91,13 @@ impl<'a> Buckets<'a> {
         Ok(match side {
             Side::Here => self.records().pairing(self.here).await?,
             Side::There => self.there.pairing().await?,
+        })
+    }
+
+    pub(super) fn losses(&self, side: Side) -> Losses<'_> {
+        Losses::of(match side {
+            Side::Here => Origin::Here(&self.sites.store, self.here),
+            Side::There => Origin::There(&self.there),
         })
     }
 

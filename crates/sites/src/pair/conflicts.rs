@@ -1,13 +1,13 @@
 //! [`Conflicts`]: the writes that have lost against one of the other side, and the snapshots that keep them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use canonical::protocol::Hold;
-use canonical::{Name, Record};
+use canonical::{Loser, Name, Record};
 use serde::{Deserialize, Serialize};
 
 use super::buckets::Buckets;
-use super::{BySide, Pair, Progress, Side, holder};
+use super::{BySide, Overwrites, Pair, Progress, Side, holder};
 use crate::error::Result;
 use crate::stored::Stored;
 
@@ -112,4 +112,22 @@ async fn kept_in(buckets: &Buckets<'_>, side: Side, snapshot: Hold, losers: &[Re
     let found = buckets.look_up(side, Some(snapshot), &names).await?.into_iter().map(|found| found.record);
     // Its details may have changed meanwhile, and it loses all the same.
     Ok(found.zip(losers).filter_map(|(found, loser)| found.filter(|found| found.has_same_body(loser))).collect())
+}
+
+/// Why neither the source's version nor the target's may take the place of the other.
+pub(super) fn obstacle(
+    pair: &Pair,
+    (source, target): (&Record, &Record),
+    losers: &BTreeSet<Loser>,
+) -> Option<&'static str> {
+    if !target.is_readable() {
+        Some("the other side has an object under a customer's key in its place")
+    } else if losers.is_empty() || source.has_same_body(target) {
+        None
+    } else if source.is_locked() && target.is_locked() {
+        Some("each side has another null version, and both are locked")
+    } else {
+        let reason = "each side has another null version: delete one, or pair again with --last-writer-wins";
+        (pair.overwrites == Overwrites::KeptAsVersions).then_some(reason)
+    }
 }

@@ -6,11 +6,16 @@
 //!
 //! `retention` applies a bucket's default retention to the versions that it receives (decision 0037). `order` places
 //! null versions among the versions of the other side. `restore` checks the partner before a bucket is restored.
+//! `failures` collects the versions that a pass has not delivered. `repair` restores unreadable ones from the partner.
+//! `lifecycle` compares the rules of both buckets before they become a pair.
 
 mod buckets;
 mod conflicts;
+mod failures;
+mod lifecycle;
 mod order;
 mod pass;
+mod repair;
 mod restore;
 mod retention;
 mod round;
@@ -78,11 +83,12 @@ pub(crate) struct Progress {
     pub(crate) site_round: u64,
 }
 
-/// A pass that has ended.
+/// A pass that has ended, or was abandoned for the return pass of its return pass.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ended {
     pub(crate) snapshot: Hold,
     pub(crate) taken: u64,
+    /// Zero if it was abandoned. `failed` then lacks the versions that have a receipt.
     pub(crate) ended: u64,
     pub(crate) sum: Sum,
     /// What the other side has not taken in of it.
@@ -150,12 +156,14 @@ impl Sites {
             }
             let (starts, progress) = (pair.value.starts + 1, Progress::default());
             pair.value = Pair { overwrites, starts, is_made: false, progress, error: None, ..pair.value };
-            let found = self.in_time(Buckets::open(self, bucket, &pair.value).await?.inspect(&pair.value)).await?;
+            let buckets = Buckets::open(self, bucket, &pair.value).await?;
+            let found = self.in_time(buckets.inspect(&pair.value)).await?;
             if found.versioning == Versioning::Never && overwrites == Overwrites::KeptAsVersions {
                 return Err(Error::Invalid(
                     "without versioning, only one of two writes to a key stays: enable it, or pass --last-writer-wins",
                 ));
             }
+            self.in_time(lifecycle::check_new_pair(&buckets, &pair.value, &found)).await?;
             match pair.save(&self.store).await {
                 Err(Error::Store(store::Error::ConcurrentChange)) => {}
                 saved => return saved,

@@ -5,26 +5,26 @@
 //! pass brought. Sums show whether that was all.
 //!
 //! A *return pass* runs against a pass that has too many failures to end (decision 0037). It compares with the snapshot
-//! of that pass. For the names that the pass has not written, the previous base still applies.
+//! of that pass. For the names that the pass has not written, the previous base still applies. If the return pass
+//! has too many failures as well, a second run [carries](Pass::carrying) those bases over to the pass that answers it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use canonical::protocol::{Binding, Hold, Lookup, Swap, Write};
-use canonical::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge, message};
+use canonical::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge};
 use env::Bug;
-use peer::REASON_LENGTH_MAX;
 
 use super::buckets::Buckets;
+use super::failures::Failures;
 use super::order::{self, Rise};
 use super::retention::Defaults;
-use super::{BySide, Overwrites, Pair, Side, Undelivered, conflicts};
+use super::{BySide, Pair, Side, Undelivered, conflicts};
 use crate::error::{Error, Result};
+use crate::losses::{KEPT, Losses};
 use crate::stored::Stored;
 
 /// How often a version is merged anew because the target's has changed meanwhile.
 const ATTEMPTS_MAX: usize = 4;
-/// Most bytes that the failed versions of a pass which ends take in the pair's document.
-const FAILED_SIZE_MAX: usize = 1 << 20;
 
 /// Names, and what the snapshot of each side has under them, as far as that is known.
 type Candidates = BTreeMap<Name, BySide<Option<Option<Record>>>>;
@@ -34,6 +34,13 @@ type Candidates = BTreeMap<Name, BySide<Option<Option<Record>>>>;
 enum Scope {
     Changed,
     All,
+}
+
+/// What a run does with the names that differ.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Task {
+    Deliver,
+    Carry,
 }
 
 /// A version that the source has changed.
@@ -54,6 +61,7 @@ struct Step {
 }
 
 /// An open pass with too many failures to end.
+#[derive(Clone)]
 pub(super) struct Unfinished {
     pub(super) snapshot: Hold,
     pub(super) sum: Sum,
@@ -61,19 +69,11 @@ pub(super) struct Unfinished {
     pub(super) binding: Binding,
 }
 
-/// The versions that have failed in a pass.
-pub(super) struct Failures {
-    pub(super) count: usize,
-    /// As many as fit into the pair's document, and at least the first.
-    pub(super) listed: Vec<Undelivered>,
-    size: usize,
-    count_max: usize,
-}
-
 /// One attempt at a pass.
 pub(super) struct Pass<'a> {
     buckets: &'a Buckets<'a>,
     pair: &'a mut Stored<Pair>,
+    task: Task,
     source: Side,
     snapshot: Hold,
     base: Option<Hold>,
@@ -89,6 +89,8 @@ pub(super) struct Pass<'a> {
     reached: Sum,
     written: u64,
     failed: Failures,
+    /// Of the source.
+    losses: Losses<'a>,
 }
 
 impl<'a> Pass<'a> {
@@ -106,7 +108,22 @@ impl<'a> Pass<'a> {
             Side::There => BySide::new(other, own),
         });
         let (returns, written, failed) = (None, 0, Failures::new(buckets));
-        Self { buckets, pair, source, snapshot, base, previous, returns, binding, retried, reached, written, failed }
+        Self {
+            buckets,
+            pair,
+            task: Task::Deliver,
+            source,
+            snapshot,
+            base,
+            previous,
+            returns,
+            binding,
+            retried,
+            reached,
+            written,
+            failed,
+            losses: buckets.losses(source),
+        }
     }
 
     /// Makes this the return pass of `unfinished`.
@@ -114,7 +131,14 @@ impl<'a> Pass<'a> {
         let last = |side: Side| self.pair.value.progress.last[side].as_ref().map(|last| last.snapshot);
         let previous = last(Side::Here).zip(last(Side::There)).map(|(here, there)| BySide::new(here, there));
         let (source, base, returns) = (self.source.other(), Some(unfinished.snapshot), Some(unfinished.binding));
-        Self { source, base, previous, returns, reached: unfinished.sum, ..self }
+        let losses = self.buckets.losses(source);
+        Self { source, base, previous, returns, reached: unfinished.sum, losses, ..self }
+    }
+
+    /// Makes a return pass record, instead of delivering, each base that the unfinished pass's snapshot does not have.
+    /// A receipt records that the base is in this pass's snapshot. All other bases are returned as failures.
+    pub(super) fn carrying(self) -> Self {
+        Self { task: Task::Carry, ..self }
     }
 
     /// Merges all of the snapshot, which has this sum. Returns how many versions were written, and which have failed.
@@ -191,6 +215,9 @@ impl<'a> Pass<'a> {
     async fn examine(&mut self, candidates: Candidates) -> Result<()> {
         let (mut news, differences) = self.find_news(candidates).await?;
         self.reached.add(&self.buckets.sites.env.blocking(move || Sum::of(&differences)).await);
+        if self.task == Task::Carry {
+            return self.carry(news).await;
+        }
         let mut attempt = 0;
         while !news.is_empty() {
             (news, attempt) = (self.deliver(news, attempt).await?, attempt + 1);
@@ -227,7 +254,8 @@ impl<'a> Pass<'a> {
         self.retried.get(name).cloned().flatten()
     }
 
-    /// Gives the previous base to the versions that the unfinished pass has not written. Removes those that equal it.
+    /// Gives the previous base to the versions that the unfinished pass has not written. Removes those that need no
+    /// work with that base.
     async fn restore_bases(&self, news: &mut Vec<News>, binding: Binding) -> Result<()> {
         let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
         let found = self.buckets.look_up(self.source, None, &names).await?;
@@ -240,13 +268,40 @@ impl<'a> Pass<'a> {
             None => Vec::new(),
         };
         let mut previous = previous.into_iter();
-        for (news, found) in news.iter_mut().zip(found) {
-            let previous = previous.next().and_then(|it| it.record).filter(Record::is_readable);
+        for (mut it, found) in std::mem::take(news).into_iter().zip(found) {
+            let (previous, before) = (previous.next().and_then(|it| it.record), it.base.clone());
             if !found.has_receipt {
-                news.base = self.own_base(&news.name).unwrap_or(previous);
+                it.base = self.own_base(&it.name).unwrap_or(previous.filter(Record::is_readable));
+            }
+            if !is_same(&it.base, if self.task == Task::Carry { &before } else { &it.source }) {
+                news.push(it);
             }
         }
-        news.retain(|it| !is_same(&it.base, &it.source));
+        Ok(())
+    }
+
+    /// Records the bases of `news`. A write that changes nothing leaves the receipt.
+    async fn carry(&mut self, news: Vec<News>) -> Result<()> {
+        let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
+        let found = self.buckets.look_up(self.source.other(), None, &names).await?;
+        let (mut writes, mut sent) = (Vec::new(), BTreeMap::new());
+        for (news, Lookup { record: had, has_receipt }) in news.into_iter().zip(found) {
+            if has_receipt {
+                continue;
+            }
+            // A delete marker would be written anew, with an event.
+            let stays = had.as_ref().is_none_or(|had| had.is_readable() && had.object.is_some());
+            if stays && is_same(&news.base, &news.source) {
+                writes.push(swap(news.name.clone(), had.as_ref(), had.clone()));
+                sent.insert(news.name.clone(), news);
+            } else {
+                self.failed.add(news.undelivered("the two sides differ, and neither change has arrived".to_owned()));
+            }
+        }
+        for (name, reason) in self.buckets.send(self.source, self.snapshot, self.binding, writes).await? {
+            sent.remove(&name).into_iter().for_each(|news| self.failed.add(news.undelivered(reason.clone())));
+        }
+        self.written += sent.len() as u64;
         Ok(())
     }
 
@@ -290,7 +345,11 @@ impl<'a> Pass<'a> {
             let merged = merge(news.trusted_base(had.as_ref()), news.source.as_ref(), had.as_ref());
             let is_as_tried = failure.as_ref().is_some_and(|(tried, _)| *tried == expected);
             let failure = failure.filter(|_| is_as_tried || attempt == ATTEMPTS_MAX).map(|it| it.1);
-            let obstacle = news.source.as_ref().zip(had.as_ref()).and_then(|both| self.obstacle(both, &merged.losers));
+            let both = news.source.as_ref().zip(had.as_ref());
+            let mut obstacle = both.and_then(|both| conflicts::obstacle(&self.pair.value, both, &merged.losers));
+            if let (None, Some(had)) = (obstacle, &had) {
+                obstacle = self.losses.forbid(had, merged.record.as_ref()).await?.then_some(KEPT);
+            }
             let has_other_body = news.source.as_ref().zip(had.as_ref()).is_some_and(|(it, had)| !it.has_same_body(had));
             if is_as_tried && has_other_body && !merged.losers.is_empty() {
                 // The conflict is decided and counted, and only its write has failed. The loser becomes the base.
@@ -375,20 +434,6 @@ impl<'a> Pass<'a> {
         Ok(failed)
     }
 
-    /// Why neither the source's version nor the target's may take the place of the other.
-    fn obstacle(&self, (source, target): (&Record, &Record), losers: &BTreeSet<Loser>) -> Option<&'static str> {
-        if !target.is_readable() {
-            Some("the other side has an object under a customer's key in its place")
-        } else if losers.is_empty() || source.has_same_body(target) {
-            None
-        } else if source.is_locked() && target.is_locked() {
-            Some("each side has another null version, and both are locked")
-        } else {
-            let reason = "each side has another null version: delete one, or pair again with --last-writer-wins";
-            (self.pair.value.overwrites == Overwrites::KeptAsVersions).then_some(reason)
-        }
-    }
-
     /// Notes versions that have failed, but for new ones that the source has deleted meanwhile: so deleting what cannot
     /// be sent lets a pass end.
     async fn fail_all(&mut self, versions: Vec<Undelivered>) -> Result<()> {
@@ -400,26 +445,6 @@ impl<'a> Pass<'a> {
             }
         }
         Ok(())
-    }
-}
-
-impl Failures {
-    fn new(buckets: &Buckets<'_>) -> Self {
-        Self { count: 0, listed: Vec::new(), size: 0, count_max: buckets.sites.pair_failures_max }
-    }
-
-    /// Whether the pair's document can hold them all.
-    pub(super) fn fit(&self) -> bool {
-        self.count <= self.count_max && self.size <= FAILED_SIZE_MAX
-    }
-
-    fn add(&mut self, mut version: Undelivered) {
-        version.reason = version.reason.chars().take(REASON_LENGTH_MAX).collect();
-        self.count += 1;
-        self.size += message::encode(&version).len();
-        if self.fit() || self.listed.is_empty() {
-            self.listed.push(version);
-        }
     }
 }
 

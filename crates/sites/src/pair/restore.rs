@@ -2,10 +2,10 @@
 //!
 //! Restored objects have their old dates. The partner would expire them on arrival, and the deletion would travel back.
 
-use bucket_config::{Document, Lifecycle};
 use store::bucket::Bucket;
 
 use super::Pair;
+use super::lifecycle::expiring_rules;
 use crate::error::{Error, Result};
 use crate::site::Sites;
 
@@ -38,9 +38,6 @@ impl Sites {
 
     async fn partner_expires(&self, pair: &Pair) -> Result<bool> {
         let settings = self.connect(&pair.site).await?.peer(&pair.target).settings().await?;
-        let Some(text) = settings.configurations.get(&Lifecycle::KIND) else { return Ok(false) };
-        let lifecycle = Lifecycle::parse(text.as_bytes(), &pair.target);
-        let rules = lifecycle.map_err(|_| Error::Invalid("its lifecycle rules cannot be read"))?.enabled();
-        Ok(rules.iter().any(|rule| rule.expiration.is_some() || rule.noncurrent.is_some()))
+        Ok(!expiring_rules(&settings, &pair.target)?.is_empty())
     }
 }

@@ -3,17 +3,20 @@
 //! A pass may end anywhere. It is noted before it changes anything, and repeated until it is through.
 //!
 //! A pass with too many failures never ends. Its target answers it with a return pass, whose snapshot becomes the base
-//! (decision 0037). The pair's document notes a return pass by a [`masked`] name of the open snapshot.
+//! (decision 0037). The pair's document notes a return pass by a [`masked`] name of the open snapshot. A return pass with
+//! too many failures becomes the open pass, and is answered in the same way.
 
 use canonical::protocol::{Binding, Hold, PairClaim};
 use canonical::{Span, Sum};
 use env::Bug;
 use http::HeaderMap;
+use peer::{Remedy, Verdict};
 
 use super::buckets::{Buckets, Found};
-use super::pass::{Failures, Pass, Unfinished};
-use super::{BySide, Ended, Pair, Progress, Side, Undelivered, holder};
-use crate::error::{Error, Result};
+use super::failures::Failures;
+use super::pass::{Pass, Unfinished};
+use super::{BySide, Ended, Pair, Progress, Side, holder, repair};
+use crate::error::{Error, Result, UNREADABLE};
 use crate::site::Sites;
 use crate::stored::Stored;
 
@@ -25,6 +28,8 @@ const STEP_MASK: u64 = 0xffff;
 struct Round<'a> {
     buckets: Buckets<'a>,
     pair: &'a mut Stored<Pair>,
+    /// For each source, the error of its last pass if that had too many failures to end.
+    overflows: BySide<Option<Error>>,
 }
 
 impl Sites {
@@ -38,7 +43,11 @@ impl Sites {
             return Ok(true);
         };
         let buckets = Buckets::open(self, &bucket, &pair.value).await?;
-        let error = Round { buckets, pair: &mut pair }.run().await.err().map(|error| error.to_string());
+        let error = Round { buckets, pair: &mut pair, overflows: BySide::default() }
+            .run()
+            .await
+            .err()
+            .map(|error| error.to_string());
         let failed = pair.value.progress.failed().count();
         if error != pair.value.error {
             error.iter().for_each(|error| tracing::warn!(bucket = bucket.name, error, "replication is incomplete"));
@@ -51,20 +60,62 @@ impl Sites {
 
 impl Round<'_> {
     async fn run(mut self) -> Result<()> {
+        self.take_turns(0).await?;
+        let mut verdicts = repair::verdicts(&self.buckets).await?;
+        if Side::BOTH.into_iter().any(|side| verdicts[side].is_repairable()) {
+            // The good copies are read from the last snapshots, which may predate an earlier replacement.
+            self.take_turns(Side::BOTH.len()).await?;
+            self.repair(&mut verdicts).await?;
+        }
+        match Side::BOTH.map(|side| self.overflows[side].take()) {
+            [Some(sent), Some(received)] => Err(Error::BothWays(Box::new(sent), Box::new(received))),
+            [Some(error), None] | [None, Some(error)] => Err(error),
+            [None, None] => repair::require_readable(&self.pair.value, &verdicts),
+        }
+    }
+
+    /// Runs passes. The first `forced` ones run even if both sides are the same.
+    async fn take_turns(&mut self, forced: usize) -> Result<()> {
         for count in 0..PASSES_MAX {
             let found = self.buckets.inspect(&self.pair.value).await?;
             self.doubt(&found);
             let has_tried_both = 2 <= count && self.pair.value.progress.failed().next().is_some();
-            if has_tried_both || self.is_idle().await? {
+            if has_tried_both || (forced <= count && self.is_idle().await?) {
                 break;
             }
-            match self.begun_return(&found) {
+            let is_finished = match self.begun_return(&found) {
                 Some((open, bindings)) => {
                     // This shuts out a former leader.
                     self.save().await?;
                     self.return_pass(&found, open, bindings).await?;
+                    0 < count && Side::BOTH.into_iter().all(|side| self.overflows[side].is_some())
                 }
-                None => self.pass(&found).await?,
+                None => {
+                    let source = self.pair.value.progress.turn;
+                    self.pass(&found).await?;
+                    self.overflows[source].is_some()
+                }
+            };
+            if is_finished {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Repairs each side from the last snapshot of the other one, and updates its verdict.
+    async fn repair(&mut self, verdicts: &mut BySide<Verdict>) -> Result<()> {
+        let found = self.buckets.inspect(&self.pair.value).await?;
+        // This proves that no other leader has begun a pass under the bindings that were found.
+        self.save().await?;
+        let progress = &self.pair.value.progress;
+        // A replacement leaves a receipt, which an open pass would take for one of its own writes.
+        let remedy = if progress.open.is_none() { Remedy::ShardsAndReplacements } else { Remedy::Shards };
+        for side in Side::BOTH {
+            let good = progress.last[side.other()].as_ref().map(|last| last.snapshot);
+            let good = good.filter(|good| verdicts[side].is_repairable() && found.has(side.other(), *good));
+            if let Some((good, binding)) = good.zip(found.binding(side)) {
+                verdicts[side] = repair::Damaged { buckets: &self.buckets, side, binding, good }.repair(remedy).await?;
             }
         }
         Ok(())
@@ -79,7 +130,9 @@ impl Round<'_> {
         let is_of_open_pass = |side| is_of_pass(found.binding(side), open);
         let is_of_return = |side| is_of_pass(found.binding(side), returned);
         let is_site_known = found.binding(Side::There).is_some_and(|binding| {
-            let is_of_a_pass = is_of_open_pass(Side::There) || is_of_return(Side::There);
+            // The receipts of an earlier attempt need not match the bases that were carried over.
+            let is_frozen = is_returning && target == Side::There;
+            let is_of_a_pass = !is_frozen && (is_of_open_pass(Side::There) || is_of_return(Side::There));
             binding.round == progress.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_planted()
         });
         let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
@@ -126,19 +179,34 @@ impl Round<'_> {
         let (written, failed) = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).run(&sum).await?;
         bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
         if failed.fit() {
-            self.pair.value.error = None;
+            self.pair.value.error.take_if(|error| !error.starts_with(UNREADABLE));
             return self
                 .end(source, Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed }, bindings)
                 .await;
         }
+        self.hold_for_return(target, bindings).await?;
+        self.note_return((snapshot, taken), bindings, failed).await?;
+        self.return_pass(found, (snapshot, taken), bindings).await
+    }
+
+    /// Takes the snapshot of a return pass from `side`.
+    async fn hold_for_return(&self, side: Side, bindings: BySide<Binding>) -> Result<()> {
         let seconds = self.buckets.connection.site.options.hold_seconds;
-        self.buckets.hold(target, return_snapshot(bindings[target]), seconds).await?;
-        let progress = &mut self.pair.value.progress;
+        self.buckets.hold(side, return_snapshot(bindings[side]), seconds).await
+    }
+
+    /// Notes that the pass of the side whose turn it is has too many failures, and waits for its return pass.
+    async fn note_return(
+        &mut self,
+        (snapshot, taken): (Hold, u64),
+        bindings: BySide<Binding>,
+        failed: Failures,
+    ) -> Result<()> {
+        let (progress, count) = (&mut self.pair.value.progress, failed.count);
         (progress.open, progress.site_round) = (Some((masked(snapshot), taken)), bindings[Side::There].round);
-        self.save().await?;
-        self.return_pass(found, (snapshot, taken), bindings).await?;
-        let (count, Undelivered { name, reason, .. }) = (failed.count, first(failed));
-        Err(Error::ManyFailures { count, key: name.key, reason })
+        let (key, reason) = failed.first();
+        self.overflows[progress.turn] = Some(Error::ManyFailures { count, key, reason });
+        self.save().await
     }
 
     /// The open pass and the rounds of both buckets, if its return pass has begun. The open pass must not write again.
@@ -161,14 +229,24 @@ impl Round<'_> {
         let sum = self.sum(source, snapshot).await?;
         bindings[target] = self.claim(target, found, Some(bindings[target]), snapshot).await?;
         let receipts = self.buckets.pairing(target).await?.receipts;
-        let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished);
+        let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished.clone());
         let (written, failed) = pass.run(&sum).await?;
-        bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
-        if !failed.fit() {
-            let Undelivered { name, reason, .. } = first(failed);
-            return Err(Error::TooManyFailures { key: name.key, reason });
+        if failed.fit() {
+            bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
+            let ended = Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed };
+            return self.end(source, ended, bindings).await;
         }
-        self.end(source, Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed }, bindings).await
+        let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished.clone());
+        let (marked, carried) = pass.carrying().run(&sum).await?;
+        bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written + marked).await?;
+        if !carried.fit() {
+            let (key, reason) = failed.first();
+            return Err(Error::TooManyFailures { key, reason });
+        }
+        self.hold_for_return(target, bindings).await?;
+        self.advance(target, Ended { snapshot: open, taken, ended: 0, sum: unfinished.sum, failed: carried.listed });
+        self.note_return((snapshot, taken), bindings, failed).await?;
+        self.release(bindings, &[snapshot, return_snapshot(bindings[target])]).await
     }
 
     /// Gives the target of a pass its last round, and checks that it has this many `receipts`. No write of the pass is
@@ -188,12 +266,17 @@ impl Round<'_> {
 
     /// Makes the snapshot of a pass from `source` the base.
     async fn end(&mut self, source: Side, ended: Ended, bindings: BySide<Binding>) -> Result<()> {
+        self.advance(source, ended);
+        (self.pair.value.progress.site_round, self.overflows[source]) = (bindings[Side::There].round, None);
+        self.save().await?;
+        self.release(bindings, &[]).await
+    }
+
+    /// Gives the turn to the side that has taken in `ended`. Saves nothing.
+    fn advance(&mut self, source: Side, ended: Ended) {
         let progress = &mut self.pair.value.progress;
         progress.earlier = progress.last[source].replace(ended).map(|last| last.snapshot);
-        (progress.turn, progress.open, progress.site_round) = (source.other(), None, bindings[Side::There].round);
-        progress.keeping = BySide::default();
-        self.save().await?;
-        self.release(bindings).await
+        (progress.turn, progress.open, progress.keeping) = (source.other(), None, BySide::default());
     }
 
     /// Takes the snapshot of the pass unless it has one, and notes the pass. That shuts out a former leader.
@@ -239,12 +322,13 @@ impl Round<'_> {
         Ok(sum)
     }
 
-    /// Deletes the snapshots that no pass needs.
-    async fn release(&self, bindings: BySide<Binding>) -> Result<()> {
+    /// Deletes the snapshots that no pass needs. Those of `open` passes stay.
+    async fn release(&self, bindings: BySide<Binding>, open: &[Hold]) -> Result<()> {
         let Progress { last, earlier, .. } = &self.pair.value.progress;
         for side in Side::BOTH {
-            let kept = last[side].iter().map(|last| last.snapshot).chain(*earlier);
-            self.buckets.keep(side, bindings[side], kept.map(|hold| hold.tag).collect()).await?;
+            let kept = last[side].iter().map(|last| last.snapshot).chain(*earlier).chain(open.iter().copied());
+            let tags = kept.map(|hold| hold.tag).collect();
+            self.buckets.keep(side, bindings[side], tags).await?;
         }
         Ok(())
     }
@@ -282,8 +366,4 @@ fn return_snapshot(binding: Binding) -> Hold {
 /// Whether a round belongs to the pass with this snapshot.
 fn is_of_pass(binding: Option<Binding>, snapshot: Option<Hold>) -> bool {
     binding.zip(snapshot).is_some_and(|(binding, snapshot)| (snapshot.tag ^ binding.round) & !STEP_MASK == 0)
-}
-
-fn first(failed: Failures) -> Undelivered {
-    failed.listed.into_iter().next().expect("the first failure is always listed")
 }

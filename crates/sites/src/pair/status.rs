@@ -64,7 +64,7 @@ impl Sites {
             None if error.is_some() || 0 < failures.count => TargetState::Failing,
             None => TargetState::Behind,
         };
-        let whole = |last: &&Ended| last.failed.is_empty();
+        let whole = |last: &&Ended| last.failed.is_empty() && last.ended != 0;
         let [sent, received] =
             Side::BOTH.map(|side| last(side).filter(whole).map(|it| arrived(&it.sum, it.taken, it.ended)));
         let two_way = Some(TwoWayStatus { received, site_has_changes, conflicts: pair.conflicts.count });
