@@ -185,6 +185,17 @@ def test_failing_replication_is_a_warning(make_server, tmp_path, flags):
     wait_until(lambda: not warnings(server), what="the end of the warning")
 
 
+@pytest.mark.nightly
+def test_failing_replication_of_identities_is_a_warning(make_server, tmp_path):
+    server, site = make_server().start(), make_server().start()
+    add_site(commands(tmp_path / "user", server.endpoint), "tokyo", site.endpoint, "--identities")
+    assert warnings(server) == []
+    site.stop()
+    wait_for_warning(server, "identities", "tokyo")
+    site.start()
+    wait_until(lambda: not warnings(server), what="the end of the warning")
+
+
 class Webhook(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))

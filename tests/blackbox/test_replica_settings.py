@@ -160,6 +160,34 @@ def test_overwriting_an_empty_bucket_ends_its_public_access(sites):
     assert contents(there.s3, bucket) == {"a": b"private"} and visit(there, f"{bucket}/a") == 403
 
 
+def test_overwriting_an_own_replica_replaces_its_settings(sites):
+    here, there = sites
+    bucket = here.bucket({"a": b"private"})
+    here.run("replicate", bucket, "tokyo")
+    here.wait(bucket)
+    publish(there, bucket)
+    assert here.run.json("replicate", bucket, "tokyo", "--overwrite", "--yes")[0]["warnings"] == []
+    assert here.wait(bucket)["notes"] == [] and visit(there, f"{bucket}/a") == 403
+
+
+@pytest.mark.parametrize("may_set_policy", [True, False])
+def test_a_takeover_replaces_the_settings_that_its_key_may_set_and_lists_the_others(sites, may_set_policy):
+    here, there = sites
+    bucket = there.bucket({"old": b"1"}, here.bucket({"a": b"private"}))
+    actions = ["stonecrop:ExportBucket", "stonecrop:ReceiveReplica", "stonecrop:RestoreBucket", "s3:PutLifecycleConfiguration"]
+    user = there.root.user(bucket, allow(actions + ["s3:PutBucketPolicy", "s3:DeleteBucketPolicy"] * may_set_policy))
+    add_site(here.run, bucket, there.server.endpoint, keys=(user.access_key, user.secret_key))
+    publish(there, bucket)
+    there.s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": RULES})
+    for side, value in (here, "new"), (there, "old"):
+        side.s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a", "Value": value}]})
+    warnings = here.run.json("replicate", bucket, bucket, "--overwrite", "--yes", said="tags: differs")[0]["warnings"]
+    assert [line.partition(":")[0] for line in warnings] == ["tags"] + ["policy"] * (not may_set_policy)
+    here.wait(bucket)
+    assert visit(there, f"{bucket}/a") == (403 if may_set_policy else 200) and rule_status(there, bucket) == "Disabled"
+    assert there.s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == [{"Key": "a", "Value": "old"}]
+
+
 def test_only_the_root_user_makes_offered_settings_take_effect(sites):
     here, there = sites
     user = there.root.user("site", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))

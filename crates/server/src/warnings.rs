@@ -1,6 +1,7 @@
 //! Finds the failures of replication, notifications and backups for the status of the cluster.
 //!
-//! All of them are read from the metadata, so every node reports the same, and no other server is asked.
+//! No other server is asked. The failures are read from the metadata, so every node reports the same. Those of
+//! identities are the exception: each node remembers the result of its own last check.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +22,8 @@ pub(crate) struct Warnings {
     pub(crate) frontend: Arc<Frontend>,
     pub(crate) notifier: Arc<notify::Notifier>,
     pub(crate) maintenance: Maintenance,
+    pub(crate) missing_keys: crate::keyring::MissingKeys,
+    pub(crate) directory: Arc<identity::Directory>,
     /// The value of `--backup-max-age`.
     pub(crate) backup_age_max: Option<Duration>,
 }
@@ -30,7 +33,12 @@ impl Warnings {
     pub(crate) async fn find(self) -> Vec<String> {
         let (replication, targets, backups) = tokio::join!(self.replication(), self.targets(), self.backups());
         let mut all = Vec::new();
-        for (kind, found) in [("replication", replication), ("notifications", targets), ("backups", backups)] {
+        for (kind, found) in [
+            ("keys", self.keys().await),
+            ("replication", replication),
+            ("notifications", targets),
+            ("backups", backups),
+        ] {
             let mut found = found.unwrap_or_else(|error| vec![format!("the state of {kind} is unknown ({error})")]);
             let omitted = found.len().saturating_sub(WARNINGS_MAX);
             found.truncate(WARNINGS_MAX);
@@ -40,12 +48,29 @@ impl Warnings {
         all
     }
 
+    /// Nodes can have different keys, so these warnings are about this node.
+    async fn keys(&self) -> anyhow::Result<Vec<String>> {
+        let mut found = self.missing_keys.warnings();
+        match self.directory.check_seal().await {
+            Err(identity::Error::OtherRootSecret) => {
+                found.push("this node has another root secret than the cluster (restart it with that one)".to_owned());
+            }
+            checked => checked?,
+        }
+        Ok(found)
+    }
+
     async fn replication(&self) -> anyhow::Result<Vec<String>> {
-        let failures = self.frontend.sites.failures().await?.into_iter().map(|failure| {
+        let identities = self.frontend.sites.failing_identities().await?;
+        let buckets = self.frontend.sites.failures().await?;
+        let identities = identities.into_iter().map(|(site, reason)| {
+            format!("replication of identities to the site {site} fails ({})", shortened(&reason))
+        });
+        let buckets = buckets.into_iter().map(|failure| {
             let reason = shortened(&failure.reason);
             format!("replication of {} to the site {} fails ({reason})", failure.bucket, failure.site)
         });
-        Ok(failures.collect())
+        Ok(identities.chain(buckets).collect())
     }
 
     async fn targets(&self) -> anyhow::Result<Vec<String>> {

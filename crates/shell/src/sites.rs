@@ -14,6 +14,7 @@ use serde_json::json;
 
 use crate::past::ask;
 use crate::place::Remote;
+use crate::replica_warnings::before_promotion;
 use crate::site_texts::{conflicts_text, difference_line, status_text};
 use crate::text::{count, printable, size};
 use crate::{Consent, Error, Output, Result, Shell, alias};
@@ -89,14 +90,18 @@ impl Replication<'_> {
             ("last-writer-wins", options.last_writer_wins),
         ];
         parameters.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| (flag, String::new())));
+        let mut kept = Vec::<String>::new();
         if let Some(consent) = options.overwrite {
-            consent.confirm(&format!(
-                "Replace the objects of {site}/{to} with those of {name}, and its settings if the site has a root key?"
-            ))?;
             parameters.push(("overwrite", String::new()));
+            kept = ask(&bucket, Method::GET, "replication", &parameters).await.unwrap_or_else(|error| {
+                vec![format!("the settings of {site}/{to} could not be compared, and may stay: {error}")]
+            });
+            kept.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
+            consent.confirm(&format!("Replace the objects and settings of {site}/{to} with those of {name}?"))?;
         }
         ask::<()>(&bucket, Method::POST, "replication", &parameters).await?;
-        self.0.output.tell(&json!({ "status": "success", "bucket": name, "site": site, "to": to }), || {
+        let result = json!({ "status": "success", "bucket": name, "site": site, "to": to, "warnings": kept });
+        self.0.output.tell(&result, || {
             let way = if options.is_two_way { "to and from" } else { "to" };
             format!("{name} is being replicated {way} {site}/{to}: stonecrop replicate status {name}")
         })
@@ -115,11 +120,16 @@ impl Replication<'_> {
     pub async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let peer = peer_of(&bucket);
-        let is_bound = peer.describe().await.map_err(refused(&bucket))?.binding.is_some();
+        let binding = peer.describe().await.map_err(refused(&bucket))?.binding;
+        let warnings = match binding {
+            Some(binding) => before_promotion(&bucket, &peer, binding).await,
+            None => Vec::new(),
+        };
+        warnings.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
         let planned = peer.compare_settings().await.map_err(refused(&bucket))?;
         let mut differences = Vec::new();
         // An ordinary bucket still has pending settings if an earlier promotion or restore has not applied them.
-        if is_bound
+        if binding.is_some()
             || planned.as_ref().is_some_and(|planned| planned.stamp.is_some() || !planned.differences.is_empty())
         {
             for difference in planned.iter().flat_map(|it| &it.differences).filter(|_| consent != Consent::Given) {
@@ -136,7 +146,9 @@ impl Replication<'_> {
         }
         let entry = |it: &Difference| json!({ "setting": it.setting, "applied": it.is_pending, "note": it.note });
         let settings: Vec<_> = differences.iter().map(entry).collect();
-        self.0.output.tell(&json!({ "status": "success", "bucket": bucket.bucket, "settings": settings }), || {
+        let result =
+            json!({ "status": "success", "bucket": bucket.bucket, "settings": settings, "warnings": warnings });
+        self.0.output.tell(&result, || {
             let lines = differences.iter().map(|difference| format!("\n  {}", difference_line(difference, "applied")));
             format!("{} is an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
         })

@@ -5,18 +5,22 @@
 //! that have changed and those that were listed before.
 
 use canonical::protocol::{BATCH_COUNT_MAX, Hold};
-use canonical::{Page, Span};
+use canonical::{Name, Page, Span};
+use client::ObjectName;
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use peer::Peer;
 use serde::{Deserialize, Serialize};
 use store::Store;
 
 use crate::error::Result;
 use crate::link::Link;
+use crate::plain::BINDING_KEY;
 use crate::source::Selection;
 use crate::stored::Stored;
 
 /// Most keys that are listed.
 const KEYS_MAX: usize = 100;
+const HEADS_AT_ONCE: usize = 16;
 
 /// The result for one base of a link. A link whose target has exactly the source's versions has none.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -44,7 +48,7 @@ impl Divergence {
     }
 
     /// Compares the keys of `previous`, and those that `source` has changed, in the snapshots of both sides. Returns
-    /// `None` if the target is of an older release.
+    /// `None` if the target cannot tell its current versions.
     pub(crate) async fn compare(
         source: &Selection<'_>,
         target: &Peer,
@@ -57,7 +61,7 @@ impl Divergence {
         let mut span = Some(source.span.clone());
         loop {
             for batch in keys.chunks(BATCH_COUNT_MAX) {
-                let Some(theirs) = target.current(there, batch).await? else { return Ok(None) };
+                let Some(theirs) = current(target, there, batch).await? else { return Ok(None) };
                 let ours = records.current(source.bucket, here, batch.to_vec()).await?;
                 // A key that the source has deleted may stay at the target: the rules ask for that.
                 for (ours, theirs) in ours.into_iter().zip(theirs) {
@@ -78,4 +82,37 @@ impl Divergence {
             span = next.map(|next| Span { after: Some(next), ..rest });
         }
     }
+}
+
+/// For each key, the name of its current object at a replica that is as in `snapshot`. An older release is asked by
+/// HeadObject. Returns `None` if the site's key may not use that.
+pub(crate) async fn current(target: &Peer, snapshot: Hold, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
+    if let Some(names) = target.current(snapshot, keys).await? {
+        return Ok(Some(names));
+    }
+    // Any key shows whether HeadObject is allowed.
+    match target.service.head(ObjectName { bucket: &target.bucket, key: BINDING_KEY, version: None }).await {
+        Err(error) if is_refused(&error) && !error.is_not_found() => return Ok(None),
+        Err(error) if !error.is_not_found() => return Err(error.into()),
+        _ => {}
+    }
+    let heads: Vec<_> = keys.iter().map(|key| head(target, key).boxed()).collect();
+    Ok(Some(stream::iter(heads).buffered(HEADS_AT_ONCE).try_collect().await?))
+}
+
+/// The name of the object that the target serves under `key`, if it serves one.
+async fn head(target: &Peer, key: &str) -> Result<Option<Name>> {
+    let found = match target.service.head(ObjectName { bucket: &target.bucket, key, version: None }).await {
+        Err(error) if is_refused(&error) => return Ok(None),
+        found => found?,
+    };
+    let id = found.headers.get("x-amz-version-id").and_then(|id| {
+        let (time, site) = id.to_str().ok()?.split_at_checked(16)?;
+        u64::from_str_radix(time, 16).ok().zip(u16::from_str_radix(site, 16).ok())
+    });
+    Ok(Some(Name { key: key.to_owned(), id }))
+}
+
+fn is_refused(error: &client::Error) -> bool {
+    matches!(error, client::Error::Refused { status, .. } if status.is_client_error())
 }

@@ -1,4 +1,4 @@
-//! The replications whose last round has failed, as the metadata records them. No site is asked.
+//! The replications whose last round has failed, as the metadata and this node record them. No site is asked.
 
 use crate::error::Result;
 use crate::link::Link;
@@ -34,5 +34,17 @@ impl Sites {
             Some(FailingReplication { bucket, site, reason })
         });
         Ok(failures.collect())
+    }
+
+    /// Returns the name and the reason for each site that has not received the identities.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`](crate::Error::Store).
+    pub async fn failing_identities(&self) -> Result<Vec<(String, String)>> {
+        let sites = self.all().await?;
+        let mut failures = self.identity_failures.lock().clone();
+        failures.retain(|name, _| sites.get(name).is_some_and(|site| site.options.identities));
+        Ok(failures.into_iter().collect())
     }
 }

@@ -132,6 +132,7 @@ impl Sites {
             return Err(Error::Invalid("the bucket is replicated with this one both ways: stop that first"));
         }
         let new = self.new_link(bucket, &site, &target)?;
+        let removes_others = existing == Existing::Overwrite && rule.removes;
         let replication = Replication { role: String::new(), rules: vec![rule] };
         let change = |link: &mut Link| {
             if (&link.site, &link.target) == (&site, &target) {
@@ -141,7 +142,11 @@ impl Sites {
         };
         let mut link = Stored::find(&self.store, &new.name).await?.unwrap_or(new).value;
         change(&mut link);
-        self.in_time(Target::of(&*self.connect(&site).await?, &link).inspect(bucket, &link)).await?;
+        let there = Target::of(&*self.connect(&site).await?, &link);
+        self.in_time(there.inspect(bucket, &link)).await?;
+        if there.is_plain && removes_others {
+            self.check_plain_takeover(bucket, &there.peer).await?;
+        }
         self.change_links(bucket, vec![(site.clone(), target.clone())], change).await
     }
 

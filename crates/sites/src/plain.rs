@@ -18,9 +18,10 @@ use store::{GetRequest, Object};
 use tokio::sync::Semaphore;
 
 use crate::error::{Error, Result};
+use crate::losses::KEPT;
 use crate::source::Selection;
 
-const BINDING_KEY: &str = ".stonecrop-replica";
+pub(crate) const BINDING_KEY: &str = ".stonecrop-replica";
 /// The source, and a hash of what it has sent.
 const MARK: &str = "x-amz-meta-stonecrop-source";
 const PAGE_SIZE: usize = 1000;
@@ -125,9 +126,10 @@ impl<'a> PlainCopy<'a> {
     async fn settle(&self, key: &str) -> Result<()> {
         let (Selection { store, snapshot, rules, .. }, name) = (self.source, object_name(self.target, key));
         let Some(rule) = rules.of_key(key).filter(|_| key != BINDING_KEY) else { return Ok(()) };
-        let wanted = match store.head_object(snapshot, key, None).await {
-            Err(store::Error::NoSuchKey | store::Error::KeyDeleted(_)) => None,
-            found => Some(found?),
+        let (wanted, deletes) = match store.head_object(snapshot, key, None).await {
+            Err(store::Error::NoSuchKey) => (None, rule.removes),
+            Err(store::Error::KeyDeleted(_)) => (None, rule.sends_markers),
+            found => (Some(found?), false),
         };
         let had = match self.target.service.head(name).await {
             Err(error) if error.is_not_found() => None,
@@ -137,11 +139,11 @@ impl<'a> PlainCopy<'a> {
         let mark =
             had.as_ref().and_then(|had| had.headers.get(MARK)?.to_str().ok()).filter(|mark| mark.starts_with(&own));
         let Some(wanted) = wanted else {
-            return if mark.is_some() && rule.sends_markers {
-                Ok(self.target.service.delete(name).await?)
-            } else {
-                Ok(())
-            };
+            if let Some(had) = had.as_ref().filter(|_| mark.is_some() && deletes) {
+                self.check_dispensable(had.size).await?;
+                self.target.service.delete(name).await?;
+            }
+            return Ok(());
         };
         let (etag, Object { size, headers, user_metadata, tags, .. }) = (wanted.etag.to_string(), &wanted);
         let hash = blake3::hash(&message::encode(&(&etag, size, headers, user_metadata, tags)));
@@ -151,8 +153,18 @@ impl<'a> PlainCopy<'a> {
             _ if is_skipped || mark == Some(&new_mark) => Ok(()),
             (Some(had), None) if (had.size, &had.etag) == (*size, &etag) => Ok(()),
             (Some(_), None) => Err(Error::Invalid("somebody else has written this key at the target: delete it there")),
-            _ => self.upload(key, *size, upload_headers(&wanted, new_mark)?).await,
+            _ => {
+                if let Some(had) = &had {
+                    self.check_dispensable(had.size).await?;
+                }
+                self.upload(key, *size, upload_headers(&wanted, new_mark)?).await
+            }
         }
+    }
+
+    /// Fails if an object of this size may be the only good copy of a version here.
+    async fn check_dispensable(&self, size: u64) -> Result<()> {
+        if self.source.losses.include_size(size).await? { Err(Error::Invalid(KEPT)) } else { Ok(()) }
     }
 
     async fn upload(&self, key: &str, size: u64, headers: HeaderMap) -> Result<()> {

@@ -1,4 +1,5 @@
-//! Keeps a loop running for each link, pair and site that gets identities, while this node is the leader.
+//! Keeps a loop running for each link, pair and site that gets identities, while this node is the leader. Other nodes
+//! only compare the identities.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ const TICK: Duration = Duration::from_secs(1);
 /// Rounds to one site at a time. A site that is slow holds up no other.
 const ROUNDS_AT_ONCE: usize = 8;
 /// After failures the pause grows to so many times its usual length.
-const BACKOFF_MAX: u32 = 4;
+pub(crate) const BACKOFF_MAX: u32 = 4;
 /// The pause of a link whose site was removed.
 const IDLE_SECONDS: u64 = 3600;
 
@@ -27,6 +28,7 @@ const IDLE_SECONDS: u64 = 3600;
 #[derive(Clone, PartialEq)]
 enum Job {
     Identities(Site),
+    CompareIdentities,
     Link { name: String, site: Option<Site>, configuration: Option<String>, existing: Existing },
     Pair { name: String, site: Option<Site>, start: (u128, u64) },
 }
@@ -47,6 +49,7 @@ impl Job {
     fn site(&self) -> Option<&Site> {
         match self {
             Self::Identities(site) => Some(site),
+            Self::CompareIdentities => None,
             Self::Link { site, .. } | Self::Pair { site, .. } => site.as_ref(),
         }
     }
@@ -80,8 +83,11 @@ impl Sites {
     }
 
     async fn jobs(&self) -> Result<BTreeMap<String, Job>> {
-        if !self.store.documents().is_leader() || !self.store.documents().knows_any("sites/").await? {
+        if !self.store.documents().knows_any("sites/").await? {
             return Ok(BTreeMap::new());
+        }
+        if !self.store.documents().is_leader() {
+            return Ok([(String::new(), Job::CompareIdentities)].into());
         }
         let (sites, links) = (self.all().await?, Stored::<Link>::list(&self.store, Link::PREFIX).await?);
         let links =
@@ -105,6 +111,7 @@ impl Sites {
         loop {
             let outcome = match &job {
                 Job::Identities(site) => self.send_identities(&site.name).await.map(|()| true),
+                Job::CompareIdentities => return self.compare_identities().await,
                 Job::Link { name, .. } => {
                     let _turn = turns.acquire().await;
                     self.round(name).await

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canonical::Record;
-use canonical::protocol::Cluster;
 use client::{Endpoint, Service};
 use env::Env;
 use futures_util::future::join_all;
@@ -38,9 +37,11 @@ pub struct Sites {
     pub(crate) check_record: RecordCheck,
     /// Most versions that may fail in a pass of a pair which ends.
     pub(crate) pair_failures_max: usize,
-    directory: Arc<Directory>,
+    pub(crate) directory: Arc<Directory>,
     authorities: Arc<[u8]>,
     connections: Mutex<BTreeMap<String, Arc<Connection>>>,
+    /// By site, why it lacked the identities when this node last sent or compared them.
+    pub(crate) identity_failures: Mutex<BTreeMap<String, String>>,
 }
 
 /// A site as it is stored.
@@ -93,6 +94,7 @@ impl Sites {
             directory,
             authorities,
             connections,
+            identity_failures: Mutex::default(),
         }
     }
 
@@ -148,6 +150,7 @@ impl Sites {
         self.refuse_in_use(name).await?;
         self.site(name).await?.remove(&self.store).await?;
         self.connections.lock().remove(name);
+        self.identity_failures.lock().remove(name);
         Ok(())
     }
 
@@ -166,19 +169,6 @@ impl Sites {
         let mut connections = self.connections.lock();
         connections.retain(|_, kept| kept.site.name != name || kept.site == site);
         Ok(connections.entry(site.name).or_insert(opened).clone())
-    }
-
-    /// Gives a site all identities, unless its hash shows that it has them.
-    pub(crate) async fn send_identities(&self, name: &str) -> Result<()> {
-        let (connection, identities) = (self.connect(name).await?, self.directory.export().await?);
-        let Connection { site, service, .. } = connection.as_ref();
-        if site.options.identities
-            && peer::ask_cluster::<String>(service, &Cluster::ReceivedIdentities(site.source)).await?
-                != identities.hash()
-        {
-            peer::ask_cluster::<()>(service, &Cluster::PutIdentities(Some(site.source), identities.text())).await?;
-        }
-        Ok(())
     }
 
     pub(crate) async fn in_time<T>(&self, answer: impl Future<Output = Result<T>>) -> Result<T> {

@@ -41,6 +41,18 @@ pub(super) async fn delete_bucket_replication(frontend: &Frontend, request: Requ
 
 /// `GET ?stonecrop-replication`.
 pub(super) async fn get_replication_status(frontend: &Frontend, request: Request) -> Result<Response> {
+    if request.flag("overwrite")? {
+        request.check_parameters(&["overwrite", "site", "to", "keep-deleted"])?;
+        request.caller.require_operator()?;
+        let target = (request.required("site")?, request.query.get("to").unwrap_or(request.bucket()));
+        let mut warnings = frontend.sites.kept_settings(request.found(), target).await?;
+        if !request.flag("keep-deleted")? {
+            let counted = frontend.sites.removal_warning(request.found(), target).await;
+            let failed = |error| Some(format!("the versions that only the target has could not be counted: {error}"));
+            warnings.extend(counted.unwrap_or_else(failed));
+        }
+        return Ok(response::json(&warnings));
+    }
     request.check_parameters(&["conflicts"])?;
     // It names keys.
     if !request.caller.is_operator() {

@@ -1,0 +1,76 @@
+//! Sends the identities to a site, and remembers failures for the health status.
+//!
+//! Only the leader sends regularly. The other nodes compare hashes, so that each node can report a failure.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use canonical::protocol::Cluster;
+
+use crate::error::Result;
+use crate::scheduler::BACKOFF_MAX;
+use crate::site::{Connection, Sites};
+
+/// The pause between two comparisons by a node that is not the leader.
+const COMPARISON_PAUSE: Duration = Duration::from_secs(15);
+const OUTDATED: &str = "the site lacks the current identities: `stonecrop site list` says why";
+
+impl Sites {
+    /// Gives a site all identities, unless its hash shows that it has them.
+    pub(crate) async fn send_identities(&self, name: &str) -> Result<()> {
+        let send = async {
+            let (connection, identities) = (self.connect(name).await?, self.directory.export().await?);
+            let Connection { site, service, .. } = connection.as_ref();
+            if site.options.identities && received_hash(&connection).await? != identities.hash() {
+                peer::ask_cluster::<()>(service, &Cluster::PutIdentities(Some(site.source), identities.text())).await?;
+            }
+            Ok(())
+        };
+        let outcome: Result<()> = send.await;
+        self.note_identities(name, outcome.as_ref().err().map(ToString::to_string));
+        outcome
+    }
+
+    /// Notes each site that cannot be asked, or keeps the same outdated identities for longer than the leader pauses.
+    /// Sends nothing, and runs until it is dropped.
+    pub(crate) async fn compare_identities(&self) {
+        // For each site, its outdated hash and when that was first seen.
+        let mut outdated = BTreeMap::<String, (String, Duration)>::new();
+        loop {
+            self.env.clock.sleep(COMPARISON_PAUSE).await;
+            let Ok(mut sites) = self.all().await else { continue };
+            sites.retain(|_, site| site.options.identities);
+            let mut seen = std::mem::take(&mut outdated);
+            for (name, site) in sites {
+                let failure = match self.in_time(self.outdated_hash(&name)).await {
+                    Err(error) => Some(error.to_string()),
+                    Ok(None) => None,
+                    Ok(Some(hash)) => {
+                        let now = self.env.clock.monotonic();
+                        let since = seen.remove(&name).filter(|seen| seen.0 == hash).map_or(now, |seen| seen.1);
+                        let patience = Duration::from_secs(site.options.every_seconds) * (BACKOFF_MAX + 1);
+                        outdated.insert(name.clone(), (hash, since));
+                        (since + patience < now).then(|| OUTDATED.to_owned())
+                    }
+                };
+                self.note_identities(&name, failure);
+            }
+        }
+    }
+
+    /// The hash of the identities that a site has from here, unless they are the current ones.
+    async fn outdated_hash(&self, name: &str) -> Result<Option<String>> {
+        let (connection, own) = (self.connect(name).await?, self.directory.export().await?.hash());
+        Ok(Some(received_hash(&connection).await?).filter(|received| *received != own))
+    }
+
+    fn note_identities(&self, name: &str, failure: Option<String>) {
+        let mut failures = self.identity_failures.lock();
+        failures.remove(name);
+        failures.extend(failure.map(|reason| (name.to_owned(), reason)));
+    }
+}
+
+async fn received_hash(Connection { site, service, .. }: &Connection) -> Result<String> {
+    Ok(peer::ask_cluster(service, &Cluster::ReceivedIdentities(site.source)).await?)
+}
