@@ -3,8 +3,8 @@
 //! [`Sites`] keeps the sites (`site`) and, for each bucket that goes to one, a `link`; both are documents of the
 //! metadata (`stored`). On the leader, `scheduler` starts a `round` for each link now and then: it takes a snapshot
 //! (`source`) and has `peer`'s mirror send it to another Stonecrop, or `plain` to any other S3 service, within `limit`.
-//! `divergence` notes the keys whose current versions differ, and `takeover` tells what `--overwrite` keeps and removes.
-//! `losses` protects the target's copies of what the source cannot read.
+//! `divergence` notes the keys whose current versions differ, and `takeover` tells what `--overwrite` keeps and
+//! removes. `losses` protects the target's copies of what the source cannot read.
 //! `identities` sends users and policies.
 //! `status` asks both sides how they stand. A bucket that is replicated both ways has a `pair` in place of a link.
 //!

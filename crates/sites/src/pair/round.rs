@@ -3,8 +3,8 @@
 //! A pass may end anywhere. It is noted before it changes anything, and repeated until it is through.
 //!
 //! A pass with too many failures never ends. Its target answers it with a return pass, whose snapshot becomes the base
-//! (decision 0037). The pair's document notes a return pass by a [`masked`] name of the open snapshot. A return pass with
-//! too many failures becomes the open pass, and is answered in the same way.
+//! (decision 0037). The pair's document notes a return pass by a [`masked`] name of the open snapshot. A return pass
+//! with too many failures becomes the open pass, and is answered in the same way.
 
 use canonical::protocol::{Binding, Hold, PairClaim};
 use canonical::{Span, Sum};
