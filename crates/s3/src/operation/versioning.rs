@@ -32,6 +32,14 @@ pub(super) async fn put_bucket_versioning(frontend: &Frontend, mut request: Requ
     digest::check_declared(&request.headers, &mut request.body, &body)?;
     let versioning = read_configuration(&body)?;
     drop(body);
+    if versioning == Versioning::Suspended && request.found().versioning == Some(Versioning::Enabled) {
+        // An overwrite would then replace a version that the target is meant to keep.
+        let replication = frontend.sites.rules(request.found()).await?;
+        if replication.is_some_and(|all| all.rules.iter().any(|rule| !rule.removes)) {
+            let message = "A replication configuration is present on this bucket, so versioning cannot be suspended.";
+            return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
+        }
+    }
     frontend.store.buckets().set_versioning(request.found(), versioning).await?;
     Ok(response::empty(StatusCode::OK))
 }
