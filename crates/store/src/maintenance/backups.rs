@@ -6,13 +6,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canonical::protocol::{BACKUP_HOLD_MILLIS, Hold};
+use canonical::protocol::Hold;
 use env::UnixMillis;
 use meta::{View, query};
 
 use crate::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use crate::error::Result;
 use crate::maintenance::Maintenance;
+use crate::records::backup_term::is_confirmed;
 
 /// Buckets that are listed at a time.
 const PAGE_SIZE: usize = 1000;
@@ -55,7 +56,7 @@ impl Maintenance {
     }
 }
 
-/// Returns the age of each holder's oldest snapshot. A newer one belongs to a run that has not ended, or was killed.
+/// Returns the age of each holder's oldest confirmed snapshot. Under release 0.6, a killed run left a newer one.
 fn ages_by_holder(view: &dyn View, bucket: &query::Bucket, now: UnixMillis) -> meta::Result<BTreeMap<u64, Duration>> {
     let mut ages = BTreeMap::<u64, Duration>::new();
     for snapshot in query::snapshots(view, bucket.id, "held-")? {
@@ -65,7 +66,8 @@ fn ages_by_holder(view: &dyn View, bucket: &query::Bucket, now: UnixMillis) -> m
         };
         let taken = snapshot.record.created.millis();
         // Later runs cannot delete a snapshot that somebody has locked.
-        if found.record.expires == Some(UnixMillis(taken.0 + BACKUP_HOLD_MILLIS)) && found.record.locked_until.is_none()
+        if found.record.expires.is_some_and(|expires| is_confirmed(taken, expires))
+            && found.record.locked_until.is_none()
         {
             let oldest = ages.entry(holder).or_default();
             *oldest = age(taken, now).max(*oldest);

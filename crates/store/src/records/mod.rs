@@ -3,8 +3,9 @@
 //! This file reads them, `receive` writes them, `pair` has what only paired buckets need, `convert` translates, and
 //! `payload` cuts the bytes of a request into pieces. `inspect` finds unreadable versions, `scan` caches its result,
 //! and `repair` restores their shards from a good copy. `settings` reads what else is copied of a bucket.
-//! `lead` refuses version ids from the future.
+//! `lead` refuses version ids from the future. `backup_term` marks the snapshots of completed backups.
 
+pub(crate) mod backup_term;
 mod convert;
 mod inspect;
 mod lead;
@@ -79,8 +80,8 @@ impl Records<'_> {
     ///
     /// `NoSuchBucket`, `TooManySnapshots`.
     pub async fn hold(self, bucket: &Bucket, hold: Hold, expiry_millis: u64) -> Result<()> {
-        let snapshot =
-            TakeSnapshot { expiry_millis: Some(expiry_millis), ..TakeSnapshot::manual(bucket.id, hold.name()) };
+        let expiry_millis = Some(backup_term::initial(expiry_millis));
+        let snapshot = TakeSnapshot { expiry_millis, ..TakeSnapshot::manual(bucket.id, hold.name()) };
         match self.store.past().take(snapshot).await {
             Err(Error::BucketExists) => Ok(()),
             taken => taken,
@@ -93,7 +94,11 @@ impl Records<'_> {
     ///
     /// Only ours.
     pub async fn release(self, bucket: &Bucket, holder: u64, kept: Option<u64>) -> Result<()> {
-        self.delete_holds(self.store.past().list(bucket).await?, holder, kept.as_slice()).await
+        let (snapshots, name) = (self.store.past().list(bucket).await?, kept.map(|tag| Hold { holder, tag }.name()));
+        if let Some(kept) = snapshots.iter().find(|snapshot| Some(snapshot.name()) == name.as_deref()) {
+            self.confirm_backup(kept).await?;
+        }
+        self.delete_holds(snapshots, holder, kept.as_slice()).await
     }
 
     async fn delete_holds(self, snapshots: Vec<Snapshot>, holder: u64, kept: &[u64]) -> Result<()> {
