@@ -32,7 +32,7 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
     let status: HealStatus = read(&terminal::plain_answer(&session.request(Request::get("heal")).await?))?;
     if let Some(unreadable) = &status.unreadable {
         // Otherwise only snapshots or unfinished uploads have the data, and the summary names them.
-        eprint!("{}", if 0 < count { advice(unreadable) } else { summary(unreadable)? });
+        eprint!("{}", if 0 < count { advice(unreadable) } else { names(unreadable)? + &advice(unreadable) });
     }
     // Repair finds a lost stripe only when it rebuilds the stripe, which needs a disk for the slot.
     let unexamined =
@@ -50,21 +50,29 @@ fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {
 
 /// The first objects, and what to do about them.
 pub(super) fn summary(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
-    let mut out = String::new();
-    for object in &unreadable.objects {
-        writeln!(out, "  {}: {object}", if unreadable.lost { "lost" } else { "cannot be read now" })?;
+    let mut out = names(unreadable)?;
+    if unreadable.lost {
+        out.push_str("Copies that share this data are not counted. `stonecrop admin heal lost` lists every version.\n");
     }
     Ok(out + &advice(unreadable))
 }
 
+fn names(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
+    let mut out = String::new();
+    for object in &unreadable.objects {
+        writeln!(out, "  {}: {object}", if unreadable.lost { "lost" } else { "cannot be read now" })?;
+    }
+    Ok(out)
+}
+
 fn advice(unreadable: &Unreadable) -> String {
     if unreadable.lost {
-        return "No disk has the shards to repair these objects. `stonecrop admin heal lost` lists all of them.\n\
+        return "No disk has the shards to repair these objects.\n\
                 Restore them from a backup (`stonecrop backup restore`) or a replica, or delete them.\n"
             .to_owned();
     }
     format!(
-        "The missing shards may be on: {}.\nBring these disks back, or remove those that will not return.\n",
+        "The missing shards may be on: {}.\nBring these disks back, or replace those that will not return.\n",
         unreadable.absent_disks.join(", ")
     )
 }
