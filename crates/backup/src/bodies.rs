@@ -1,15 +1,16 @@
 //! [`Bodies`]: the large bodies that a repository has, by their ids.
 //!
-//! With them, renamed, copied and forked objects add nothing, and a run that was killed is not repeated. They only save
-//! work: no restore reads them, and their files may be lost.
+//! With them, renamed, copied and forked objects add nothing, and a run that was killed is not repeated. The lists also
+//! record the last chunk of each pack, which reveals a truncated pack. No point depends on them, so they may be lost.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use canonical::Record;
+use canonical::{Piece, Record};
 use futures_util::{StreamExt, stream};
 
-use crate::error::{Error, Result};
-use crate::pack::{Blob, PackId};
+use crate::error::{Result, unless_damaged};
+use crate::pack::{Blob, Chunk, PackId};
+use crate::point::{Entry, PageLink};
 use crate::repository::{READS_AT_ONCE, Repository};
 
 /// Smaller bodies are saved again.
@@ -30,22 +31,45 @@ pub(crate) struct Bodies {
 impl Bodies {
     pub(crate) const FOLDER: &str = "bodies";
 
-    /// Those in these files that lie wholly in packs which are `usable`. Later files win.
+    /// Those in these files whose chunks are all `usable`, which is asked about every chunk. Later files win.
     pub(crate) async fn load(
         repository: &Repository,
-        files: &[String],
-        usable: impl Fn(PackId) -> bool,
+        files: Vec<String>,
+        mut usable: impl FnMut(Chunk) -> bool,
     ) -> Result<Self> {
         let mut bodies = Self::default();
-        let reads = stream::iter(files).map(|name| repository.read_file::<Vec<(BodyId, Blob)>>(name));
-        let mut reads = reads.buffered(READS_AT_ONCE);
+        let read = |name: String| async move { repository.read_file::<Vec<(BodyId, Blob)>>(&name).await };
+        let mut reads = stream::iter(files).map(read).buffered(READS_AT_ONCE);
         while let Some(read) = reads.next().await {
-            let read = if matches!(read, Err(Error::Damaged { .. })) { Vec::new() } else { read? };
-            for (id, blob) in read.into_iter().filter(|(_, blob)| blob.iter().all(|chunk| usable(chunk.pack))) {
-                bodies.remember(id, blob);
+            for (id, blob) in unless_damaged(read)?.unwrap_or_default() {
+                if blob.iter().filter(|chunk| !usable(**chunk)).count() == 0 {
+                    bodies.remember(id, blob);
+                }
             }
         }
         Ok(bodies)
+    }
+
+    /// Collects the bodies that can replace unreadable ones: the large ones of all points, and all in these pages.
+    pub(crate) async fn for_repair(repository: &Repository, pages: &[PageLink]) -> Result<Self> {
+        let packs = repository.storage.list(PackId::FOLDER).await?;
+        let files = repository.storage.list(Self::FOLDER).await?.into_keys().collect();
+        let mut bodies = Self::load(repository, files, |chunk| chunk.lies_in(&packs)).await?;
+        for page in pages {
+            let entries = unless_damaged(repository.read::<Vec<Entry>>(&page.blob).await)?.unwrap_or_default();
+            for Entry { record, mut pieces } in entries {
+                let Some((id, blob)) = record.local.body_id.zip(pieces.remove(&Piece::Body)) else { continue };
+                if bodies.known.len() < COUNT_MAX && blob.iter().all(|chunk| chunk.lies_in(&packs)) {
+                    bodies.known.insert(id, blob);
+                }
+            }
+        }
+        Ok(bodies)
+    }
+
+    /// Forgets those that have a chunk in one of these packs.
+    pub(crate) fn forget(&mut self, packs: &BTreeSet<PackId>) {
+        self.known.retain(|_, blob| !blob.iter().any(|chunk| packs.contains(&chunk.pack)));
     }
 
     /// The id of a body that is worth knowing.
@@ -54,7 +78,7 @@ impl Bodies {
     }
 
     pub(crate) fn find(&self, record: &Record) -> Option<&Blob> {
-        self.known.get(&Self::id_of(record)?)
+        self.known.get(&record.local.body_id?)
     }
 
     /// Notes a new body. Returns whether it is time to [`Bodies::save`].
@@ -63,6 +87,11 @@ impl Bodies {
         self.remember(id, blob.clone());
         self.unsaved.push((id, blob.clone()));
         UNSAVED_CHUNKS_MAX <= self.unsaved.iter().map(|(_, blob)| blob.len()).sum()
+    }
+
+    /// Notes the last chunk of a new pack.
+    pub(crate) fn add_end(&mut self, last: Chunk) {
+        self.unsaved.push((last.pack.body_id(), vec![last]));
     }
 
     /// Writes the new ones down. Their packs need not be written yet: a reader looks whether they are.

@@ -13,7 +13,7 @@ use crate::pack::{Blob, CHUNK_SIZE};
 use crate::point::{Entry, Index, PageLink};
 use crate::repository::READS_AT_ONCE;
 use crate::run::Output;
-use crate::salvage::Salvage;
+use crate::salvage::{Salvage, copy_blob};
 
 /// Most entries of a page. A change rewrites its page, and the index has a link for each.
 const PAGE_COUNT_MAX: usize = 128;
@@ -132,11 +132,13 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
             let mut excerpts = Vec::new();
             let entries = records.into_iter().map(|record| (record.name.clone(), self.plan(record, &mut excerpts)));
             let mut entries = entries.collect();
-            for (name, reason) in self.fetch(&mut entries, excerpts).await? {
-                if !self.open.contains_key(&name) {
-                    let saved = self.salvage.copy(self.output.repository, &mut self.output.data, &name).await?;
-                    entries.extend(saved.map(|saved| (name.clone(), saved)));
+            for (record, reason) in self.fetch(&mut entries, excerpts).await? {
+                let name = record.name.clone();
+                let mut saved = self.with_saved_body(record).await?;
+                if saved.is_none() && !self.open.contains_key(&name) {
+                    saved = self.salvage.copy(self.output.repository, &mut self.output.data, &name).await?;
                 }
+                entries.extend(saved.map(|saved| (name.clone(), saved)));
                 let is_kept = self.open.contains_key(&name) || entries.contains_key(&name);
                 let outcome = if is_kept { "its previous backup is kept" } else { "it is missing from this point" };
                 self.failures.add(&name.key, &format!("cannot be read, so {outcome}: {reason}"));
@@ -147,6 +149,19 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
             }
         }
         Ok(())
+    }
+
+    /// Returns an entry whose body is copied from the repository. Its annotations come from the cluster.
+    async fn with_saved_body(&mut self, record: Record) -> Result<Option<Entry>> {
+        let (repository, mut excerpts) = (self.output.repository, Vec::new());
+        let Some(body) = self.salvage.find_body(repository, &record).await? else { return Ok(None) };
+        let mut entries = BTreeMap::from([(record.name.clone(), self.plan(record, &mut excerpts))]);
+        excerpts.retain(|excerpt| excerpt.piece != Piece::Body);
+        self.fetch(&mut entries, excerpts).await?;
+        let Some((_, mut entry)) = entries.pop_first() else { return Ok(None) };
+        let Some(body) = copy_blob(repository, &mut self.output.data, &body).await? else { return Ok(None) };
+        entry.pieces.insert(Piece::Body, body);
+        Ok(Some(entry))
     }
 
     /// An entry with the pieces that the repository has. Adds the chunks of the others to `excerpts`.
@@ -171,7 +186,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         &mut self,
         entries: &mut BTreeMap<Name, Entry>,
         excerpts: Vec<Excerpt>,
-    ) -> Result<Vec<(Name, String)>> {
+    ) -> Result<Vec<(Record, String)>> {
         let (source, hold, mut unreadable) = (self.source, self.hold, Vec::new());
         let read = |batch: Vec<Excerpt>| async move {
             source.read(hold, &batch).await.map(|read| batch.into_iter().zip(read))
@@ -183,8 +198,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
                 match (entries.get_mut(&excerpt.name), read) {
                     (Some(entry), Ok(bytes)) => self.output.save(entry, excerpt, &bytes).await?,
                     (Some(_), Err(reason)) => {
-                        entries.remove(&excerpt.name);
-                        unreadable.push((excerpt.name, reason));
+                        unreadable.extend(entries.remove(&excerpt.name).map(|entry| (entry.record, reason)));
                     }
                     (None, _) => {}
                 }

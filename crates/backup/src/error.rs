@@ -27,6 +27,36 @@ pub enum Error {
     /// Run it again.
     #[error("another run has ended meanwhile, so this one adds no restore point")]
     Overtaken,
+    /// Mount the repository, and run the command again.
+    #[error("the repository has disappeared or was exchanged while the command was running")]
+    Exchanged,
+    /// Restore the cluster first, or accept the loss.
+    #[error(
+        "nothing was saved, because the cluster has none of the buckets that were saved last, and lacks the data of \
+         {bucket}. Restore it first. If the data was deleted on purpose, run once with --allow-missing"
+    )]
+    Replaced {
+        /// The first bucket whose data is missing.
+        bucket: String,
+    },
+    /// Complete the restore, or promote the bucket.
+    #[error("the bucket was not saved, because its restore is incomplete")]
+    BeingRestored,
+    /// Replace the damaged files, or delete the point.
+    #[error(
+        "nothing was deleted, because a point that would stay cannot be restored: {problem}. \
+         `stonecrop backup verify` lists all damaged points"
+    )]
+    KeptPointDamaged {
+        /// The first problem that the verification has found.
+        problem: String,
+    },
+    /// Close the bucket, or restore into another one.
+    #[error(
+        "nothing was restored, because the bucket has a policy or an ACL of its own that may make the objects public. \
+         Remove it (`stonecrop public s3://BUCKET none`), or name a new bucket with --into"
+    )]
+    Public,
     /// Restore it under another name.
     #[error("the bucket is there and has other objects, which a restore never replaces: --into names another")]
     Occupied,
@@ -53,10 +83,24 @@ impl Error {
     pub(crate) fn damaged(name: impl Into<String>) -> Self {
         Self::Damaged { name: name.into() }
     }
+
+    /// Returns whether the cluster has refused one request, so that others may still succeed.
+    pub(crate) fn is_refusal(&self) -> bool {
+        let Self::Cluster(peer::Error::Request(client::Error::Refused { status, .. })) = self else { return false };
+        status.is_client_error()
+    }
 }
 
 impl From<client::Error> for Error {
     fn from(error: client::Error) -> Self {
         Self::Storage(error.into())
+    }
+}
+
+/// Turns [`Error::Damaged`] into `None`.
+pub(crate) fn unless_damaged<T>(read: Result<T>) -> Result<Option<T>> {
+    match read {
+        Err(Error::Damaged { .. }) => Ok(None),
+        read => read.map(Some),
     }
 }

@@ -10,7 +10,9 @@
 
 mod bodies;
 mod bucket_writer;
+mod continuity;
 mod error;
+mod file_name;
 mod key;
 mod own_files;
 mod pack;
@@ -31,7 +33,7 @@ pub use own_files::OwnFiles;
 pub use point::{Point, SavedBucket};
 pub use prune::Pruning;
 pub use repository::{Points, Repository};
-pub use restore::{Restored, Target};
+pub use restore::{RestoreReport, Restored, Target};
 pub use run::{RunOptions, RunReport};
 pub use search::Search;
 pub use storage::Storage;

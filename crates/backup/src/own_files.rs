@@ -4,9 +4,7 @@
 
 use client::Service;
 
-use crate::bodies::Bodies;
-use crate::pack::PackId;
-use crate::point::Point;
+use crate::file_name::generation;
 use crate::repository::{HEAD, Repository, holder_of};
 use crate::storage::Storage;
 
@@ -22,9 +20,7 @@ pub struct OwnFiles {
 impl OwnFiles {
     /// Returns whether `key` is a file of the repository. Other objects in its folder are not.
     pub(crate) fn contains(&self, key: &str) -> bool {
-        let is_own_folder = |(folder, _)| [PackId::FOLDER, Point::FOLDER, Bodies::FOLDER].contains(&folder);
-        key.strip_prefix(&self.prefix)
-            .is_some_and(|name| name == HEAD || name.split_once('/').is_some_and(is_own_folder))
+        key.strip_prefix(&self.prefix).is_some_and(|name| name == HEAD || generation(name).is_some())
     }
 }
 

@@ -1,5 +1,7 @@
 //! Packs: files of chunks that are encrypted one by one.
 
+use std::collections::BTreeMap;
+
 use canonical::protocol::READ_SIZE_MAX;
 use serde::{Deserialize, Serialize};
 
@@ -36,8 +38,12 @@ pub(crate) struct PackWriter<'a> {
     repository: &'a Repository,
     id: PackId,
     content: Vec<u8>,
+    /// The last chunk of `content`.
+    last: Option<Chunk>,
     /// Bytes of all its packs so far.
     pub(crate) written: u64,
+    /// The last chunk of each pack whose length the run has not recorded yet.
+    pub(crate) ends: Vec<Chunk>,
 }
 
 impl PackId {
@@ -47,14 +53,27 @@ impl PackId {
         Self { generation, random: (repository.env.random_u128() >> 64) as u64 }
     }
 
+    /// The id under which the lists of bodies record the last chunk of this pack.
+    pub(crate) fn body_id(self) -> [u8; 16] {
+        (u128::from(self.random) << 64 | u128::from(self.generation)).to_be_bytes()
+    }
+
     pub(crate) fn name(self) -> String {
         format!("{}/{:02x}/{:010}-{:016x}", Self::FOLDER, self.random >> 56, self.generation, self.random)
     }
 }
 
+impl Chunk {
+    /// Returns whether its pack is among these files, and long enough.
+    pub(crate) fn lies_in(self, files: &BTreeMap<String, u64>) -> bool {
+        files.get(&self.pack.name()).is_some_and(|size| self.offset + self.size <= *size)
+    }
+}
+
 impl<'a> PackWriter<'a> {
     pub(crate) fn new(repository: &'a Repository, generation: u64) -> Self {
-        Self { repository, id: PackId::new(repository, generation), content: Vec::new(), written: 0 }
+        let id = PackId::new(repository, generation);
+        Self { repository, id, content: Vec::new(), last: None, written: 0, ends: Vec::new() }
     }
 
     /// Adds bytes, which can be read after the next [`PackWriter::flush`].
@@ -63,7 +82,8 @@ impl<'a> PackWriter<'a> {
         for chunk in plain.chunks(CHUNK_SIZE) {
             let offset = self.content.len() as u64;
             self.repository.key.seal(&self.repository.env, &self.id.name(), chunk, &mut self.content);
-            blob.push(Chunk { pack: self.id, offset, size: self.content.len() as u64 - offset });
+            self.last = Some(Chunk { pack: self.id, offset, size: self.content.len() as u64 - offset });
+            blob.extend(self.last);
             if PACK_SIZE <= self.content.len() {
                 self.flush().await?;
             }
@@ -72,9 +92,11 @@ impl<'a> PackWriter<'a> {
     }
 
     pub(crate) async fn flush(&mut self) -> Result<()> {
-        if !self.content.is_empty() {
+        if let Some(last) = self.last.take() {
+            self.repository.check_present().await?;
             self.written += self.content.len() as u64;
             self.repository.storage.write(&self.id.name(), std::mem::take(&mut self.content).into()).await?;
+            self.ends.push(last);
             self.id = PackId::new(self.repository, self.id.generation);
         }
         Ok(())

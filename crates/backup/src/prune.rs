@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use env::UnixMillis;
 
 use crate::bodies::Bodies;
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::file_name::generation;
 use crate::pack::PackId;
 use crate::point::{Index, Point};
-use crate::repository::{Repository, generation};
+use crate::repository::Repository;
 
 /// What pruning would delete.
 pub struct Pruning {
@@ -16,7 +17,7 @@ pub struct Pruning {
     pub removed: Vec<u64>,
     /// How many stay.
     pub kept: usize,
-    /// Bytes that become free.
+    /// The size of the packs that go. They become free unless the repository keeps deleted files.
     pub freed: u64,
     newest: u64,
     needed: BTreeSet<PackId>,
@@ -29,7 +30,7 @@ impl Repository {
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`](crate::Error::Damaged) if it is unknown what a point needs, and as the storage fails.
+    /// [`Error::Damaged`] if it is unknown what a point needs, [`Error::KeptPointDamaged`], and as the storage fails.
     pub async fn plan_pruning(&self, keeps: impl Fn(&[UnixMillis]) -> Vec<bool>) -> Result<Pruning> {
         let mut points = self.points().await?;
         points.damaged.pop().map_or(Ok(()), Err)?;
@@ -40,6 +41,12 @@ impl Repository {
             let by_rule = series.iter().zip(stays).filter_map(|(point, stays)| stays.then_some(point));
             let always = series.last().into_iter().chain(series.iter().rfind(|point| point.failed == 0));
             kept.extend(by_rule.chain(always).map(|point| (point.number, *point)));
+        }
+        if kept.len() < points.intact.len() {
+            let staying: Vec<Point> = kept.values().copied().cloned().collect();
+            if let Some(problem) = self.verify_points(&staying, 0).await?.problems.into_iter().next() {
+                return Err(Error::KeptPointDamaged { problem });
+            }
         }
         let indexes: BTreeSet<_> = kept.values().flat_map(|point| point.buckets.values()).map(|it| &it.index).collect();
         let blobs = kept.values().flat_map(|point| &point.identities).chain(indexes.iter().copied());
@@ -62,6 +69,7 @@ impl Repository {
     ///
     /// As the storage fails.
     pub async fn prune(&self, pruning: &Pruning) -> Result<()> {
+        self.check_present().await?;
         for name in pruning.removed.iter().copied().map(Point::file_name).chain(pruning.unneeded.iter().cloned()) {
             self.storage.remove(&name).await?;
         }
@@ -69,7 +77,8 @@ impl Repository {
             return Ok(());
         }
         let files: Vec<_> = self.files_up_to(Bodies::FOLDER, pruning.newest).await?.into_keys().collect();
-        Bodies::load(self, &files, |pack| pruning.needed.contains(&pack)).await?.save_all(self, pruning.newest).await?;
+        let bodies = Bodies::load(self, files.clone(), |chunk| pruning.needed.contains(&chunk.pack)).await?;
+        bodies.save_all(self, pruning.newest).await?;
         for name in &files {
             self.storage.remove(name).await?;
         }

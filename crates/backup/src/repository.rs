@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use zeroize::Zeroizing;
 
 use crate::error::{Error, Result};
+use crate::file_name::generation;
 use crate::key::Key;
 use crate::pack::Chunk;
 use crate::point::Point;
@@ -93,6 +94,21 @@ impl Repository {
         Ok(points)
     }
 
+    /// Returns whether deleted files stay as noncurrent versions, or `None` if the service does not tell this user.
+    pub async fn keeps_deleted_files(&self) -> Option<bool> {
+        let Storage::Bucket(service, bucket, _) = &self.storage else { return Some(false) };
+        service.versioning_and_lock(bucket).await.ok().map(|(is_versioned, _)| is_versioned)
+    }
+
+    /// Checks that the storage still has this repository. A disk can be unmounted or exchanged at any time.
+    pub(crate) async fn check_present(&self) -> Result<()> {
+        match self.storage.read(HEAD, None).await {
+            Ok(head) if holder_of(&head) == self.holder => Ok(()),
+            Ok(_) | Err(Error::Damaged { .. }) => Err(Error::Exchanged),
+            Err(error) => Err(error),
+        }
+    }
+
     pub(crate) async fn point_numbers(&self) -> Result<BTreeSet<u64>> {
         let names = self.storage.list(Point::FOLDER).await?.into_keys();
         Ok(names.filter_map(|name| generation(&name).filter(|number| Point::file_name(*number) == name)).collect())
@@ -106,6 +122,7 @@ impl Repository {
     pub(crate) async fn create_file(&self, name: &str, value: &impl Serialize) -> Result<()> {
         let mut content = Vec::new();
         self.key.seal(&self.env, name, &message::encode(value), &mut content);
+        self.check_present().await?;
         self.storage.create(name, content.into()).await
     }
 
@@ -140,9 +157,4 @@ impl Points {
 /// Derives the holder of a repository's snapshots from its first file.
 pub(crate) fn holder_of(head: &[u8]) -> u64 {
     u64::from_be_bytes(*blake3::hash(head).as_bytes().first_chunk().expect("a hash has 32 bytes"))
-}
-
-/// The number with which the name of each of our files begins.
-pub(crate) fn generation(name: &str) -> Option<u64> {
-    name.rsplit('/').next()?.get(..10)?.parse().ok()
 }

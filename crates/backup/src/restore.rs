@@ -3,18 +3,21 @@
 //! A bucket that has objects already keeps them. Only the versions that it cannot read are repaired (decision 0036).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 use bytes::Bytes;
-use canonical::protocol::{Binding, Claim, Cluster, Excerpt, LifecycleRules, Receive, Versioning};
+use canonical::protocol::{Binding, Claim, Cluster, Description, Excerpt, LifecycleRules, Receive, Versioning};
 use canonical::readability::Depth;
-use canonical::settings::{KINDS, Offer};
-use canonical::{Change, Name, Page, Record, Span};
+use canonical::settings::{ACL, ENCRYPTION, KINDS, Offer, POLICY};
+use canonical::{Change, Name, Page, Piece, Record, Span};
 use client::Service;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use peer::{Bytestream, Failures, Mirror, Peer, Repaired, Source, Verdict, ask_cluster};
+use s3_wire::xml::Element;
 
+use crate::bodies::Bodies;
 use crate::error::{Error, Result};
 use crate::point::{Entry, Index, Point, SavedBucket};
 use crate::repository::{READS_AT_ONCE, Repository};
@@ -31,6 +34,17 @@ pub enum Target {
     Original(LifecycleRules),
     /// As a private bucket of the caller with the same versions.
     Copy,
+}
+
+/// What the restore of one bucket has done.
+#[derive(Debug)]
+pub struct RestoreReport {
+    /// The state of the bucket.
+    pub restored: Restored,
+    /// Whether the bucket was filled from the backup. Otherwise it had objects, and its settings are unchanged.
+    pub was_filled: bool,
+    /// The key that the restored default encryption names, if the cluster cannot use it.
+    pub missing_key: Option<String>,
 }
 
 /// How a restore has ended.
@@ -66,6 +80,10 @@ struct Saved<'a> {
     entries: Mutex<BTreeMap<Name, Entry>>,
     /// Why pages cannot be read, by their last keys.
     lost: Mutex<BTreeMap<String, String>>,
+    /// The bucket that it fills or repairs.
+    bucket: &'a Peer,
+    /// The saved bodies, once a repair has not found a version by its name.
+    bodies: OnceLock<Bodies>,
 }
 
 impl Repository {
@@ -80,11 +98,18 @@ impl Repository {
     }
 
     /// Fills a bucket that is missing or empty, or goes on with one whose restore did not end. Repairs any other.
+    /// `is_private` answers whether the cluster confirms that the bucket is not public.
     ///
     /// # Errors
     ///
-    /// [`Error::Occupied`], and as the cluster or the storage fails.
-    pub async fn restore(&self, saved: &SavedBucket, bucket: &Peer, target: Target) -> Result<Restored> {
+    /// [`Error::Occupied`], [`Error::Public`], and as the cluster or the storage fails.
+    pub async fn restore(
+        &self,
+        saved: &SavedBucket,
+        bucket: &Peer,
+        target: Target,
+        is_private: impl AsyncFnOnce() -> bool,
+    ) -> Result<RestoreReport> {
         let index = &self.read::<Index>(&saved.index).await?;
         create(bucket, index, target).await?;
         let is_whole =
@@ -94,12 +119,17 @@ impl Repository {
             Some(found) => found.source == source,
             None => bucket.changes(&Span::default()).await?.is_empty(),
         };
-        let copy = Saved { repository: self, index, target, entries: Mutex::default(), lost: Mutex::default() };
+        let (entries, lost, bodies) = Default::default();
+        let copy = Saved { repository: self, index, target, entries, lost, bucket, bodies };
         if !is_free {
             let is_same = is_whole().await?;
             // Only a bucket that may be called proven is worth reading completely.
             let depth = if is_same { Depth::Bytes } else { Depth::Index };
-            return outcome(copy.repair(bucket, depth).await?, is_same);
+            let restored = outcome(copy.repair(depth).await?, is_same)?;
+            return Ok(RestoreReport { restored, was_filled: false, missing_key: None });
+        }
+        if keeps_own_grants(bucket, index, target).await? && !is_private().await {
+            return Err(Error::Public);
         }
         let binding = Binding { source, round: expected.map_or(1, |found| found.round.saturating_add(1)) };
         claim(bucket, Claim { expected, binding, versioning: index.versioning, overwrites: false }, index, target)
@@ -116,21 +146,24 @@ impl Repository {
         if 0 < unreadable.count || !is_whole().await? {
             failures.merge(unreadable);
             copy.lost.lock().iter().for_each(|(key, reason)| failures.add(key, reason));
-            return Ok(Restored::Incomplete(failures, missing_settings(bucket, index, target).await?));
+            let restored = Restored::Incomplete(failures, missing_settings(bucket, index, target).await?);
+            return Ok(RestoreReport { restored, was_filled: true, missing_key: None });
         }
+        let missing_key = if target == Target::Copy { None } else { missing_key(bucket, index).await? };
         let last = if let Target::Original(rules) = target {
             Receive::Finish(index.settings.clone(), rules)
         } else {
             Receive::Promote
         };
         bucket.order(&last).await?;
-        Ok(restored)
+        Ok(RestoreReport { restored, was_filled: true, missing_key })
     }
 }
 
 impl Saved<'_> {
     /// Repairs the unreadable versions of a bucket that is not being restored.
-    async fn repair(&self, bucket: &Peer, depth: Depth) -> Result<Repaired> {
+    async fn repair(&self, depth: Depth) -> Result<Repaired> {
+        let bucket = self.bucket;
         let (found, source) = (bucket.describe().await?, u128::from(self.repository.holder) | REPAIR_SOURCE);
         let binding = Binding { source, round: 1 };
         let mirror = Mirror { env: &self.repository.env, source: self, target: bucket, binding, base: None };
@@ -153,6 +186,56 @@ impl Saved<'_> {
         bucket.order(&Receive::Promote).await?;
         Ok(replaced.map(|replaced| Repaired { count: count + replaced.count, ..replaced })?)
     }
+
+    /// Adds entries for those of `names` whose body was saved under another name. They have no annotations.
+    async fn add_renamed(&self, mut names: &[Name], entries: &mut BTreeMap<Name, Entry>) -> Result<()> {
+        while !names.is_empty() {
+            let found = self.bucket.look_up(None, names).await?;
+            names = &names[found.len()..];
+            for lookup in found {
+                let Some(mut record) = lookup.record else { continue };
+                let is_saved = entries.get(&record.name).is_some_and(|entry| entry.record.has_same_body(&record));
+                if is_saved || record.local.body_id.is_none() {
+                    continue;
+                }
+                if self.bodies.get().is_none() {
+                    let bodies = Bodies::for_repair(self.repository, &self.index.pages).await?;
+                    self.bodies.get_or_init(|| bodies);
+                }
+                let Some(body) = self.bodies.get().and_then(|bodies| bodies.find(&record)) else { continue };
+                record.object.iter_mut().for_each(|object| object.annotations.clear());
+                entries.insert(record.name.clone(), Entry { record, pieces: [(Piece::Body, body.clone())].into() });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether a restore from any repository is filling this bucket. The source of a restore is a holder, which has
+/// 64 bits. The source of a replica is a random number of 128 bits.
+pub(crate) fn is_being_restored(bucket: &Description) -> bool {
+    bucket.binding.is_some_and(|binding| binding.source < REPAIR_SOURCE)
+}
+
+/// Returns whether the bucket has a policy or an ACL that the restore does not replace.
+async fn keeps_own_grants(bucket: &Peer, index: &Index, target: Target) -> peer::Result<bool> {
+    let present = bucket.settings().await?.configurations;
+    let stays = |kind: &u8| target == Target::Copy || !index.settings.configurations.contains_key(kind);
+    Ok([POLICY, ACL].iter().any(|kind| present.contains_key(kind) && stays(kind)))
+}
+
+/// Returns the key of the backup's default encryption, if the cluster reports that the bound bucket cannot have it.
+async fn missing_key(bucket: &Peer, index: &Index) -> peer::Result<Option<String>> {
+    let key_of = |text: &String| {
+        let document = Element::parse(text.as_bytes(), "ServerSideEncryptionConfiguration").ok()?;
+        let default =
+            document.children("Rule").find_map(|rule| rule.child("ApplyServerSideEncryptionByDefault").ok()?)?;
+        default.child_text("KMSMasterKeyID").ok()?.map(str::to_owned)
+    };
+    let Some(key) = index.settings.configurations.get(&ENCRYPTION).and_then(key_of) else { return Ok(None) };
+    let differences = bucket.compare_settings().await?.unwrap_or_default().differences;
+    let is_refused = differences.iter().any(|it| !it.is_pending && KINDS.contains(&(ENCRYPTION, it.setting.as_str())));
+    Ok(is_refused.then_some(key))
 }
 
 /// The result for a bucket that had objects before.
@@ -240,6 +323,7 @@ impl Source for Saved<'_> {
                 Err(error) => return Err(peer::Error::of_source(error)),
             }
         }
+        self.add_renamed(names, &mut entries).await.map_err(peer::Error::of_source)?;
         *self.entries.lock() = entries;
         Ok(())
     }

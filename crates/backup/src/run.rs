@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canonical::protocol::{BACKUP_HOLD_MILLIS, Cluster, Excerpt, Hold, Secrets};
+use canonical::protocol::{BACKUP_HOLD_MILLIS, Cluster, Description, Excerpt, Hold, Secrets};
 use canonical::{Piece, message};
 use client::Service;
 use peer::{Failures, Peer, ask_cluster};
 
 use crate::bodies::Bodies;
 use crate::bucket_writer::BucketWriter;
-use crate::error::{Error, Result};
+use crate::continuity::hold_for;
+use crate::error::{Error, Result, unless_damaged};
 use crate::own_files::OwnFiles;
-use crate::pack::{PackId, PackWriter};
+use crate::pack::{Chunk, PackId, PackWriter};
 use crate::point::{Entry, Index, Point, SavedBucket};
 use crate::repository::{Points, Repository};
+use crate::restore::is_being_restored;
 use crate::salvage::Salvage;
 
 /// What a run saves.
@@ -26,6 +28,8 @@ pub struct RunOptions {
     pub secrets: Secrets,
     /// Whether it shares nothing with earlier points.
     pub is_full: bool,
+    /// Whether it also saves a cluster that lacks the data of the previous point.
+    pub allows_missing: bool,
 }
 
 /// What a run has done.
@@ -47,7 +51,7 @@ pub(crate) struct Output<'a> {
     pub(crate) data: PackWriter<'a>,
     pub(crate) pages: PackWriter<'a>,
     pub(crate) bodies: Bodies,
-    /// The last backup of each bucket, unless a file of it is missing.
+    /// The last backup of each bucket, unless a file of it is missing or truncated.
     last: BTreeMap<String, SavedBucket>,
     /// The same, whole or not: what a bucket keeps that cannot be read.
     fallback: BTreeMap<String, SavedBucket>,
@@ -60,15 +64,17 @@ impl Repository {
     ///
     /// # Errors
     ///
-    /// [`Error::Overtaken`], and as the cluster or the storage fails.
+    /// [`Error::Replaced`], [`Error::Overtaken`], [`Error::Exchanged`], and as the cluster or the storage fails.
     pub async fn run(&self, cluster: &Service, options: &RunOptions) -> Result<RunReport> {
         let (points, is_all) = (self.points().await?, options.buckets.is_empty());
         let mut output = Output::open(self, &points, options).await?;
         let names = if is_all { all_buckets(cluster).await? } else { options.buckets.clone() };
+        if !options.allows_missing {
+            self.check_continuity(cluster, &points, &options.buckets, &names).await?;
+        }
         output.omitted = self.own_files(cluster).await.filter(|own| names.contains(&own.bucket));
         let sources: Vec<_> = names.into_iter().map(|bucket| Peer { service: cluster.clone(), bucket }).collect();
-        let hold = Hold::new(self.holder, self.env.random_u128());
-        let point = output.point(cluster, &sources, hold, options).await;
+        let point = output.point(cluster, &sources, options).await;
         // Runs that fail must not pile up snapshots. Those that stay here go with the next run, or expire.
         let releases = match &point {
             Err(Error::Cluster(error)) => matches!(error, peer::Error::Request(client::Error::Refused { .. })),
@@ -100,43 +106,60 @@ async fn all_buckets(cluster: &Service) -> Result<BTreeSet<String>> {
     }
 }
 
+/// Describes a bucket, unless a restore has filled only a part of it.
+async fn describe(source: &Peer) -> Result<Description> {
+    Some(source.describe().await?).filter(|found| !is_being_restored(found)).ok_or(Error::BeingRestored)
+}
+
 impl<'a> Output<'a> {
     /// Builds only on what pruning keeps meanwhile: the newest points, and packs that are newer than all points.
     async fn open(repository: &'a Repository, points: &Points, options: &RunOptions) -> Result<Self> {
         let (generation, present) = (points.newest + 1, repository.storage.list(PackId::FOLDER).await?);
-        let (mut last, mut fallback, mut kept) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        let (mut bases, mut fallback, mut kept) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
         for (name, saved) in points.heads().into_iter().flat_map(|point| &point.buckets) {
-            let packs: BTreeSet<PackId> = match repository.read::<Index>(&saved.index).await {
-                Err(Error::Damaged { .. }) => continue,
-                index => index?.packs().collect(),
-            };
+            let Some(index) = unless_damaged(repository.read::<Index>(&saved.index).await)? else { continue };
+            let packs: BTreeSet<PackId> = index.packs().collect();
             fallback.entry(name.clone()).or_insert_with(|| saved.clone());
-            if !options.is_full && packs.iter().all(|pack| present.contains_key(&pack.name())) {
+            kept.extend(packs.iter().copied());
+            bases.push((name, saved, packs));
+        }
+        let (mut bodies, mut last) = (Bodies::default(), BTreeMap::new());
+        // A full run is the remedy for damage, so it does not even reuse the packs of an interrupted run.
+        if !options.is_full {
+            let is_lost = |pack: &PackId| present.get(&pack.name()).is_none_or(|size| *size == 0);
+            let mut damaged: BTreeSet<PackId> = kept.iter().copied().filter(is_lost).collect();
+            let usable = |chunk: Chunk| {
+                let is_kept = chunk.pack.generation == generation || kept.contains(&chunk.pack);
+                if is_kept && !chunk.lies_in(&present) {
+                    damaged.insert(chunk.pack);
+                }
+                is_kept && !damaged.contains(&chunk.pack)
+            };
+            let files = repository.storage.list(Bodies::FOLDER).await?.into_keys().collect();
+            bodies = Bodies::load(repository, files, usable).await?;
+            bodies.forget(&damaged);
+            for (name, saved, _) in bases.into_iter().filter(|(_, _, packs)| packs.is_disjoint(&damaged)) {
                 last.entry(name.clone()).or_insert_with(|| saved.clone());
             }
-            kept.extend(packs);
         }
-        let files: Vec<_> = repository.storage.list(Bodies::FOLDER).await?.into_keys().collect();
-        let usable = |pack: PackId| {
-            (pack.generation == generation || kept.contains(&pack)) && present.contains_key(&pack.name())
-        };
-        // A full run is the remedy for damage, so it does not even reuse the packs of an interrupted run.
-        let bodies = if options.is_full { Bodies::default() } else { Bodies::load(repository, &files, usable).await? };
         let (data, pages) = (PackWriter::new(repository, generation), PackWriter::new(repository, generation));
         let failures = Failures::default();
         Ok(Self { repository, generation, data, pages, bodies, last, fallback, failures, omitted: None })
     }
 
-    async fn point(&mut self, cluster: &Service, sources: &[Peer], hold: Hold, options: &RunOptions) -> Result<Point> {
+    async fn point(&mut self, cluster: &Service, sources: &[Peer], options: &RunOptions) -> Result<Point> {
         let (number, taken, selection) = (self.generation, self.repository.env.clock.now().0, options.buckets.clone());
         let mut point = Point { number, taken, selection, buckets: BTreeMap::new(), failed: 0, identities: None };
-        let held = self.hold_all(sources, hold, options).await?;
+        let held = self.hold_all(sources, options).await?;
         if options.buckets.is_empty() {
             let text: String = ask_cluster(cluster, &Cluster::Identities(options.secrets)).await?;
             point.identities = Some(self.pages.append(&message::encode(&text)).await?);
         }
         for source in sources {
-            let saved = if held.contains(&source.bucket) { self.bucket(source, hold, taken).await? } else { None };
+            let saved = match held.get(&source.bucket) {
+                Some(hold) => self.bucket(source, *hold, taken).await?,
+                None => None,
+            };
             // Otherwise pruning would take the last backup of a bucket that cannot be read.
             let saved = saved.or_else(|| self.fallback.get(&source.bucket).cloned());
             let saved = saved.filter(|saved| !(options.buckets.is_empty() && self.is_only_repository(source, saved)));
@@ -152,15 +175,21 @@ impl<'a> Output<'a> {
         is_empty && self.omitted.as_ref().is_some_and(|own| own.bucket == source.bucket)
     }
 
-    /// Takes the snapshots, one right after the other. Returns the buckets that have one.
-    async fn hold_all(&mut self, sources: &[Peer], hold: Hold, options: &RunOptions) -> Result<BTreeSet<String>> {
-        let mut held = BTreeSet::new();
+    /// Takes the snapshots, one right after the other. Returns them by bucket.
+    async fn hold_all(&mut self, sources: &[Peer], options: &RunOptions) -> Result<BTreeMap<String, Hold>> {
+        let (repository, mut held) = (self.repository, BTreeMap::new());
         for source in sources {
-            match source.hold(hold, Duration::from_millis(BACKUP_HOLD_MILLIS)).await {
-                Ok(()) => drop(held.insert(source.bucket.clone())),
+            let hold = async {
+                // A restore that ends after the snapshot must not go unnoticed, so the bucket is described before it.
+                let hold = hold_for(repository.holder, &describe(source).await?, repository.env.random_u128());
+                source.hold(hold, Duration::from_millis(BACKUP_HOLD_MILLIS)).await?;
+                Ok::<_, Error>(hold)
+            };
+            match hold.await {
+                Ok(hold) => drop(held.insert(source.bucket.clone(), hold)),
                 // Of none of its buckets: the keys or the names are wrong.
-                Err(error) if self.failures.count + 1 == options.buckets.len() as u64 => return Err(error.into()),
-                Err(error) => self.note(source, error.into())?,
+                Err(error) if self.failures.count + 1 == options.buckets.len() as u64 => return Err(error),
+                Err(error) => self.note(source, error)?,
             }
         }
         Ok(held)
@@ -177,19 +206,17 @@ impl<'a> Output<'a> {
         written.map(Some).or_else(|error| self.note(source, error).map(|()| None))
     }
 
-    /// Goes on if the cluster has refused this one bucket.
+    /// Goes on if the error concerns this one bucket.
     fn note(&mut self, source: &Peer, error: Error) -> Result<()> {
-        match &error {
-            Error::Cluster(peer::Error::Request(client::Error::Refused { status, .. })) if status.is_client_error() => {
-                self.failures.add(&source.bucket, &error.to_string());
-                Ok(())
-            }
-            _ => Err(error),
+        if !error.is_refusal() && !matches!(error, Error::BeingRestored) {
+            return Err(error);
         }
+        self.failures.add(&source.bucket, &error.to_string());
+        Ok(())
     }
 
     async fn write_bucket(&mut self, source: &Peer, hold: Hold, taken: u64) -> Result<SavedBucket> {
-        let (versioning, settings) = (source.describe().await?.versioning, source.settings().await?);
+        let (versioning, settings) = (describe(source).await?.versioning, source.settings().await?);
         let last = self.last.get(&source.bucket).cloned();
         let last_index: Option<Index> = match &last {
             Some(last) => Some(self.repository.read(&last.index).await?),
@@ -224,15 +251,22 @@ impl<'a> Output<'a> {
         let blob = entry.pieces.entry(piece).or_default();
         blob.extend(self.data.append(bytes).await?);
         if ends_body && self.bodies.add(&entry.record, blob) {
-            self.bodies.save(self.repository, self.generation).await?;
+            self.save_bodies().await?;
         }
         Ok(())
+    }
+
+    async fn save_bodies(&mut self) -> Result<()> {
+        for last in self.data.ends.drain(..).chain(self.pages.ends.drain(..)) {
+            self.bodies.add_end(last);
+        }
+        self.bodies.save(self.repository, self.generation).await
     }
 
     async fn commit(&mut self, point: &Point) -> Result<()> {
         self.data.flush().await?;
         self.pages.flush().await?;
-        self.bodies.save(self.repository, self.generation).await?;
+        self.save_bodies().await?;
         // With a newer point, pruning may have taken what this run builds on.
         if Some(&point.number) <= self.repository.point_numbers().await?.last() {
             return Err(Error::Overtaken);

@@ -11,6 +11,7 @@ use env::{Env, FileKind, Files, OpenMode, UserFiles};
 use http::{HeaderMap, HeaderValue};
 
 use crate::error::{Error, Result};
+use crate::file_name::generation;
 
 /// No file that is read whole is larger.
 const WHOLE_SIZE_MAX: u64 = 64 << 20;
@@ -41,10 +42,10 @@ impl Storage {
         }
     }
 
-    /// Names and sizes of all files below `folder`.
+    /// Names and sizes of the repository's files below `folder`. Files with other names are omitted.
     pub(crate) async fn list(&self, folder: &'static str) -> Result<BTreeMap<String, u64>> {
-        match self {
-            Self::Directory(env, root) => on_disk(env, root.join(folder), move |_, path| walk(path, folder)).await,
+        let mut files = match self {
+            Self::Directory(env, root) => on_disk(env, root.join(folder), move |_, path| walk(path, folder)).await?,
             Self::Bucket(service, bucket, prefix) => {
                 let (mut listing, mut found) =
                     (listing(service, bucket, format!("{prefix}{folder}/")), BTreeMap::new());
@@ -52,9 +53,11 @@ impl Storage {
                     let name = listed.key.strip_prefix(prefix).map(str::to_owned);
                     found.extend(name.zip(listed.versions.last().map(|object| object.size)));
                 }
-                Ok(found)
+                found
             }
-        }
+        };
+        files.retain(|name, _| generation(name).is_some());
+        Ok(files)
     }
 
     /// A file, or some of it.

@@ -7,7 +7,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::error::{Error, Result};
 use crate::pack::{Chunk, PackId};
-use crate::point::{Entry, Index, PageLink, SavedBucket};
+use crate::point::{Entry, Index, PageLink, Point, SavedBucket};
 use crate::repository::{READS_AT_ONCE, Repository};
 
 /// What encryption adds to a chunk: nonce and tag.
@@ -42,10 +42,18 @@ impl Repository {
     /// As the storage fails. Damage is a part of the result.
     pub async fn verify(&self, percent: u8) -> Result<Verification> {
         let points = self.points().await?;
+        let mut found = self.verify_points(&points.intact, percent).await?;
+        found.points += points.damaged.len();
+        found.problems.splice(..0, points.damaged.iter().map(Error::to_string));
+        Ok(found)
+    }
+
+    /// Verifies these points only.
+    pub(crate) async fn verify_points(&self, points: &[Point], percent: u8) -> Result<Verification> {
         let packs = self.storage.list(PackId::FOLDER).await?;
         let mut verifier = Verifier { repository: self, packs, percent, intact: BTreeMap::new(), read: 0 };
-        let mut problems: Vec<_> = points.damaged.iter().map(Error::to_string).collect();
-        for point in &points.intact {
+        let mut problems = Vec::new();
+        for point in points {
             let mut note = |what: &str, checked: Result<()>| match checked {
                 Err(error @ Error::Damaged { .. }) => {
                     problems.push(format!("point {}, {what}: {error}", point.number));
@@ -60,7 +68,7 @@ impl Repository {
                 note(name, verifier.bucket(name, saved).await)?;
             }
         }
-        Ok(Verification { points: points.intact.len() + points.damaged.len(), read: verifier.read, problems })
+        Ok(Verification { points: points.len(), read: verifier.read, problems })
     }
 }
 
@@ -97,9 +105,8 @@ impl Verifier<'_> {
                 return Err(Error::damaged(&record.name.key));
             }
             for chunk in pieces.values().flatten() {
-                let name = chunk.pack.name();
-                if self.packs.get(&name) < Some(&(chunk.offset + chunk.size)) || !page.packs.contains(&chunk.pack) {
-                    return Err(Error::damaged(name));
+                if !chunk.lies_in(&self.packs) || !page.packs.contains(&chunk.pack) {
+                    return Err(Error::damaged(chunk.pack.name()));
                 }
                 let is_chosen =
                     !checked.contains(chunk) && self.repository.env.random_u128() % 100 < self.percent.into();

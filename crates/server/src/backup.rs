@@ -14,7 +14,12 @@ pub(crate) fn run(command: BackupCommand) -> anyhow::Result<ExitCode> {
         BackupCommand::List(repository) => with(&repository, async |backups| backups.list().await),
         BackupCommand::Run(In { repository, own }) => {
             let secrets = if own.all && own.with_secrets { Secrets::With } else { Secrets::Without };
-            let options = RunOptions { buckets: own.buckets.into_iter().collect(), secrets, is_full: own.full };
+            let options = RunOptions {
+                buckets: own.buckets.into_iter().collect(),
+                secrets,
+                is_full: own.full,
+                allows_missing: own.allow_missing,
+            };
             with(&repository, async |backups| backups.run(&options, own.every).await)
         }
         BackupCommand::Locate(In { repository, own }) => {

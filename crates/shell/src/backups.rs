@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use backup::{Key, Point, Repository, Restored, RunOptions, RunReport, SavedBucket, Storage, Target, Verification};
+use backup::{
+    Key, Point, Repository, RestoreReport, Restored, RunOptions, RunReport, SavedBucket, Storage, Target, Verification,
+};
 use canonical::protocol::{LifecycleRules, Settings};
 use canonical::settings::LIFECYCLE;
 use env::{UnixMillis, UserFiles};
@@ -12,13 +14,16 @@ use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
 
 use crate::past::read_time;
-use crate::place::Place;
+use crate::place::{Place, Remote};
+use crate::public::closing::is_public;
 use crate::sites::contents;
 use crate::text::{count, moment, printable, size};
 use crate::{Error, Mode, Result, Shell};
 
 /// The maximum number of identities that a refusal names.
 const IDENTITIES_NAMED_MAX: usize = 10;
+const NONCURRENT_FILES: &str =
+    "if the bucket of the repository has versioning, the data of pruned points stays there in noncurrent versions";
 
 /// The commands for one repository.
 pub struct Backups<'a> {
@@ -83,10 +88,14 @@ impl Backups<'_> {
 
     /// Adds a restore point; with a `period`, one after the other until it is killed.
     pub async fn run(&self, options: &RunOptions, period: Option<Duration>) -> Result<()> {
-        let (repository, cluster, clock) = (self.open().await?, self.shell.services.main()?, &self.shell.env.clock);
+        // A wrong place or key ends the command, also with a period.
+        self.open().await?;
+        let (cluster, clock) = (self.shell.services.main()?, &self.shell.env.clock);
         loop {
             let begun = clock.monotonic();
-            match repository.run(&cluster, options).await {
+            // The disk of the repository may have been unmounted or exchanged since the last run.
+            let run = async { self.open().await?.run(&cluster, options).await.map_err(self.failed()) };
+            match run.await {
                 Ok(RunReport { point, added, failures, omitted }) => {
                     self.tell_failures("", &failures);
                     let mut event = point_json(&point);
@@ -99,7 +108,7 @@ impl Backups<'_> {
                         format!("{}{}\nadded {}", point_text(&point), omitted.unwrap_or_default(), size(added))
                     })?;
                 }
-                Err(error) => self.shell.fail(&self.failed()(error)),
+                Err(error) => self.shell.fail(&error),
             }
             let Some(period) = period else { return Ok(()) };
             clock.sleep(period.max(Duration::from_secs(1)).saturating_sub(clock.monotonic() - begun)).await;
@@ -136,6 +145,9 @@ impl Backups<'_> {
                 Err(error) => self.fail(&format!("point {}", point.number), &error.to_string()),
             }
         }
+        if repository.keeps_deleted_files().await != Some(false) {
+            self.shell.output.notice(NONCURRENT_FILES);
+        }
         let event = json!({ "status": "summary", "points": found });
         self.shell.output.tell(&event, || format!("found in {}", count(found, "restore point")))
     }
@@ -160,12 +172,22 @@ impl Backups<'_> {
             repository.prune(&pruning).await.map_err(self.failed())?;
         }
         let (status, verb) = if mode == Mode::Act { ("success", "deleted") } else { ("would", "would delete") };
-        let event =
-            json!({ "status": status, "removed": pruning.removed, "kept": pruning.kept, "freed": pruning.freed });
-        let removed = count(pruning.removed.len() as u64, "restore point");
-        self.shell
-            .output
-            .tell(&event, || format!("{verb} {removed} and {}; {} kept", size(pruning.freed), pruning.kept))
+        let is_versioned = repository.keeps_deleted_files().await;
+        if is_versioned.is_none() {
+            self.shell.output.notice(NONCURRENT_FILES);
+        }
+        let (freed, noncurrent) = if is_versioned == Some(true) { (0, pruning.freed) } else { (pruning.freed, 0) };
+        let mut event = json!({ "status": status, "removed": pruning.removed, "kept": pruning.kept });
+        (event["freed"], event["noncurrent"]) = (freed.into(), noncurrent.into());
+        let (removed, kept) = (count(pruning.removed.len() as u64, "restore point"), pruning.kept);
+        self.shell.output.tell(&event, || match noncurrent {
+            0 => format!("{verb} {removed} and {}; {kept} kept", size(freed)),
+            _ => format!(
+                "{verb} {removed}; {kept} kept\nthe bucket of the repository has versioning, so {} stay there until \
+                 you or a lifecycle rule delete the noncurrent versions",
+                size(noncurrent)
+            ),
+        })
     }
 
     /// Restores buckets, or all that a point has.
@@ -200,20 +222,38 @@ impl Backups<'_> {
             point.buckets.iter().filter(|(name, _)| options.buckets.is_empty() || options.buckets.contains(name))
         {
             let bucket = Peer { service: service.clone(), bucket: options.into.as_ref().unwrap_or(name).clone() };
-            match repository.restore(saved, &bucket, target).await {
-                Ok(restored) => {
-                    let was_filled = matches!(restored, Restored::Proven | Restored::Incomplete(..));
-                    self.tell_restored(&bucket.bucket, saved, restored)?;
-                    let has_rules = |settings: Settings| settings.configurations.contains_key(&LIFECYCLE);
-                    if target == Target::Copy && was_filled && bucket.settings().await.is_ok_and(has_rules) {
-                        self.shell.output.notice(&format!("the lifecycle rules of {} are disabled", bucket.bucket));
-                    }
-                }
+            let remote = Remote::new(service.clone(), "s3://".to_owned(), &bucket.bucket);
+            let is_private = async || matches!(is_public(&remote).await, Ok(Some(false)));
+            match repository.restore(saved, &bucket, target, is_private).await {
+                Ok(report) => self.tell_report(&bucket, (number, saved), target, report).await?,
                 Err(error) => self.fail(&bucket.bucket, &error.to_string()),
             }
         }
-        if target == Target::Original(LifecycleRules::Disabled) {
-            self.shell.output.notice("lifecycle rules of restored buckets are disabled");
+        Ok(())
+    }
+
+    /// Reports the restore of `bucket` from the point with this number, and what has become of its settings.
+    async fn tell_report(
+        &self,
+        bucket: &Peer,
+        (number, saved): (u64, &SavedBucket),
+        target: Target,
+        RestoreReport { restored, was_filled, missing_key }: RestoreReport,
+    ) -> Result<()> {
+        let name = &bucket.bucket;
+        self.tell_restored(name, (number, saved), restored)?;
+        let disables_rules = was_filled && target != Target::Original(LifecycleRules::Kept);
+        let has_rules = |settings: Settings| settings.configurations.contains_key(&LIFECYCLE);
+        if disables_rules && bucket.settings().await.is_ok_and(has_rules) {
+            self.shell.output.notice(&format!("the lifecycle rules of {name} are disabled"));
+        }
+        if let Some(key) = missing_key {
+            let message = format!(
+                "the bucket refuses new objects, because its default encryption names the key {}, which this cluster \
+                 cannot use. Add the key, or change the default encryption",
+                printable(&key)
+            );
+            self.fail(name, &message);
         }
         Ok(())
     }
@@ -230,12 +270,21 @@ impl Backups<'_> {
             points.retain(|point| point.taken / 1000 <= time.0 / 1000);
         }
         points.retain(|point| buckets.iter().all(|bucket| point.buckets.contains_key(bucket)));
-        let message = "there is no such restore point: `stonecrop backup list` shows them".to_owned();
+        let filled = points.iter().rfind(|point| !point.buckets.is_empty()).map(|point| point.number);
         let newest = points.into_iter().max_by_key(|point| buckets.is_empty() && point.selection.is_empty());
-        newest.ok_or_else(|| Error::Refused { place: self.place.to_owned(), message })
+        let message = match (newest, filled) {
+            (None, _) => "there is no such restore point: `stonecrop backup list` shows them".to_owned(),
+            // It may be the point of an empty replacement cluster.
+            (Some(point), Some(filled)) if point.buckets.is_empty() => {
+                format!("point {} has no buckets, but point {filled} has: choose one with --at", point.number)
+            }
+            (Some(point), _) => return Ok(point),
+        };
+        Err(Error::Refused { place: self.place.to_owned(), message })
     }
 
-    fn tell_restored(&self, bucket: &str, SavedBucket { digest, .. }: &SavedBucket, restored: Restored) -> Result<()> {
+    fn tell_restored(&self, bucket: &str, (number, saved): (u64, &SavedBucket), restored: Restored) -> Result<()> {
+        let digest = &saved.digest;
         let is_proven = !matches!(restored, Restored::Compared);
         let repaired = if let Restored::Repaired(repaired) = restored { repaired } else { 0 };
         let (status, verb) = match restored {
@@ -243,10 +292,16 @@ impl Backups<'_> {
             Restored::AlreadyThere => ("unchanged", "found"),
             Restored::Repaired(_) => ("success", "repaired"),
             Restored::Compared => ("success", "compared"),
+            Restored::Kept { repaired, unreadable, .. } if unreadable.count == 0 => {
+                let event = json!({ "status": "success", "bucket": bucket, "proven": false, "repaired": repaired });
+                let repaired = count(repaired, "version");
+                let text = || format!("repaired {repaired} of {bucket}; its changes since the backup were kept");
+                return self.shell.output.tell(&event, text);
+            }
             Restored::Kept { repaired, unreadable, is_same } => {
                 self.tell_failures(&format!("{bucket}/"), &unreadable);
                 let (repaired, left) = (count(repaired, "version"), count(unreadable.count, "version"));
-                let differs = if is_same { String::new() } else { format!("; {}", backup::Error::Occupied) };
+                let differs = if is_same { "" } else { "; its changes since the backup were kept" };
                 self.fail(bucket, &format!("repaired {repaired}, and {left} cannot be read{differs}"));
                 return Ok(());
             }
@@ -255,10 +310,8 @@ impl Backups<'_> {
                 if !settings.is_empty() {
                     self.fail(bucket, &format!("these settings are not restored yet: {}", settings.join(", ")));
                 }
-                self.fail(
-                    bucket,
-                    "it is incomplete, and read-only: restore again, or `stonecrop replicate promote` it",
-                );
+                let advice = format!("restore again with --at {number}, or `stonecrop replicate promote` it");
+                self.fail(bucket, &format!("it is incomplete, and read-only: {advice}"));
                 return Ok(());
             }
         };

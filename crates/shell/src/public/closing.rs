@@ -104,7 +104,7 @@ async fn has_no_acls(target: &Remote) -> Result<bool> {
 
 /// Returns the service's own verdict, GetBucketPolicyStatus. Stonecrop's covers the policy and the ACL, and is the one
 /// that its console and admin API show. `None` if the service does not tell this user.
-pub(super) async fn is_public(target: &Remote) -> Result<Option<bool>> {
+pub(crate) async fn is_public(target: &Remote) -> Result<Option<bool>> {
     Ok(optional_document(target, "policyStatus", "PolicyStatus").await?.map(|status| is_true(&status, "IsPublic")))
 }
 

@@ -1,6 +1,6 @@
 //! `public`: what anybody may do with a bucket or a part of it, as statements of its policy.
 
-mod closing;
+pub(crate) mod closing;
 
 use bytes::Bytes;
 use client::hex_md5;

@@ -68,6 +68,10 @@ pub(crate) struct RunArguments {
     #[arg(long, conflicts_with = "every")]
     pub(crate) full: bool,
 
+    /// Save the cluster even if it has none of the buckets that were saved last, and lacks their data.
+    #[arg(long, conflicts_with = "every")]
+    pub(crate) allow_missing: bool,
+
     /// Go on, and begin a run so often, such as 1h.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) every: Option<Duration>,
