@@ -16,7 +16,7 @@ use crate::known::{EffectivePolicies, Known};
 use crate::last_use::Uses;
 use crate::policy::Policies;
 use crate::provider::Providers;
-use crate::record::{Grants, GroupRecord, KeyOwner, KeyRecord, PolicyRecord, RoleRecord, SEAL, UserRecord};
+use crate::record::{Grants, GroupRecord, KeyOwner, KeyRecord, PolicyRecord, RoleRecord, UserRecord};
 use crate::role::Roles;
 use crate::root_secret::session_binding;
 use crate::seal::Seals;
@@ -56,16 +56,6 @@ impl Directory {
     ) -> Result<Self> {
         let documents = Documents::open(env, consensus, root, previous).await?;
         Ok(Self { documents, uses: Uses::default(), cache: Cache::default() })
-    }
-
-    /// Returns whether the cluster holds secrets that only its root secret can decrypt.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Meta`].
-    pub async fn is_sealed(env: &Env, consensus: &dyn Consensus) -> Result<bool> {
-        let view = consensus.read().await?.view;
-        Ok(env.blocking(move || meta::query::document(view.as_ref(), SEAL)).await?.is_some())
     }
 
     /// Where accounts are found and changed.

@@ -43,6 +43,12 @@ pub(crate) struct Documents {
 }
 
 impl Documents {
+    /// Does not check that `root` opens the seal.
+    pub(crate) fn new(env: Env, consensus: Arc<dyn Consensus>, root: Credential) -> Self {
+        let (root_key, root) = (root.access_key.clone(), RwLock::new(Arc::new(Known::root(root))));
+        Self { env, consensus, root, root_key, seals: Mutex::default(), turn: tokio::sync::Mutex::default() }
+    }
+
     /// The documents whose secrets `root` has sealed, or `previous`: then they are sealed anew.
     ///
     /// # Errors
@@ -54,9 +60,7 @@ impl Documents {
         root: Credential,
         previous: Option<&SecretKey>,
     ) -> Result<Self> {
-        let (root_key, root) = (root.access_key.clone(), RwLock::new(Arc::new(Known::root(root))));
-        let documents =
-            Self { env, consensus, root, root_key, seals: Mutex::default(), turn: tokio::sync::Mutex::default() };
+        let documents = Self::new(env, consensus, root);
         match documents.load_seals().await {
             Err(Error::OtherRootSecret) => {
                 documents
@@ -84,7 +88,7 @@ impl Documents {
     }
 
     /// What seals secrets, if anything was sealed yet.
-    async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
+    pub(crate) async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
         let reading = self.consensus.read().await?;
         self.seals_of(reading.view).await
     }

@@ -24,6 +24,13 @@ pub(crate) struct SealRecord {
     sealed: String,
 }
 
+impl SealRecord {
+    /// Returns the first 16 digits of the salt.
+    pub(crate) fn fingerprint(&self) -> String {
+        self.salt.chars().take(16).collect()
+    }
+}
+
 /// Seals and opens, for one purpose.
 pub(crate) struct Sealer(LessSafeKey);
 

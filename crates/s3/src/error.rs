@@ -280,7 +280,7 @@ impl From<encryption::Error> for Error {
             }
             error @ (Key::Damaged { .. } | Key::Setting { .. }) => {
                 tracing::error!(%error, "an encrypted object cannot be opened");
-                return ErrorCode::InternalError.into();
+                (ErrorCode::InternalError, "The object cannot be decrypted: its key was replaced, or it is damaged.")
             }
         };
         Self::with_message(code, message)

@@ -13,6 +13,7 @@ use shadow::OldStores;
 
 use crate::certificates::{self, KeptCertificates};
 use crate::config::Config;
+use crate::keyring::MissingKeys;
 use crate::stack::Stack;
 use crate::trace;
 use crate::warnings::Warnings;
@@ -24,19 +25,23 @@ pub(crate) struct Services<'a> {
     pub(crate) old_stores: Arc<OldStores>,
     pub(crate) notifier: Arc<notify::Notifier>,
     pub(crate) rotate_root: RootRotator,
+    pub(crate) missing_keys: MissingKeys,
     pub(crate) metrics: Metrics,
     pub(crate) certificates: Option<&'a KeptCertificates>,
 }
 
 /// Returns the state of the admin API of a node that serves S3 at `s3_address`.
 pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_address: SocketAddr) -> AdminState {
-    let Services { frontend, directory, old_stores, notifier, rotate_root, metrics, certificates } = services;
+    let Services { frontend, directory, old_stores, notifier, rotate_root, missing_keys, metrics, certificates } =
+        services;
     let (cluster, store, maintenance) = (stack.cluster.clone(), stack.store.clone(), stack.maintenance.clone());
     let trace = trace::reader(cluster.node().0, frontend.trace());
     let warnings = Warnings {
         frontend: frontend.clone(),
         notifier: notifier.clone(),
         maintenance: maintenance.clone(),
+        missing_keys,
+        directory: directory.clone(),
         backup_age_max: config.store.backup_age_max,
     };
     let is_public = Arc::new(move |bucket: String| {

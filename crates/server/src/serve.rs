@@ -32,7 +32,7 @@ use crate::config::{Config, KeyPair, MinioVariables, UnknownVariable};
 use crate::credentials;
 use crate::descriptors::Descriptors;
 use crate::exit;
-use crate::keyring::{self, Keyring, Origin};
+use crate::keyring::{self, Keyring, MissingKeys, Origin};
 use crate::keys;
 use crate::logging;
 use crate::memory::{Memory, System};
@@ -138,7 +138,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
             return Ok(End::Asked);
         }
     };
-    let Opened { env, stack, directories, pair, origin, token, directory, keyring } = opened;
+    let Opened { env, stack, directories, pair, origin, token, directory, keyring, may_lack_keys } = opened;
     let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
     let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities, config.shadow_etags);
@@ -151,7 +151,9 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     );
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
     warn_of_public_buckets(&config.plan, &frontend).await;
+    let missing_keys = MissingKeys::default();
     let services = Services {
+        missing_keys: missing_keys.clone(),
         frontend: frontend.clone(),
         directory: directory.clone(),
         old_stores,
@@ -195,6 +197,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let replication = env.spawn.task("sites", frontend.sites.clone().run());
     let uses = note_uses(&env, directory, &shutdown);
     let shadows = sweep_shadows(&env, stack.store.clone(), &shutdown);
+    let key_search = may_lack_keys.then(|| watch_keys(&env, missing_keys, stack.store.clone(), &shutdown));
     let logs = deliver_logs(&env, frontend, &shutdown, &answered);
     if let Some(certificates) = certificates {
         let following = certificates.follow(env.clone(), directories, shutdown.clone());
@@ -228,6 +231,9 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     logs.join().await?;
     uses.join().await?;
     shadows.join().await?;
+    if let Some(search) = key_search {
+        search.join().await?;
+    }
     deliveries.abort();
     drop(deliveries.join().await);
     let closed = stack.close().await;
@@ -256,6 +262,7 @@ struct Opened {
     token: Option<String>,
     directory: Arc<Directory>,
     keyring: Keyring,
+    may_lack_keys: bool,
 }
 
 async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resources) -> anyhow::Result<Opened> {
@@ -263,8 +270,9 @@ async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resourc
     let _patience = stack.cluster.be_patient();
     let env = Env { clock: stack.cluster.clock(), ..env.clone() };
     let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
-    let master = keyring.master_key(&config.keys).await?;
-    keyring.check_named_keys(&config.keys).await?;
+    let master = keyring.master_key(&stack.store, &config.keys).await?;
+    keyring.check_named_keys(&stack.store, &master, &config.keys).await?;
+    let may_lack_keys = keyring.may_lack_keys(&config.keys).await?;
     stack.store.keys().unlock(keys::envelopes(&env, master, &config.keys, authorities)?);
     let (pair, origin, directory) = keyring.root(config).await?;
     let directories = keyring.directories();
@@ -274,7 +282,7 @@ async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resourc
     };
     carry_out(&config.plan, &env, &stack, &directory).await;
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
-    Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory), keyring })
+    Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory), keyring, may_lack_keys })
 }
 
 /// How long a start waits for the disks of other machines.
@@ -368,6 +376,14 @@ fn sweep_shadows(env: &Env, store: Store, shutdown: &CancellationToken) -> env::
     let shutdown = shutdown.clone();
     let sweep = async move { shutdown.run_until_cancelled(store.shadows().sweep()).await.unwrap_or_default() };
     env.spawn.task("shadows", Box::pin(sweep))
+}
+
+/// Searches for missing keys until there are none, or the server shuts down.
+fn watch_keys(env: &Env, missing: MissingKeys, store: Store, shutdown: &CancellationToken) -> env::Task {
+    let (clock, shutdown) = (env.clock.clone(), shutdown.clone());
+    let watch =
+        async move { shutdown.run_until_cancelled(missing.watch(clock.as_ref(), &store)).await.unwrap_or_default() };
+    env.spawn.task("missing keys", Box::pin(watch))
 }
 
 /// Delivers the logs and inventories of buckets until the server shuts down, and what is left of the logs once its last

@@ -4,6 +4,7 @@
 //! secret only if the store never had one. Decision 0035 states the complete rule.
 
 mod encryption_keys;
+mod missing_keys;
 mod root;
 mod rotation;
 
@@ -18,6 +19,7 @@ use env::Env;
 use parking_lot::Mutex;
 
 use crate::secret_file::{self, SecretFile};
+pub(crate) use missing_keys::MissingKeys;
 pub(crate) use root::Origin;
 pub(crate) use rotation::rotator;
 

@@ -1,15 +1,22 @@
 //! Chooses the root credentials of a start, and keeps former ones from becoming valid again.
 
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 use iam::{Account, Credential};
-use identity::Directory;
+use identity::{Directory, ReplacedSeal};
 
 use super::{Keyring, Stored, fingerprint_document, fingerprint_of};
 use crate::config::{self, Config, KeyPair};
 use crate::credentials::ROOT;
+use crate::terminal;
+
+const VARIABLES: &str = "STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY";
 
 /// Takes the place of the fingerprint when configured credentials have replaced the stored ones.
 const SUPERSEDED: &str = "superseded";
+
+/// Names the record that the store has started with configured credentials before it had stored any. Releases that
+/// read the fingerprint of the stored credentials would take a value there for credentials that are missing.
+const CONFIGURED: &str = "configured-root";
 
 /// The source of the root credentials.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +37,8 @@ impl Keyring {
     /// Fails if the store's credentials are missing or superseded and none are configured, and as [`Directory::open`].
     pub(crate) async fn root(&self, config: &Config) -> anyhow::Result<(KeyPair, Origin, Directory)> {
         // Read before the credentials: a node that seals a secret has stored them earlier.
-        let is_sealed = Directory::is_sealed(&self.env, self.cluster.consensus().as_ref()).await?;
+        let seal = Directory::seal_fingerprint(&self.env, self.cluster.consensus().as_ref()).await?;
+        let was_configured = self.cluster.agree(&fingerprint_document(CONFIGURED), None).await?.is_some();
         let stored = self.load(&ROOT).await?;
         let previous = config.root.previous_secret.as_ref();
         let is_rotated = |copy: &KeyPair| previous.is_some_and(|it| it.expose() == copy.secret_key.expose());
@@ -50,24 +58,49 @@ impl Keyring {
                 self.install(&ROOT, pair.clone()).await?;
                 (self.share(pair).await?, Origin::Kept)
             }
-            (None, None) if !stored.is_blank() => bail!("{}", explain_missing(&stored)),
-            (None, None) if is_sealed && previous.is_none() => return Err(identity::Error::OtherRootSecret.into()),
+            (None, None) if !stored.is_blank() => bail!("{}", explain_missing(&stored, seal.as_deref())),
+            (None, None) if (was_configured || seal.is_some()) && previous.is_none() => bail!(
+                "this store was started with configured root credentials, and none are set now: set {VARIABLES} (or \
+                 MINIO_ROOT_USER and MINIO_ROOT_PASSWORD) again. To have credentials generated instead, start once \
+                 with only the former secret key in STONECROP_PREVIOUS_SECRET_KEY. {}",
+                explain_loss(seal.as_deref())
+            ),
             (None, None) => self.generate().await?,
         };
-        let KeyPair { access_key, secret_key } = pair.clone();
-        let root = Credential { access_key, secret_key, account: Account::root() };
-        let directory = Directory::open(self.env.clone(), self.cluster.consensus(), root, previous).await?;
+        let directory = self.open_directory(config, &pair).await?;
         if origin == Origin::Configured {
             // Without a current copy, a rotation was interrupted, or the operator returns to the stored credentials.
             let candidates = stored.current(&ROOT).map_or(&stored.copies[..], std::slice::from_ref);
             if candidates.iter().any(|copy| is_same(copy, &pair) || is_rotated(copy)) {
                 self.replace(&ROOT, &pair).await?;
-            } else if !stored.is_blank() && stored.fingerprint.as_deref() != Some(SUPERSEDED) {
+            } else if stored.is_blank() {
+                self.cluster.agree(&fingerprint_document(CONFIGURED), Some(b"configured".to_vec())).await?;
+            } else if stored.fingerprint.as_deref() != Some(SUPERSEDED) {
                 self.set_fingerprint(ROOT.document, SUPERSEDED).await?;
                 tracing::warn!("the configured root credentials replace the stored ones: every later start needs them");
             }
         }
         Ok((pair, origin, directory))
+    }
+
+    /// Replaces the seal only if no given secret opens it, and the operator has named its fingerprint.
+    async fn open_directory(&self, config: &Config, pair: &KeyPair) -> anyhow::Result<Directory> {
+        let KeyPair { access_key, secret_key } = pair.clone();
+        let root = Credential { access_key, secret_key, account: Account::root() };
+        let (consensus, previous) = (self.cluster.consensus(), config.root.previous_secret.as_ref());
+        let open = || Directory::open(self.env.clone(), consensus.clone(), root.clone(), previous);
+        let error = match open().await {
+            Err(error @ identity::Error::OtherRootSecret) => error,
+            opened => return Ok(opened?),
+        };
+        match Directory::seal_fingerprint(&self.env, consensus.as_ref()).await? {
+            Some(seal) if config.keys.lost_keys.contains(&seal) => {
+                report(&Directory::replace_seal(self.env.clone(), consensus.clone(), root.clone(), seal).await?);
+                Ok(open().await?)
+            }
+            // Another node may have replaced the seal since the first attempt.
+            seal => open().await.map_err(|_| anyhow!("{error}. {}", explain_loss(seal.as_deref()))),
+        }
     }
 
     /// Stores `pair` in place of the stored root credentials, if those are in force. Configured ones are never stored.
@@ -116,14 +149,37 @@ fn is_same(one: &KeyPair, other: &KeyPair) -> bool {
     fingerprint_of(&ROOT, one) == fingerprint_of(&ROOT, other)
 }
 
-fn explain_missing(stored: &Stored<KeyPair>) -> String {
-    let (file, variables) = (ROOT.file_name, "STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY");
+fn explain_missing(stored: &Stored<KeyPair>, seal: Option<&str>) -> String {
+    let (file, loss) = (ROOT.file_name, explain_loss(seal));
     if stored.fingerprint.as_deref() == Some(SUPERSEDED) {
-        return format!("configured root credentials have replaced those in {file}: set {variables} at every start");
+        return format!(
+            "configured root credentials have replaced those in {file}: set {VARIABLES} at every start. {loss}"
+        );
     }
     let cause = stored.absence(&ROOT, "former or foreign credentials");
     format!(
         "the root credentials of this store are missing: {cause}. Copy the saved file into a storage directory, or set \
-         {variables}"
+         {VARIABLES}. {loss}"
     )
+}
+
+fn explain_loss(seal: Option<&str>) -> String {
+    let advice = format!("If the secret key is lost, set {VARIABLES} to new values");
+    let Some(seal) = seal else { return advice };
+    format!(
+        "{advice}, and start once with `--replace-lost-key {seal}`; this deletes the access keys of all users, and \
+         keeps the objects"
+    )
+}
+
+/// New secrets go to standard output, as generated root credentials do. They never reach the log.
+fn report(ReplacedSeal { deleted_keys, account_keys }: &ReplacedSeal) {
+    tracing::warn!("the root secret was declared lost: give the secret keys of sites and shadows again");
+    for (holder, access_key) in deleted_keys {
+        tracing::warn!(holder, access_key, "an access key was deleted, because its secret cannot be decrypted");
+    }
+    for (account, access_key, secret_key) in account_keys {
+        let account = terminal::plain(account);
+        terminal::print(&format!("New root key of the account {account}, shown only now: {access_key} {secret_key}\n"));
+    }
 }

@@ -73,6 +73,21 @@ impl Past<'_> {
         }
         Ok((scan.rows.into_values().collect(), next))
     }
+
+    /// As [`Past::key_usage`], but tries the keys of `envelopes` in place of those of the store.
+    ///
+    /// # Errors
+    ///
+    /// As [`Past::key_usage`].
+    pub async fn key_usage_under(
+        self,
+        envelopes: std::sync::Arc<encryption::Envelopes>,
+        cursor: &str,
+    ) -> Result<(Vec<KeyUsage>, Option<String>)> {
+        let keys = crate::keys::ObjectKeys::default();
+        keys.unlock(envelopes);
+        Past { keys: &keys, ..self }.key_usage(cursor).await
+    }
 }
 
 impl Scan<'_> {

@@ -1,0 +1,113 @@
+//! Replaces the seal after the root secret was lost (decision 0040).
+//!
+//! Nobody can decrypt the secrets of access keys any more, so the keys are deleted. Everything else stays.
+
+use std::sync::Arc;
+
+use env::Env;
+use iam::{Account, Credential};
+use meta::Consensus;
+
+use crate::access_key;
+use crate::directory::Directory;
+use crate::documents::Documents;
+use crate::error::{Error, Result};
+use crate::record::{AccountRecord, KeyRecord, Record, SEAL, UserRecord};
+use crate::seal::{SealRecord, Seals};
+use crate::transaction::Transaction;
+
+/// What the replacement of the seal has changed.
+#[derive(Default)]
+pub struct ReplacedSeal {
+    /// The name of the user or account, and the id, of each deleted access key.
+    pub deleted_keys: Vec<(String, String)>,
+    /// The name, access key and secret key of each further account. Only its root user could create a key for it.
+    pub account_keys: Vec<(String, String, String)>,
+}
+
+impl Directory {
+    /// Returns 16 hexadecimal digits that identify the seal, if there is one. They do not depend on the root secret.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Damaged`], [`Error::Meta`].
+    pub async fn seal_fingerprint(env: &Env, consensus: &dyn Consensus) -> Result<Option<String>> {
+        let view = consensus.read().await?.view;
+        let seal = env.blocking(move || Transaction::new(view.as_ref()).read::<SealRecord>(SEAL)).await?;
+        Ok(seal.as_ref().map(SealRecord::fingerprint))
+    }
+
+    /// Replaces the seal `fingerprint` by one that `root` opens, and deletes all access keys, in one transaction.
+    /// Changes nothing if `root` opens the seal.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::OtherRootSecret`] if the store has another seal; [`Error::Meta`].
+    pub async fn replace_seal(
+        env: Env,
+        consensus: Arc<dyn Consensus>,
+        root: Credential,
+        fingerprint: String,
+    ) -> Result<ReplacedSeal> {
+        let documents = Arc::new(Documents::new(env, consensus, root));
+        let own = documents.clone();
+        documents.change(move |transaction| replace(&own, transaction, &fingerprint)).await
+    }
+
+    /// Checks that the root secret of this node opens the seal, which another node may have created since the start.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::OtherRootSecret`], [`Error::Meta`].
+    pub async fn check_seal(&self) -> Result<()> {
+        self.documents.load_seals().await.map(drop)
+    }
+}
+
+fn replace(documents: &Documents, transaction: &mut Transaction<'_>, fingerprint: &str) -> Result<ReplacedSeal> {
+    let (entropy, root) = (documents.env.entropy.as_ref(), documents.root());
+    let mut replaced = ReplacedSeal::default();
+    match transaction.read::<SealRecord>(SEAL)? {
+        Some(seal) if Seals::unwrap(&seal, &root.credential.secret_key).is_ok() => return Ok(replaced),
+        Some(seal) if seal.fingerprint() == fingerprint => {}
+        _ => return Err(Error::OtherRootSecret),
+    }
+    let seals = Seals::generate(entropy);
+    transaction.write(SEAL.to_owned(), &seals.wrap(&root.credential.secret_key, entropy));
+
+    let (prefix, mut users) = (format!("iam/{}/", UserRecord::KIND), Vec::new());
+    transaction.scan(&prefix, None, |name, user: UserRecord| {
+        users.extend((!user.keys.is_empty()).then(|| (format!("{prefix}{name}"), user)));
+        true
+    })?;
+    for (name, mut user) in users {
+        replaced.delete(transaction, &user.name, &mut user.keys);
+        transaction.write(name, &user);
+    }
+
+    let mut accounts = Vec::new();
+    transaction.scan(AccountRecord::PREFIX, None, |id, account: AccountRecord| {
+        accounts.push((id.to_owned(), account));
+        true
+    })?;
+    for (id, mut account) in accounts {
+        replaced.delete(transaction, &account.name, &mut account.keys);
+        transaction.write(AccountRecord::document_name(&id), &account);
+        if account.canonical_id != Account::root().canonical_id() {
+            let (key, secret) = (documents.random_id("AKIA"), access_key::random_secret(entropy));
+            let record = access_key::seal(&seals, entropy, &key, &secret, documents.now());
+            access_key::add(transaction, &access_key::KeyHolder { account: id, user: None }, &record)?;
+            replaced.account_keys.push((account.name, key, secret));
+        }
+    }
+    Ok(replaced)
+}
+
+impl ReplacedSeal {
+    fn delete(&mut self, transaction: &mut Transaction<'_>, holder: &str, keys: &mut Vec<KeyRecord>) {
+        for key in keys.drain(..) {
+            access_key::erase(transaction, &key.id);
+            self.deleted_keys.push((holder.to_owned(), key.id));
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! [`MissingKeys`]: the keys that stored objects need and that this node lacks.
+//!
+//! A search reads all versions, so it runs in the background. The status reads only its last result.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::Clock;
+use parking_lot::Mutex;
+use store::Store;
+
+/// The shortest pause between two searches.
+const PAUSE_MIN: Duration = Duration::from_secs(5);
+/// A pause lasts this many times as long as the search before it.
+const PAUSE_FACTOR: u32 = 20;
+
+/// The names of the missing keys that were found so far.
+#[derive(Clone, Default)]
+pub(crate) struct MissingKeys(Arc<Mutex<BTreeSet<String>>>);
+
+impl MissingKeys {
+    /// Returns one phrase for each missing key.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let advice = "`stonecrop key usage` lists them; start with the key, or use `stonecrop backup restore`";
+        self.0.lock().iter().map(|key| format!("objects need the missing key {key} ({advice})")).collect()
+    }
+
+    /// Repeats the search until it finds no missing key.
+    pub(crate) async fn watch(&self, clock: &dyn Clock, store: &Store) {
+        loop {
+            let begun = clock.monotonic();
+            match self.search(store).await {
+                Ok(()) if self.0.lock().is_empty() => return,
+                Ok(()) => {}
+                Err(error) => tracing::warn!(%error, "the search for missing keys failed, and will be repeated"),
+            }
+            clock.sleep(PAUSE_MIN.max((clock.monotonic() - begun) * PAUSE_FACTOR)).await;
+        }
+    }
+
+    /// Publishes a missing key at once. Withdraws one only after a complete search.
+    async fn search(&self, store: &Store) -> store::Result<()> {
+        let (mut found, mut next) = (BTreeSet::new(), Some(String::new()));
+        while let Some(cursor) = next {
+            let (rows, rest) = store.past().key_usage(&cursor).await?;
+            for row in rows.into_iter().filter(|row| 0 < row.unreadable) {
+                if self.0.lock().insert(row.key.clone()) {
+                    tracing::warn!(key = row.key, bucket = row.bucket, "objects need a key that is missing");
+                }
+                found.insert(row.key);
+            }
+            next = rest;
+        }
+        *self.0.lock() = found;
+        Ok(())
+    }
+}
