@@ -34,7 +34,7 @@ pub struct EnvelopeConfig {
     pub master: MasterKey,
     /// Where named keys are; `None`: there are none but [`MANAGED_KEY`].
     pub service: Option<Arc<dyn KeyService>>,
-    /// The named key of SSE-S3; `None` uses one that follows from the master key.
+    /// The named key of SSE-S3 and of [`MANAGED_KEY`]; `None` uses one that follows from the master key.
     pub s3_key: Option<KeyName>,
 }
 
@@ -122,7 +122,7 @@ impl Envelopes {
                 (Protection::Kms(key_use) | Protection::Dual(key_use), 0) => {
                     self.wrap_under_named(key_use, key, &context).await?
                 }
-                _ => self.wrap_under(self.s3_wrapping(), key, &context).await?,
+                _ => self.wrap_under(self.default_wrapping(S3_PURPOSE), key, &context).await?,
             };
             wrapped.push(key);
         }
@@ -162,17 +162,18 @@ impl Envelopes {
         Ok(keys)
     }
 
-    fn s3_wrapping(&self) -> Wrapping {
+    /// Returns the key for a request that names none.
+    fn default_wrapping(&self, purpose: &str) -> Wrapping {
         match &self.s3_key {
             Some(name) => Wrapping::Named(name.to_string()),
-            None => Wrapping::Master(S3_PURPOSE.to_owned()),
+            None => Wrapping::Master(purpose.to_owned()),
         }
     }
 
     async fn wrap_under_named(&self, key_use: &KeyUse, key: &DataKey, context: &[u8]) -> Result<WrappedKey> {
         let name = KeyName::parse(&key_use.key_id)?;
         if name.as_str() == MANAGED_KEY {
-            return self.wrap_under(Wrapping::Master(MANAGED_KEY.to_owned()), key, context).await;
+            return self.wrap_under(self.default_wrapping(MANAGED_KEY), key, context).await;
         }
         let named = Wrapping::Named(name.to_string());
         // A key that this server has itself is asked faster than another key is looked up.

@@ -34,12 +34,13 @@ pub(super) struct EncryptionSettings {
     #[arg(long, value_name = "FILE", env = "STONECROP_KMS_VAULT_CA_FILE")]
     kms_vault_ca_file: Option<PathBuf>,
 
-    /// Named key that SSE-S3 uses [default: one that this server has of itself].
+    /// Named key for SSE-S3, and for `aws:kms` without a key id [default: the master key].
     #[arg(long, value_name = "NAME", env = "STONECROP_SSE_S3_KEY")]
     sse_s3_key: Option<String>,
 
-    /// Declare the key with this fingerprint lost, and start with another key in its place. Objects that the lost key
-    /// encrypts stay unreadable. A refused start prints the fingerprint.
+    /// Declare the key or root secret with this fingerprint lost, and start with another one. Objects that a lost key
+    /// encrypts stay unreadable. For a lost root secret, the access keys of all users are deleted. A refused start
+    /// prints the fingerprint.
     #[arg(long, value_name = "FINGERPRINT", env = "STONECROP_REPLACE_LOST_KEY", value_delimiter = ',')]
     replace_lost_key: Option<Vec<String>>,
 
@@ -75,7 +76,14 @@ impl EncryptionSettings {
     pub(super) fn check(mut self) -> Result<KeysConfig, Error> {
         let s3_key = self.sse_s3_key.take();
         let (key, lost_keys) = (self.key_of_minio.take(), self.replace_lost_key.take().unwrap_or_default());
-        if let Some(key) = key.filter(|_| self.key_file.is_none() && self.kms_vault_address.is_none()) {
+        if let Some(key) = key {
+            if self.key_file.is_some() || self.kms_vault_address.is_some() {
+                return Err(Error::UnappliedProtection {
+                    name: "MINIO_KMS_SECRET_KEY".to_owned(),
+                    remedy: "it cannot be used beside a key file or a Vault. Add its key to the key file as \
+                             \"NAME\" = \"KEY\", and name a key with --sse-s3-key",
+                });
+            }
             return Ok(KeysConfig { lost_keys, ..check_key_of_minio(&key, s3_key)? });
         }
         let service = self.check_service()?;

@@ -27,6 +27,8 @@ pub(super) struct Machines {
     pub(super) own: String,
     /// The directories of this machine.
     pub(super) disks: Vec<PathBuf>,
+    /// Whether a URL promises TLS.
+    pub(super) has_https: bool,
 }
 
 impl Machines {
@@ -53,7 +55,8 @@ impl Machines {
         let own = only_local(&order, |(host, at)| (*at == port).then_some(host))?;
         let address = |(host, port): &(String, u16)| format!("{host}:{}", port.saturating_add(NODE_PORT_OFFSET));
         let listed = order.iter().map(address).collect();
-        Ok(Some(Self { listed, own: address(own), disks: directories.remove(own).unwrap_or_default() }))
+        let has_https = texts.iter().any(|text| text.starts_with("https://"));
+        Ok(Some(Self { listed, own: address(own), disks: directories.remove(own).unwrap_or_default(), has_https }))
     }
 }
 

@@ -27,6 +27,9 @@ const KNOWN: [(&str, &str); 13] = [
     ("MINIO_DEFAULT_BUCKETS", "create_bucket"),
 ];
 
+/// The former names of the root credentials. They count only together, and only without the present names.
+const FORMER: [(&str, &str); 2] = [("MINIO_ACCESS_KEY", "access_key"), ("MINIO_SECRET_KEY", "secret_key")];
+
 /// Flags of the server, separated by spaces, as its service files have them.
 const FLAGS: &str = "MINIO_OPTS";
 
@@ -61,8 +64,11 @@ pub(super) fn fill(
     let mut line = Vec::new();
     let is_of_minio =
         |name: &str| name.strip_prefix("MINIO_").is_some_and(|rest| !super::variables::is_of_kubernetes(rest));
+    let has = |name: &str| variables.get(name).is_some_and(|value| !value.is_empty());
+    let uses_former = FORMER.iter().all(|(name, _)| has(name))
+        && !KNOWN.iter().any(|(name, setting)| CREDENTIALS.contains(setting) && has(name));
     for (name, value) in variables.iter().filter(|(name, value)| is_of_minio(name) && !value.is_empty()) {
-        match KNOWN.iter().find(|(known, _)| known == name) {
+        match KNOWN.iter().chain(FORMER.iter().filter(|_| uses_former)).find(|(known, _)| known == name) {
             // Bitnami separates buckets by commas, too.
             Some((_, "create_bucket")) => line.insert(0, format!("--create-bucket={}", value.replace(',', " "))),
             Some((_, "disks")) => line.extend(value.split_whitespace().map(str::to_owned)),
@@ -97,7 +103,16 @@ pub(super) fn fill(
 /// Returns whether `MINIO_OPTS` has the flag of the setting `id`.
 pub(super) fn names_flag(variables: &BTreeMap<String, String>, id: &str) -> bool {
     let (flag, options) = (format!("--{}", id.replace('_', "-")), variables.get(FLAGS));
-    options.is_some_and(|options| options.split([' ', '\t', '=']).any(|word| word == flag))
+    options.is_some_and(|options| options.split([' ', '\t', '=']).any(|word| long_form(word) == flag))
+}
+
+/// MinIO accepts each flag with one dash too, and `-S` for `--certs-dir`.
+fn long_form(word: &str) -> String {
+    match (word.strip_prefix("-S"), word.strip_prefix('-')) {
+        (Some(value), _) => format!("--certs-dir{value}"),
+        (_, Some(name)) if 1 < name.len() && !name.starts_with('-') => format!("--{name}"),
+        _ => word.to_owned(),
+    }
 }
 
 /// The flags in `text` that are ours, too, with their values; adds the others to `unknown`.
@@ -109,8 +124,7 @@ fn flags(text: &str, unknown: &mut Vec<String>) -> Vec<String> {
     };
     let (mut known, mut takes) = (Vec::new(), true);
     for word in text.split_whitespace() {
-        let long = word.strip_prefix("-S").map(|value| format!("--certs-dir{value}"));
-        let word = long.as_deref().unwrap_or(word);
+        let word = &long_form(word);
         if word.starts_with('-') {
             takes = is_known(word);
         }

@@ -19,15 +19,28 @@ struct Protection {
 }
 
 const fn key_service(variable: &'static str) -> Protection {
-    let remedy = "name the keys with --key-file or --kms-vault-address";
-    Protection { variable, is_requested: |_| true, replaced_by: &["key_file", "kms_vault_address"], remedy }
+    let remedy = "name the keys with --key-file or --kms-vault-address, and the default key with --sse-s3-key";
+    // That setting is refused without named keys.
+    Protection { variable, is_requested: |_| true, replaced_by: &["sse_s3_key"], remedy }
 }
 
 const fn policy_service(variable: &'static str) -> Protection {
     Protection { variable, is_requested: |_| true, replaced_by: &[], remedy: "express its rules as IAM policies" }
 }
 
-const PROTECTIONS: [Protection; 9] = [
+const fn audit(variable: &'static str) -> Protection {
+    let remedy = "name the receiver with --audit-webhook";
+    Protection { variable, is_requested: |value| !is_off(value), replaced_by: &["audit_webhook"], remedy }
+}
+
+const PROTECTIONS: [Protection; 11] = [
+    Protection {
+        variable: "MINIO_CONFIG_ENV_FILE",
+        is_requested: |_| true,
+        replaced_by: &[],
+        remedy: "its file is not read, so load it into the environment, with EnvironmentFile= of systemd or env_file \
+                 of Compose",
+    },
     Protection {
         variable: "MINIO_KMS_AUTO_ENCRYPTION",
         is_requested: |value| !is_off(value),
@@ -46,12 +59,8 @@ const PROTECTIONS: [Protection; 9] = [
         replaced_by: &[],
         remedy: "the root user cannot be disabled here, so give it a long random secret key",
     },
-    Protection {
-        variable: "MINIO_AUDIT_WEBHOOK_ENABLE",
-        is_requested: |value| !is_off(value),
-        replaced_by: &["audit_webhook"],
-        remedy: "name the receiver with --audit-webhook",
-    },
+    audit("MINIO_AUDIT_WEBHOOK_ENABLE"),
+    audit("MINIO_AUDIT_KAFKA_ENABLE"),
     Protection {
         variable: "MINIO_STORAGE_CLASS_STANDARD",
         is_requested: |value| value.trim() != "EC:0",
@@ -93,7 +102,8 @@ mod tests {
             ("MINIO_API_ROOT_ACCESS", "on", "", true),
             ("MINIO_AUDIT_WEBHOOK_ENABLE_primary", "on", "", false),
             ("MINIO_AUDIT_WEBHOOK_ENABLE_primary", "on", "audit_webhook", true),
-            ("MINIO_KMS_KES_ENDPOINT", "https://kes:7373", "key_file", true),
+            ("MINIO_KMS_KES_ENDPOINT", "https://kes:7373", "key_file", false),
+            ("MINIO_KMS_KES_ENDPOINT", "https://kes:7373", "sse_s3_key", true),
             ("MINIO_STORAGE_CLASS_STANDARD", "EC:4", "", false),
             ("MINIO_KMS_SECRET_KEY", "name:key", "", true),
         ] {

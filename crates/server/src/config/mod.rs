@@ -149,12 +149,14 @@ impl Settings {
         let in_options = |id: &str| minio::names_flag(&environment, id);
         minio_protection::check(&environment, |id| is_set(id) || in_options(id))?;
         let mut minio = minio::fill(&mut settings, &environment, is_set)?;
-        minio.certificates = environment.get("HOME").and_then(|home| settings.tls.use_those_of_minio(home, files));
+        minio.certificates = std::env::home_dir().and_then(|home| settings.tls.use_those_of_minio(&home, files));
         Ok((settings, minio))
     }
 
     fn check(mut self, files: &dyn Files) -> Result<Config, Error> {
-        if let Some(machines) = self.basic.take_own_disks()? {
+        let machines = self.basic.take_own_disks()?;
+        let needs_tls = machines.as_ref().is_some_and(|machines| machines.has_https);
+        if let Some(machines) = machines {
             let root = self.root.clone().check(files)?.credentials;
             self.nodes.gather(machines, root.as_ref())?;
         }
@@ -167,6 +169,12 @@ impl Settings {
         let addresses = self.basic.check(&mut cluster, files)?;
         self.clients.check(&mut s3)?;
         let tls = self.tls.check()?;
+        if needs_tls && tls.is_none() {
+            return Err(Error::Together(
+                "disks that are written as https://… need a certificate: name one with --certs-dir or --tls-cert, or \
+                 write http://… to serve plain HTTP",
+            ));
+        }
         let memory = self.memory.check()?;
         let shadow_etags = self.background.shadow_etags();
         self.background.check(&mut store, &mut s3)?;

@@ -85,10 +85,10 @@ pub(crate) struct AcmeConfig {
 
 impl TlsSettings {
     /// Selects MinIO's default directory, if it has a certificate and no setting names one. Returns that directory.
-    pub(super) fn use_those_of_minio(&mut self, home: &str, files: &dyn Files) -> Option<PathBuf> {
+    pub(super) fn use_those_of_minio(&mut self, home: &Path, files: &dyn Files) -> Option<PathBuf> {
         let is_named =
             self.tls_cert.is_some() || self.tls_key.is_some() || self.certs_dir.is_some() || self.tls_acme.is_some();
-        let directory = Path::new(home).join(".minio/certs");
+        let directory = home.join(".minio/certs");
         // MinIO cannot have used a directory that this user may not enter.
         if is_named || !files.exists(&directory.join("public.crt")).unwrap_or(false) {
             return None;
