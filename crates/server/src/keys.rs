@@ -1,15 +1,18 @@
 //! The keys of encrypted objects: the master key that the first start generates, and what the operator sets up besides.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use encryption::{
-    DataKey, EnvelopeConfig, Envelopes, KeyFile, KeyName, KeyService, LocalKeys, MasterKey, Vault, VaultConfig,
+    DataKey, EnvelopeConfig, Envelopes, KeyFile, KeyName, KeyService, LocalKeys, MANAGED_KEY, MASTER_KEY_NAME,
+    MasterKey, Vault, VaultConfig,
 };
-use env::{Env, Files, OpenMode};
+use env::{Env, FileLock, Files, OpenMode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use zeroize::Zeroizing;
@@ -33,6 +36,10 @@ pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
 
 /// No sensible file of keys, tokens or certificates is larger.
 const FILE_SIZE_MAX: u64 = 1024 * 1024;
+
+/// `key create` waits about 30 seconds for others that write the same file.
+const LOCK_ATTEMPTS_MAX: u32 = 1500;
+const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -131,6 +138,7 @@ pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
             // Clients also name a key by an alias or an ARN.
             let name =
                 usage.own.name.as_deref().map(|text| KeyName::parse(text).map_or(text.to_owned(), |it| it.to_string()));
+            let name = name.map(|name| if name == MANAGED_KEY { MASTER_KEY_NAME.to_owned() } else { name });
             return with_shell(&usage.service, async |shell| {
                 shell.past().key_usage(name.as_deref()).await.map(|()| ExitCode::SUCCESS)
             });
@@ -148,23 +156,46 @@ pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
 }
 
 /// Adds a fresh key to the file at `path`, which is made if there is none.
-fn create(env: &Env, path: &PathBuf, name: &str) -> anyhow::Result<()> {
-    let exists = env.files.exists(path).with_context(|| format!("cannot read {path:?}"))?;
-    let text = if exists { read_text(env.files.as_ref(), path)? } else { Zeroizing::default() };
+///
+/// The key is appended under a lock. The file keeps its owner and its links, and no earlier key is rewritten.
+fn create(env: &Env, path: &Path, name: &str) -> anyhow::Result<()> {
+    let (files, writing) = (env.files.as_ref(), || format!("cannot write {path:?}"));
+    // The lock creates the file, which a bad name must not do.
+    KeyFile::addition("", name, env.entropy.as_ref())?;
+    let _lock = lock(files, path).with_context(writing)?;
+    let text = read_text(files, path)?;
     let joint = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
     let addition = KeyFile::addition(&text, name, env.entropy.as_ref())?;
-    let all = Zeroizing::new(format!("{}{joint}{}", text.as_str(), addition.as_str()));
-    let mut fresh = path.clone().into_os_string();
-    fresh.push(".new");
-    let fresh = PathBuf::from(fresh);
-    let written = env.files.open(&fresh, OpenMode::CreateOrOpen).and_then(|file| {
-        file.set_size(0)?;
-        file.write_all_at(&[all.as_bytes()], 0)?;
+    let append = || {
+        hide_from_others(path)?;
+        let (file, size) = (files.open(path, OpenMode::ReadWrite)?, text.len() as u64);
+        if let Err(error) = file.write_all_at(&[joint.as_bytes(), addition.as_bytes()], size) {
+            file.set_size(size)?;
+            return Err(error);
+        }
         file.sync_data()?;
-        env.files.rename(&fresh, path)?;
-        env.files.sync_directory(std::path::absolute(path)?.parent().unwrap_or(path))
-    });
-    written.with_context(|| format!("cannot write {path:?}"))
+        files.sync_directory(files.canonical(path)?.parent().unwrap_or(path))
+    };
+    append().with_context(writing)
+}
+
+#[expect(clippy::disallowed_methods, reason = "the command has no runtime")]
+fn lock(files: &dyn Files, path: &Path) -> anyhow::Result<Box<dyn FileLock>> {
+    for _ in 0..LOCK_ATTEMPTS_MAX {
+        if let Some(lock) = files.try_lock(path)? {
+            return Ok(lock);
+        }
+        std::thread::sleep(LOCK_PAUSE);
+    }
+    bail!("another process has locked it")
+}
+
+/// The group keeps its access, because the server may read the file through it.
+#[expect(clippy::disallowed_methods, reason = "`Files` has no permissions")]
+fn hide_from_others(path: &Path) -> std::io::Result<()> {
+    let mode = std::fs::metadata(path)?.permissions().mode();
+    let hidden = mode & !0o007;
+    if mode == hidden { Ok(()) } else { std::fs::set_permissions(path, PermissionsExt::from_mode(hidden)) }
 }
 
 #[cfg(test)]

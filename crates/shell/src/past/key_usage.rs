@@ -18,7 +18,8 @@ impl Past {
     pub async fn key_usage(&self, name: Option<&str>) -> Result<()> {
         let service = Remote::parse(&self.services, "s3://")?;
         let mut rows = KeyUsagePage::sum_all(|after| page(&service, after)).await?;
-        rows.retain(|row| name.is_none_or(|name| name == row.key));
+        // `master` also selects `(master)`.
+        rows.retain(|row| name.is_none_or(|name| name == row.key || name == row.key.trim_matches(['(', ')'])));
         if rows.is_empty() {
             let wanted = name.map_or("a key".to_owned(), |name| format!("a key called {}", printable(name)));
             self.output.notice(&format!("no bucket, fork or snapshot needs {wanted}"));
