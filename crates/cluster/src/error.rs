@@ -304,6 +304,16 @@ pub enum Error {
         /// A directory.
         path: PathBuf,
     },
+    /// Check the running cluster instead.
+    #[error(
+        "node {} is one of several, and its metadata cannot be read without the others: check the running cluster with \
+         `stonecrop admin scrub start`, `stonecrop admin heal lost` and `stonecrop key usage`",
+        node.0
+    )]
+    NotAlone {
+        /// The node.
+        node: placement::NodeId,
+    },
     /// Say where the other nodes reach this one.
     #[error("node {} is one of several: start it with --node-address", node.0)]
     NeedsAddress {

@@ -165,6 +165,9 @@ impl Parts {
 
     /// Compares disks and metadata, admits who is new, and starts to watch.
     async fn bring_together(self, mut sites: Vec<Site>, mut open: OpenDisks) -> Result<Cluster> {
+        if self.inspects() && self.consensus.has_other_voters(self.node()).await? {
+            return Err(Error::NotAlone { node: self.node() });
+        }
         let is_new = self.node() == BOOTSTRAP_NODE && query::is_blank(self.consensus.newest().view.as_ref())?;
         if self.node() == BOOTSTRAP_NODE {
             self.consensus.begin(self.address()).await?;

@@ -38,8 +38,8 @@ struct MissingDisk {
 
 /// Checks the directories and prints the report.
 pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
-    // Which disks are missing is in the report.
-    crate::logging::start(None, "error,cluster::disks=off")?;
+    // Which disks are missing is in the report. Raft would report each other node as unreachable.
+    crate::logging::start(None, "error,cluster::disks=off,openraft=off")?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let checked = runtime.block_on(async {

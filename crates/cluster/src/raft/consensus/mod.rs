@@ -280,6 +280,14 @@ impl RaftConsensus {
         Ok(nodes.into_iter().filter(|(_, address)| !address.is_empty()).collect())
     }
 
+    /// Returns whether the log names a voter other than `node`.
+    pub(crate) async fn has_other_voters(&self, node: NodeId) -> Result<bool> {
+        let found = self.raft.with_raft_state(move |state| {
+            state.membership_state.effective().membership().voter_ids().any(|id| id != node.0)
+        });
+        found.await.map_err(stopped)
+    }
+
     /// Who leads, who votes, how far the others are.
     pub(crate) fn metrics(&self) -> watch::Receiver<RaftMetrics<u64, BasicNode>> {
         self.raft.metrics()
