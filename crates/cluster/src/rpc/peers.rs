@@ -222,6 +222,9 @@ impl Peers {
             StatusCode::BAD_REQUEST if highest < self.levels.highest() => {
                 return Err(CallError::Behind { node, highest });
             }
+            status @ StatusCode::BAD_REQUEST => {
+                return Err(broken(format!("it answered {status}; if it runs an older release, upgrade it")));
+            }
             StatusCode::SERVICE_UNAVAILABLE => return Err(CallError::Overloaded { node }),
             StatusCode::FORBIDDEN => return Err(CallError::Forbidden { node }),
             status => return Err(broken(format!("it answered {status}"))),

@@ -20,15 +20,25 @@ use crate::terminal;
 
 /// Makes the secret in `file` the root secret. Fails unless every node has confirmed it.
 pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: &Path) -> anyhow::Result<ExitCode> {
-    let secret = read_or_generate(&session.env, file)?;
+    let (secret, is_generated) = read_or_generate(&session.env, file)?;
     let proof = identity::rotation_proof(&session.keys.1, &secret);
     let new = NewRootSecret { secret_key: secret.expose().to_owned(), proof };
     let answer = session.request(Request::new(Method::PUT, "root-secret").with(&new)).await;
-    let answer = answer.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
+    let mut answer =
+        answer.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
     let Rotation { nodes } = text::read(&terminal::plain_answer(&answer))?;
     if arguments.json {
+        answer["generated"] = is_generated.into();
         terminal::print_json(&answer)?;
     } else {
+        terminal::print(&if is_generated {
+            format!("A new secret was generated in {file:?}.\n")
+        } else {
+            format!(
+                "No secret was generated, because {file:?} exists. If it is from an earlier rotation, that former \
+                 secret is valid again: repeat the command with a new file.\n"
+            )
+        });
         terminal::print(&nodes.iter().map(|node| describe(node, file)).collect::<String>());
     }
     let advice = "the rotation is incomplete: repeat the command with this file, signed with the new secret";
@@ -40,13 +50,15 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
 }
 
 /// A generated secret is durable before any node learns it, so an interrupted command cannot lock the operator out.
-fn read_or_generate(env: &Env, path: &Path) -> anyhow::Result<SecretKey> {
-    match env.create_secret_file(path, (ROOT.generate)(env).secret_key.expose()) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-        generated => generated.with_context(|| format!("cannot write {path:?}"))?,
-    }
+/// Returns the secret, and whether this call has generated it.
+fn read_or_generate(env: &Env, path: &Path) -> anyhow::Result<(SecretKey, bool)> {
+    let is_generated = match env.create_secret_file(path, (ROOT.generate)(env).secret_key.expose()) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => false,
+        generated => generated.map(|()| true).with_context(|| format!("cannot write {path:?}"))?,
+    };
     let text = read_text(env.files.as_ref(), path)?;
-    SecretKey::parse(text.trim_start_matches('\u{feff}').trim()).with_context(|| format!("cannot use {path:?}"))
+    let secret = SecretKey::parse(text.trim_start_matches('\u{feff}').trim());
+    Ok((secret.with_context(|| format!("cannot use {path:?}"))?, is_generated))
 }
 
 fn describe(NodeRotation { node, configured, error, .. }: &NodeRotation, file: &Path) -> String {

@@ -89,7 +89,10 @@ fn disk_outcome(action: &DiskAction) -> &'static str {
         DiskAction::Undrain { .. } => "gets its share again",
         DiskAction::Offline { .. } => "is taken offline",
         DiskAction::Online { .. } => "is taken into service",
-        DiskAction::Remove { .. } => "is removed: its directory is used no more",
+        DiskAction::Remove { .. } => {
+            "is removed: its directory is used no more. Wipe the disk before it leaves your hands: it can still hold \
+             the root secret, the master key and data"
+        }
     }
 }
 
@@ -100,7 +103,10 @@ fn node_outcome(action: &NodeAction) -> String {
         }
         NodeAction::Undrain { node, .. } => format!("node {node} stays, and its disks get their share again\n"),
         NodeAction::Remove { node, .. } => {
-            format!("node {node} leaves once its disks are empty: see `stonecrop admin info`\n")
+            format!(
+                "node {node} leaves once its disks are empty: see `stonecrop admin info`. Then wipe its disks: they \
+                 can still hold the root secret, the master key and data\n"
+            )
         }
     }
 }
