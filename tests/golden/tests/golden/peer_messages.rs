@@ -62,10 +62,11 @@ fn messages_between_clusters_are_as_they_were() {
         Readability: [Export::Readability],
         CompareSettings: [Export::CompareSettings],
         Current: [Export::Current(hold, vec!["key".to_owned()])],
+        SettableKinds: [Export::SettableKinds],
     });
     let since = |name: &str| match name.split([':', '.']).nth(2).unwrap() {
         "Pairing" | "Find" | "Pair" | "Keep" => 6,
-        "Inspect" | "Readability" | "CompareSettings" | "Current" => 7,
+        "Inspect" | "Readability" | "CompareSettings" | "Current" | "SettableKinds" => 7,
         "Offer" | "PromoteWithSettings" | "ClaimForRestore" => 7,
         _ => 5,
     };
