@@ -8,7 +8,7 @@ from botocore.exceptions import ClientError
 
 from migration import imported, run, start, versions
 from minio_exports import archive, iam, policy, secret, statement
-from old_store import HOSTILE, MIB, fill_with_everything, seen
+from old_store import HOSTILE, MIB, MINIO, fill_with_everything, seen
 from stonecrop import ACCESS_KEY, body, s3_client, wait_until
 
 
@@ -98,12 +98,12 @@ def test_identities_keep_their_secrets_and_gain_no_rights(old, new, old_bucket, 
         "strange": policy(statement("Deny", "s3:GetObject", **ldap)),
         "taken": policy(statement("Allow", "s3:ListBucket")),
     }
-    users = {"ann": "home", "bob": "all,blind", "cyd": "all,strange", "dan": "all", "eve": "taken", "Fay": "all", "fay": ""}
-    groups = {"writers": ("write", ["ann"]), "former": ("all", ["ann"])}
+    users = {"ann": "home", "bob": "all,blind", "cyd": "all,strange", "dan": "all", "eve": "taken", "Fay": "all", "fay": "", "gus": "all"}
+    groups = {"writers": ("write", ["ann"]), "former": ("blind", ["gus"])}
     accounts = {
         "as-ann": {"parent": "ann"}, "as-dan": {"parent": "dan"}, "as-root": {"parent": ACCESS_KEY}, "as-ldap": {"parent": "uid=x"},
         "limited": {"parent": "ann", "sessionPolicy": policy(statement("Allow", "s3:GetObject"))},
-        "expired": {"parent": "ann", "expiration": "2020-01-01T00:00:00+01:00"},
+        "as-gus": {"parent": "gus"}, "expired": {"parent": "ann", "expiration": "2020-01-01T00:00:00+01:00"},
     }  # fmt: skip
     (tmp_path / "iam.zip").write_bytes(archive(iam(policies, users, groups, accounts, disabled=["dan", "former"]), "utf-16"))
     (tmp_path / "wide.json").write_text(json.dumps(policy(everything)))
@@ -115,7 +115,7 @@ def test_identities_keep_their_secrets_and_gain_no_rights(old, new, old_bucket, 
     assert "key ann" in imported(new, old, *flags, "--dry-run", code=1)[0] and "ann" not in run(new, "admin", "user", "list")
     differences = imported(new, old, *flags, code=1)[0]
     left_out = {f"{kind} {name}" for kind in ("user", "key") for name in ("cyd", "eve", "fay")}
-    assert set(differences) == left_out | {"policy write", "policy strange", "policy taken", "key as-ldap"}
+    assert set(differences) == left_out | {"policy write", "policy strange", "policy taken", "key as-ldap", "user gus"}
     assert imported(new, old, *flags, code=1)[0] == differences and "ldap:user" in differences["policy strange"]
     everything = "home version other write"
     expected = {"ann": "home write", "as-ann": "home write", "limited": "home", "bob": "write", "as-root": everything, "Fay": everything}
@@ -132,7 +132,8 @@ def test_a_denial_covers_what_it_covers_in_minio(old, new, old_bucket, tmp_path)
     }
     (tmp_path / "iam.zip").write_bytes(archive(iam(policies, {name: name for name in policies}, {}, {})))
     old.client().put_object(Bucket=old_bucket, Key="key")
-    imported(new, old, "--bucket", old_bucket, "--iam", tmp_path / "iam.zip")
+    # The keys that other tests have imported are extra.
+    start(new, "import", old.endpoint, "--bucket", old_bucket, "--iam", tmp_path / "iam.zip").communicate()
     for name in policies:
         s3 = s3_client(new.endpoint, name, secret(name))
         for call, more in [(s3.list_objects_v2, {}), (s3.put_bucket_acl, {"ACL": "public-read"}), (s3.get_object, {"Key": "key"})]:
@@ -143,7 +144,7 @@ def test_a_denial_in_a_bucket_policy_covers_versions(old, new, old_bucket):
     objects = f"{old_bucket}/*"
     statements = [statement("Allow", "s3:*", objects, Principal="*"), statement("Deny", "s3:GetObject", objects, Principal="*")]
     old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(policy(*statements)))
-    imported(new, old, "--bucket", old_bucket)
+    imported(new, old, "--bucket", old_bucket, code=1 if MINIO else 0)
     new.client().put_object(Bucket=old_bucket, Key="key")
     anybody = new.client(signature_version=UNSIGNED)
     pytest.raises(ClientError, anybody.get_object, Bucket=old_bucket, Key="key", VersionId="null").match("AccessDenied")

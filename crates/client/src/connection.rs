@@ -82,9 +82,7 @@ impl Connection {
     ///
     /// As [`Connection::send`].
     pub async fn call_iam(&mut self, form: String) -> Result<Answer> {
-        let call = Call::new(Method::POST, "/").with_body(form);
-        let call = call.with_header("content-type", "application/x-www-form-urlencoded")?;
-        let request = self.signed(&call, Cover::IamCall)?;
+        let request = self.signed(&Call::of_iam(form)?, Cover::IamCall)?;
         self.exchange(request, Keep::Body).await
     }
 

@@ -23,6 +23,7 @@ mod sign;
 mod skew;
 mod streamed;
 mod uploads;
+mod users;
 mod verifier;
 
 pub use checksum::{Checksum, ChecksumKind, Summing};

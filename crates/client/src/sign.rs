@@ -49,6 +49,12 @@ impl Call {
         Self { method, path: path.into(), headers: HeaderMap::new(), body: Bytes::new(), cover: Cover::Head }
     }
 
+    /// A request of the IAM API with the escaped parameters in `form`.
+    pub(crate) fn of_iam(form: String) -> Result<Self> {
+        let call = Self { cover: Cover::IamCall, ..Self::new(Method::POST, "/").with_body(form) };
+        call.with_header("content-type", "application/x-www-form-urlencoded")
+    }
+
     /// The same with a body.
     pub(crate) fn with_body(self, body: impl Into<Bytes>) -> Self {
         Self { body: body.into(), ..self }

@@ -128,16 +128,27 @@ impl Verifier {
     pub async fn of(service: &Service, name: ObjectName<'_>, found: &Description) -> Result<Option<Self>> {
         let Some(reported) = Reported::best(found, service.endpoint().etags) else { return Ok(None) };
         let Some(count) = reported.part_count else { return Ok(Some(Self::new(reported, Vec::new()))) };
-        let sizes = stream::iter(1..=count).map(|number| service.part_size(name, &found.etag, number));
-        let sizes: Vec<u64> = match sizes.buffered(PARTS_AT_ONCE).try_collect().await {
+        let size_of = |number| async move {
+            match service.part_size(name, &found.etag, number).await {
+                Err(Error::Refused { status, .. }) if status == 416 => Ok(None),
+                size => size.map(Some),
+            }
+        };
+        let sizes = stream::iter(1..=count).map(size_of);
+        let sizes: Vec<Option<u64>> = match sizes.buffered(PARTS_AT_ONCE).try_collect().await {
             Ok(sizes) => sizes,
             Err(error) if error.has_code(&["PreconditionFailed"]) => return Err(error),
             // The service does not support `partNumber`, or its parts are not those of the ETag.
             Err(Error::Refused { status, .. }) if status.is_client_error() || status == 501 => return Ok(None),
             Err(error) => return Err(error),
         };
-        let is_complete = sizes.iter().try_fold(0_u64, |sum, size| sum.checked_add(*size)) == Some(found.size);
-        Ok((is_complete && !sizes.is_empty()).then(|| Self::new(reported, sizes)))
+        Ok(complete_sizes(&sizes, found).map(|sizes| Self::new(reported, sizes)))
+    }
+
+    /// Returns whether the ETag of an object is certainly the MD5 of its bytes.
+    pub fn has_md5_etag(service: &Service, found: &Description) -> bool {
+        let alone = Description { headers: found.encryption(), ..found.clone() };
+        Reported::best(&alone, service.endpoint().etags).is_some_and(|reported| reported.part_count.is_none())
     }
 
     fn new(reported: Reported, mut part_sizes: Vec<u64>) -> Self {
@@ -168,6 +179,22 @@ impl Verifier {
         self.hasher.add(&self.part_digests);
         self.hasher.finish() == self.reported.value
     }
+}
+
+/// Returns the sizes of all parts, if they are certain. `None` in `sizes` is a part number that the upload skipped.
+///
+/// One unknown size is the remainder. The sizes behind a gap are in the right order only in MinIO, which responds with
+/// the part at that position and not with the part of that number.
+fn complete_sizes(sizes: &[Option<u64>], found: &Description) -> Option<Vec<u64>> {
+    let remainder = sizes.iter().flatten().try_fold(found.size, |left, size| left.checked_sub(*size))?;
+    let is_minio = found.headers.get("server").is_some_and(|name| name.as_bytes().starts_with(b"MinIO"));
+    let is_last_unknown = sizes.last()?.is_none();
+    let is_certain = match sizes.iter().filter(|size| size.is_none()).count() {
+        0 => remainder == 0,
+        1 => 1 < sizes.len() && (is_last_unknown || is_minio),
+        _ => false,
+    };
+    is_certain.then(|| sizes.iter().map(|size| size.unwrap_or(remainder)).collect())
 }
 
 #[cfg(test)]
@@ -202,6 +229,22 @@ mod tests {
                 content.chunks(piece_size).for_each(|piece| verifier.add(piece));
                 assert_eq!(verifier.matches(), content == b"123456789", "{etag} {headers:?} by {piece_size}");
             }
+        }
+    }
+
+    #[test]
+    fn the_size_of_a_skipped_part_is_inferred_only_where_it_is_certain() {
+        for (server, sizes, expected) in [
+            ("other", vec![Some(4), None], Some(vec![4, 5])),
+            ("other", vec![Some(4), None, Some(2)], None),
+            ("MinIO", vec![Some(4), None, Some(2)], Some(vec![4, 3, 2])),
+            ("MinIO", vec![Some(4), None, None], None),
+            ("MinIO", vec![Some(4), Some(4)], None),
+            ("MinIO", vec![Some(10), None], None),
+        ] {
+            let headers = [(http::header::SERVER, server.parse().unwrap())].into_iter().collect();
+            let found = Description { size: 9, modified: UnixMillis(0), etag: String::new(), headers };
+            assert_eq!(complete_sizes(&sizes, &found), expected, "{server} {sizes:?}");
         }
     }
 

@@ -92,10 +92,13 @@ impl Identities {
         for name in export.groups.keys() {
             own.entries.push((name.clone(), Identity::Group { policies: export.policies_of_group(name) }));
         }
-        for (name, User { secret_key, status }) in &export.users {
+        for (name, User { secret_key, .. }) in &export.users {
             let (policies, groups) = (export.mapped(export.of_users.get(name)), export.groups_of(name));
             own.entries.push((name.clone(), Identity::User { policies, groups, boundary: None }));
-            let (user, secret_key, active) = (name.clone(), secret_key.clone(), is_on(status));
+            let (user, secret_key, active) = (name.clone(), secret_key.clone(), export.is_enabled(name));
+            if let Some(group) = export.disabled_group_of(name) {
+                own.remark("user", name, format!("its keys are inactive, because its group {group} is disabled"));
+            }
             own.entries.push((name.clone(), Identity::Key { user, secret_key, active, expires: None }));
         }
         for (name, account) in asset(archive, "svcaccts")? {
@@ -144,13 +147,14 @@ impl Identities {
         let expires = expires.transpose()?.map(|expires| expires.0);
         let is_limited = !policy::list(&session_policy["Statement"]).is_empty()
             || session_policy["Version"].as_str().is_some_and(|version| !version.is_empty());
+        let is_parent_enabled = owner.is_none() || export.is_enabled(&parent);
         let user = if is_limited || owner.is_none() {
             self.add_deputy(export, name, &parent, is_limited.then_some(&session_policy))?;
             name.to_owned()
         } else {
             parent
         };
-        let active = is_on(&status) && owner.is_none_or(|owner| is_on(&owner.status));
+        let active = is_on(&status) && is_parent_enabled;
         self.entries.push((name.to_owned(), Identity::Key { user, secret_key, active, expires }));
         Ok(())
     }
@@ -194,9 +198,17 @@ impl Export {
         names.filter(|name| self.policies.contains_key(*name)).map(str::to_owned).collect()
     }
 
-    /// A group that is disabled gives nothing.
     fn policies_of_group(&self, group: &str) -> BTreeSet<String> {
-        self.mapped(self.of_groups.get(group).filter(|_| is_on(&self.groups[group].status)))
+        self.mapped(self.of_groups.get(group))
+    }
+
+    /// MinIO denies all requests of the members of a disabled group (`policyDBGet` in its `cmd/iam-store.go`).
+    fn is_enabled(&self, user: &str) -> bool {
+        is_on(&self.users[user].status) && self.disabled_group_of(user).is_none()
+    }
+
+    fn disabled_group_of(&self, user: &str) -> Option<String> {
+        self.groups_of(user).into_iter().find(|group| !is_on(&self.groups[group].status))
     }
 
     fn groups_of(&self, user: &str) -> BTreeSet<String> {

@@ -6,17 +6,20 @@
 use std::collections::BTreeSet;
 
 use iam::Action;
-use iam::condition::ConditionKey;
 use serde_json::{Map, Value, json};
+
+use crate::condition;
 
 /// Denying the first action in MinIO also denies requests that need the second action here. MinIO has no separate
 /// actions for versions and ACLs, and its `s3:GetObjectVersion` implies `s3:GetObject`.
-const ALSO_DENIED: [(&str, &str); 13] = [
+const ALSO_DENIED: [(&str, &str); 15] = [
     ("s3:GetObjectVersion", "s3:GetObject"),
     ("s3:GetBucketPolicy", "s3:GetBucketAcl"),
     ("s3:GetBucketPolicy", "s3:GetObjectAcl"),
     ("s3:GetBucketPolicy", "s3:GetObjectVersionAcl"),
     ("s3:PutBucketPolicy", "s3:PutBucketAcl"),
+    ("s3:PutBucketPolicy", "s3:PutBucketOwnershipControls"),
+    ("s3:PutBucketPolicy", "s3:PutBucketPublicAccessBlock"),
     ("s3:PutBucketPolicy", "s3:PutObjectAcl"),
     ("s3:PutBucketPolicy", "s3:PutObjectVersionAcl"),
     ("s3:GetObject", "s3:GetObjectVersion"),
@@ -25,6 +28,14 @@ const ALSO_DENIED: [(&str, &str); 13] = [
     ("s3:PutObjectTagging", "s3:PutObjectVersionTagging"),
     ("s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"),
     ("s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"),
+];
+
+/// The first action is sufficient for a request here. In MinIO it allows nothing without the second one.
+const PREREQUISITES: [(&str, &str); 4] = [
+    ("s3:DeleteObjectVersion", "s3:DeleteObject"),
+    ("s3:GetObjectVersionTagging", "s3:GetObjectTagging"),
+    ("s3:PutObjectVersionTagging", "s3:PutObjectTagging"),
+    ("s3:DeleteObjectVersionTagging", "s3:DeleteObjectTagging"),
 ];
 
 /// A policy in the words of this store.
@@ -57,7 +68,7 @@ pub(crate) fn translate(policy: &Value) -> Result<Translated, String> {
     Ok(Translated { document, left_out })
 }
 
-fn allows(statement: &Map<String, Value>) -> bool {
+pub(crate) fn allows(statement: &Map<String, Value>) -> bool {
     statement.get("Effect").is_some_and(|effect| effect == "Allow")
 }
 
@@ -65,21 +76,7 @@ fn allows(statement: &Map<String, Value>) -> bool {
 fn translate_statement(mut statement: Map<String, Value>, unknown: &mut BTreeSet<String>) -> Option<Value> {
     // Names of statements need not be unique there.
     statement.retain(|name, value| name != "Sid" && !list(value).is_empty());
-    unknown.extend(unknown_keys(&statement));
-    if statement.contains_key("NotAction") && allows(&statement) {
-        // It would allow the actions that only this store has.
-        unknown.insert("NotAction".to_owned());
-    }
-    if !unknown.is_empty() {
-        return None;
-    }
-    if let Some(named) = statement.remove("Action") {
-        let mut actions = actions(&named, unknown);
-        if !allows(&statement) {
-            actions.extend(also_denied(actions.clone()));
-        }
-        statement.insert("Action".to_owned(), json!(Some(actions).filter(|actions| !actions.is_empty())?));
-    }
+    translate_requests(&mut statement, unknown)?;
     if allows(&statement) && statement.contains_key("Resource") {
         let resources = list(&statement["Resource"]).iter().filter_map(Value::as_str);
         let (wider, kept): (Vec<_>, Vec<_>) = resources.partition(|resource| matches_buckets_only_here(resource));
@@ -100,29 +97,47 @@ fn translate_statement(mut statement: Map<String, Value>, unknown: &mut BTreeSet
     Some(statement.into())
 }
 
+/// Translates the conditions and actions of a statement. Returns `None` if nothing is left of it.
+pub(crate) fn translate_requests(statement: &mut Map<String, Value>, unknown: &mut BTreeSet<String>) -> Option<()> {
+    unknown.extend(condition::translate(statement));
+    if statement.contains_key("NotAction") && allows(statement) {
+        // It would allow the actions that only this store has.
+        unknown.insert("NotAction".to_owned());
+    }
+    if !unknown.is_empty() {
+        return None;
+    }
+    if let Some(named) = statement.remove("Action") {
+        let mut actions = actions(&named, unknown);
+        if allows(statement) {
+            remove_ineffective(&mut actions, unknown);
+        } else {
+            actions.extend(also_denied(&actions));
+        }
+        statement.insert("Action".to_owned(), json!(Some(actions).filter(|actions| !actions.is_empty())?));
+    }
+    Some(())
+}
+
+fn covered_by<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Vec<&'static str> {
+    patterns.into_iter().flat_map(Action::matching).map(Action::name).collect()
+}
+
 /// Returns the actions that a `Deny` of `patterns` must add in order to deny what it denies in MinIO.
-fn also_denied<'a>(patterns: impl IntoIterator<Item = &'a str>) -> BTreeSet<&'static str> {
-    let denied: Vec<_> = patterns.into_iter().flat_map(Action::matching).map(Action::name).collect();
+pub(crate) fn also_denied(patterns: &BTreeSet<&str>) -> BTreeSet<&'static str> {
+    let denied = covered_by(patterns.iter().copied());
     ALSO_DENIED.iter().filter(|(action, _)| denied.contains(action)).map(|(_, also)| *also).collect()
 }
 
-/// Returns a bucket policy whose `Deny` statements cover what they cover in MinIO; `None` if it needs no change.
-pub fn complete_denials(document: &[u8]) -> Option<Vec<u8>> {
-    let (mut policy, mut is_changed) = (serde_json::from_slice::<Value>(document).ok()?, false);
-    let statements = match policy.get_mut("Statement")? {
-        Value::Array(statements) => statements.as_mut_slice(),
-        statement => std::slice::from_mut(statement),
-    };
-    for statement in statements.iter_mut().filter(|statement| statement["Effect"] == "Deny") {
-        let named = Vec::from_iter(list(&statement["Action"]).iter().filter_map(Value::as_str));
-        let covered: Vec<_> = named.iter().flat_map(|pattern| Action::matching(pattern)).map(Action::name).collect();
-        let missing = also_denied(named.iter().copied()).into_iter().filter(|action| !covered.contains(action));
-        let all = Vec::from_iter(named.iter().map(|action| json!(action)).chain(missing.map(|action| json!(action))));
-        if named.len() < all.len() {
-            (statement["Action"], is_changed) = (all.into(), true);
+/// Removes the patterns of an `Allow` that cover an action whose prerequisite the statement lacks.
+fn remove_ineffective(patterns: &mut BTreeSet<&str>, unknown: &mut BTreeSet<String>) {
+    let allowed = covered_by(patterns.iter().copied());
+    for (action, needed) in PREREQUISITES {
+        if allowed.contains(&action) && !allowed.contains(&needed) {
+            patterns.retain(|pattern| !covered_by([*pattern]).contains(&action));
+            unknown.insert(format!("{action} without {needed}"));
         }
     }
-    is_changed.then(|| policy.to_string().into_bytes())
 }
 
 /// Returns whether a pattern such as `*-logs` matches buckets here. In MinIO it matches none, because of the slash.
@@ -151,16 +166,6 @@ fn actions<'a>(named: &'a Value, unknown: &mut BTreeSet<String>) -> BTreeSet<&'a
         }
     }
     known
-}
-
-/// The keys of conditions and variables that have no value here, or another one.
-fn unknown_keys(statement: &Map<String, Value>) -> Vec<String> {
-    let operators = statement.get("Condition").and_then(Value::as_object).into_iter().flat_map(Map::values);
-    let keys = operators.filter_map(Value::as_object).flat_map(Map::keys).map(String::as_str);
-    let text = json!(statement).to_string();
-    let variables = text.split("${").skip(1).filter_map(|rest| rest.split('}').next());
-    let is_unknown = |key: &&str| matches!(ConditionKey::parse(key), ConditionKey::Other(_) | ConditionKey::UserId);
-    keys.chain(variables).filter(is_unknown).map(|key| format!("the condition key {key}")).collect()
 }
 
 /// The elements of a list, or of one without brackets.

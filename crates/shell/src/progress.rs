@@ -26,6 +26,8 @@ pub(crate) struct Progress {
     moved_bytes: AtomicU64,
     /// What was there already.
     skipped_bytes: AtomicU64,
+    /// Objects that were read from a service that reports no usable digest.
+    pub(crate) unverified: AtomicU64,
 }
 
 impl Progress {

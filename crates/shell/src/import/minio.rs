@@ -24,7 +24,9 @@ const NO_ADMIN: &str = "--admin-endpoint has to name the admin address of the ne
 
 /// The exports of the old store, as far as there are any.
 pub(super) struct Exports {
-    identities: Identities,
+    identities: Option<Identities>,
+    /// Whether the old store calls itself MinIO, or an export of one was given.
+    pub(super) is_minio: bool,
     buckets: Option<Archive>,
     /// Whether `buckets` counts before what the old store answers by S3.
     is_given: bool,
@@ -58,7 +60,8 @@ impl Exports {
             iam.map(|iam| Identities::read(&iam, asker)).transpose().map_err(unusable("the export of IAM"))?;
         let admin = shell.services.admin(options.admin_url.as_deref())?.map(|admin| Service::new(&shell.env, admin));
         Ok(Self {
-            identities: identities.unwrap_or_default(),
+            is_minio: is_minio || identities.is_some() || buckets.is_some(),
+            identities,
             buckets,
             is_given: options.bucket_metadata.is_some(),
             admin,
@@ -86,7 +89,8 @@ impl Import {
 
     /// Makes each identity of which all that it needs is here as it is there.
     pub(super) async fn import_identities(&self, exports: &Exports) -> Result<()> {
-        let (Identities { entries, remarks }, mut present) = (&exports.identities, BTreeSet::new());
+        let Some(Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
+        let mut present = BTreeSet::new();
         remarks.iter().try_for_each(|Remark { subject, text }| self.report.row(Kind::Differs, subject, text))?;
         for (name, identity) in entries {
             let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
@@ -109,6 +113,35 @@ impl Import {
                 }
                 Ok(_) => self.report.row(Kind::Differs, &subject, "it stays as it is here")?,
                 Err(reason) => self.report.row(Kind::Missing, &subject, &reason)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Reports the active keys that the export lacks, because they may have been removed since an earlier import.
+    ///
+    /// An imported user has a key of its own name. The keys of other users count only if the export has the user.
+    pub(super) async fn tell_extra_keys(&self, exports: &Exports) -> Result<()> {
+        let Some(Identities { entries, .. }) = &exports.identities else { return Ok(()) };
+        let exported = BTreeSet::from_iter(entries.iter().map(|(name, identity)| describe(name, identity).0));
+        let service = &self.target.service;
+        let users = match service.user_names().await {
+            Err(client::Error::Refused { status, .. }) => {
+                return self.report.row(
+                    Kind::Differs,
+                    "identities",
+                    &format!("this store answers {status} to ListUsers"),
+                );
+            }
+            users => users.map_err(self.target.error())?,
+        };
+        for user in users {
+            let keys = service.active_keys(&user).await.map_err(self.target.error())?;
+            if !keys.contains(&user) && !exported.contains(&format!("user {user}")) {
+                continue;
+            }
+            for subject in keys.iter().map(|key| format!("key {key}")).filter(|key| !exported.contains(key)) {
+                self.report.row(Kind::Extra, &subject, &format!("of the user {user}: it stays active here"))?;
             }
         }
         Ok(())

@@ -39,7 +39,9 @@ pub struct ImportOptions {
     pub with_objects: bool,
     /// Whether what is only here is deleted, and what differs is replaced.
     pub is_exact: bool,
-    /// Whether bytes, metadata, tags and locks are compared in the end.
+    /// Whether an exact import may empty a bucket because the old one is empty.
+    pub allows_empty_source: bool,
+    /// Whether bytes, metadata and tags are compared in the end. Locks always are.
     pub verifies: bool,
     /// Goes on until it is stopped, with so long between two passes.
     pub follow: Option<Duration>,
@@ -86,7 +88,7 @@ impl Shell {
         let done = import.run(asker.as_deref()).await;
         bar.inspect(|bar| bar.abort());
         drop(self.output.clear_bar());
-        done.and_then(|()| import.report.finish(import.options.mode))
+        done.and_then(|()| import.report.finish(&import.options))
     }
 }
 
@@ -95,6 +97,7 @@ impl Import {
         let exports = Exports::gather(self, asker).await?;
         let pairs = self.prepare(&exports).await?;
         self.import_identities(&exports).await?;
+        self.tell_extra_keys(&exports).await?;
         if let Some(interval) = self.options.follow {
             return self.follow(&exports, interval).await;
         }

@@ -19,6 +19,8 @@ pub(super) struct Pair {
     pub(super) target: Remote,
     /// Whether the source has versions.
     pub(super) is_versioned: bool,
+    /// Whether the source has object lock.
+    pub(super) has_lock: bool,
     /// Whether the target is there: a dry run makes none.
     pub(super) exists: bool,
 }
@@ -78,19 +80,29 @@ impl Import {
         if pair.exists {
             here.advance().await?;
         }
+        // A mistyped address and an unmounted disk look like an empty bucket.
+        let is_unproven = there.next.is_none() && self.options.is_exact && !self.options.allows_empty_source;
+        let mut spared = 0;
         while let Some(key) = there.next.iter().chain(&here.next).map(|history| &history.key).min().cloned() {
             let (theirs, ours) = (there.take(&key).await?, here.take(&key).await?);
             let plan = Plan::new(&theirs, &ours);
             let has_work = match pass {
+                Pass::Copy if is_unproven => {
+                    spared += ours.len() as u64;
+                    false
+                }
                 Pass::Copy => plan.can_append() || self.options.is_exact && !plan.is_empty(),
                 Pass::Compare => {
                     self.tell_differences(&pair.target.shown_key(&key), &plan)?;
-                    self.options.verifies
+                    self.options.verifies || pair.has_lock
                 }
             };
             if has_work {
                 crew.begin(self.clone().work_on(pair.clone(), pass, theirs, ours)).await;
             }
+        }
+        if 0 < spared {
+            self.shell.fail(&Error::EmptySource { name: pair.source.shown(), files: spared });
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::progress::Progress;
 use crate::text::{count, number, printable, size};
-use crate::{Mode, Result, Shell};
+use crate::{ImportOptions, Mode, Result, Shell};
 
 /// How something differs.
 #[derive(Clone, Copy)]
@@ -55,6 +55,7 @@ struct Summary {
     identities: u64,
     differences: u64,
     failed: u64,
+    unverified: u64,
     transferred: u64,
     resumed: u64,
     seconds: f64,
@@ -91,13 +92,15 @@ impl Report {
     }
 
     /// Ends the table; returns how many rows it has.
-    pub(super) fn finish(&self, mode: Mode) -> Result<u64> {
+    pub(super) fn finish(&self, options: &ImportOptions) -> Result<u64> {
         let summary = self.summary("summary");
         self.shell.output.tell(&summary, || {
-            let work = if mode == Mode::DryRun { "nothing was changed".to_owned() } else { summary.work() };
+            let work = if options.mode == Mode::DryRun { "nothing was changed".to_owned() } else { summary.work() };
             let (same, identities) = (count(summary.same, "version"), number(summary.identities));
+            let is_partial = 0 < summary.same && !options.verifies;
+            let scope = if is_partial { " (--verify also compares bytes, metadata and tags)" } else { "" };
             format!(
-                "{work}\nboth stores have {same} and {identities} identities: {}",
+                "{work}\nboth stores have {same} and {identities} identities: {}{scope}",
                 count(summary.differences, "difference")
             )
         })?;
@@ -110,7 +113,20 @@ impl Report {
         let (differences, failed, (transferred, resumed)) =
             (*self.rows.lock(), self.shell.failures(), self.progress.bytes());
         let seconds = (self.shell.env.clock.monotonic() - self.begun).as_secs_f64();
-        Summary { status, copied, deleted, same, identities, differences, failed, transferred, resumed, seconds }
+        let unverified = self.progress.unverified.load(Relaxed);
+        Summary {
+            status,
+            copied,
+            deleted,
+            same,
+            identities,
+            differences,
+            failed,
+            unverified,
+            transferred,
+            resumed,
+            seconds,
+        }
     }
 }
 
@@ -118,7 +134,12 @@ impl Summary {
     fn work(&self) -> String {
         let mut text =
             format!("{} copied, {} in {:.1} s", count(self.copied, "version"), size(self.transferred), self.seconds);
-        let others = [(self.deleted, "deleted"), (self.failed, "failed")].into_iter().filter(|(count, _)| 0 < *count);
+        let others = [
+            (self.deleted, "deleted"),
+            (self.failed, "failed"),
+            (self.unverified, "not verified for lack of a digest"),
+        ];
+        let others = others.into_iter().filter(|(count, _)| 0 < *count);
         text.extend(others.map(|(count, what)| format!(", {} {what}", number(count))));
         text
     }

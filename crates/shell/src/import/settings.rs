@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use http::HeaderMap;
+use minio_export::{BucketPolicy, complete_denials};
 use s3_wire::xml::Element;
 use serde_json::Value;
 
@@ -14,7 +15,7 @@ use crate::{Error, Result};
 /// When a configuration is set.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// It decides how objects are stored.
+    /// It decides how objects are stored, or protects them.
     BeforeObjects,
     /// It could expire objects that are half copied, or lock the import out.
     AfterObjects,
@@ -39,6 +40,7 @@ const SETTINGS: [Setting; 15] = [
     setting("versioning", "VersioningConfiguration", Some("versioning.xml")),
     setting("object-lock", "ObjectLockConfiguration", Some("object-lock.xml")),
     setting("encryption", "ServerSideEncryptionConfiguration", Some("bucket-encryption.xml")),
+    setting("publicAccessBlock", "PublicAccessBlockConfiguration", None),
     setting("tagging", "Tagging", Some("tagging.xml")),
     setting("cors", "CORSConfiguration", None),
     setting("website", "WebsiteConfiguration", None),
@@ -46,26 +48,29 @@ const SETTINGS: [Setting; 15] = [
     setting("accelerate", "AccelerateConfiguration", None),
     setting("requestPayment", "RequestPaymentConfiguration", None),
     setting("ownershipControls", "OwnershipControls", None),
-    setting("publicAccessBlock", "PublicAccessBlockConfiguration", None),
     setting("notification", "NotificationConfiguration", Some("notification.xml")),
     setting("replication", "ReplicationConfiguration", Some("replication.xml")),
     setting("lifecycle", "LifecycleConfiguration", Some("lifecycle.xml")),
     setting("policy", "", Some("policy.json")),
 ];
-const EARLY_COUNT: usize = 3;
+const EARLY_COUNT: usize = 4;
+
+/// ACLs grant nothing in MinIO. Without this block, anybody who may write an object here could publish it.
+const IGNORE_PUBLIC_ACLS: &[u8] =
+    b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>";
 
 impl Import {
     /// Makes a bucket fit for the objects of the old one.
     pub(super) async fn prepare_bucket(&self, name: &str, exports: &Exports) -> Result<Pair> {
         let (source, target) = (self.source.with_bucket(name), self.target.with_bucket(name));
-        let (is_versioned, _) = source.service.versioning_and_lock(name).await.map_err(source.error())?;
+        let (is_versioned, has_lock) = source.service.versioning_and_lock(name).await.map_err(source.error())?;
         let exists = target.service.has_bucket(name).await.map_err(target.error())?;
         match (exists, self.acts()) {
             (true, _) => {}
             (false, true) => target.service.create_bucket(name, HeaderMap::new()).await.map_err(target.error())?,
             (false, false) => self.report.row(Kind::Missing, &target.shown(), "the bucket")?,
         }
-        let pair = Pair { source, target, is_versioned, exists: exists || self.acts() };
+        let pair = Pair { source, target, is_versioned, has_lock, exists: exists || self.acts() };
         if self.acts() {
             self.import_settings(&pair, exports, Stage::BeforeObjects).await?;
             // Each version would replace the one before it.
@@ -105,9 +110,12 @@ impl Import {
             Some((archive, file)) => archive.bucket_file(bucket, file).map(Bytes::from),
             None => source.service.known_document(bucket, setting.name).await.map_err(source.error())?,
         };
-        let completed =
-            document.as_deref().filter(|_| setting.name == "policy").and_then(minio_export::complete_denials);
-        let document = completed.map(Bytes::from).or(document);
+        let is_implied = exports.is_minio && setting.name == "publicAccessBlock" && document.is_none();
+        let document = match document {
+            Some(policy) if setting.name == "policy" => self.translate_policy(pair, exports, policy)?,
+            _ if is_implied => Some(Bytes::from_static(IGNORE_PUBLIC_ACLS)),
+            document => document,
+        };
         let wanted = setting.content(document.as_deref());
         if wanted.is_empty() && !(pair.exists && setting.name == "policy") {
             return Ok(None);
@@ -119,12 +127,13 @@ impl Import {
         let mut found = if pair.exists { read().await? } else { Vec::new() };
         // Rules of replication name the targets of the old store, which are not the sites of this one.
         let may_set = self.acts() && setting.name != "replication";
-        if found != wanted && may_set && (found.is_empty() || self.options.is_exact) {
+        if found != wanted && may_set && (found.is_empty() || self.options.is_exact && !is_implied) {
             target.service.set_bucket_document(bucket, setting.name, document).await.map_err(target.error())?;
             found = read().await?;
         }
         Ok(match wanted.iter().find(|value| !found.contains(value)) {
             Some(_) if found.is_empty() => Some((Kind::Missing, "the setting".to_owned())),
+            Some(_) if is_implied => Some((Kind::Differs, "set IgnorePublicAcls: MinIO ignores ACLs".to_owned())),
             Some(value) => Some((Kind::Differs, format!("only the old store has {value}"))),
             // Other documents get defaults, such as ids of rules.
             None if setting.name == "policy" && found != wanted => {
@@ -132,6 +141,23 @@ impl Import {
             }
             None => None,
         })
+    }
+
+    /// Returns the bucket policy that allows no more here, and reports what it leaves out.
+    fn translate_policy(&self, pair: &Pair, exports: &Exports, policy: Bytes) -> Result<Option<Bytes>> {
+        let Some(BucketPolicy { document, left_out, denies }) =
+            BucketPolicy::translate(&policy).filter(|_| exports.is_minio)
+        else {
+            return Ok(Some(complete_denials(&policy).map_or(policy, Bytes::from)));
+        };
+        let subject = format!("{}?policy", pair.target.shown());
+        for unknown in left_out {
+            self.report.row(Kind::Differs, &subject, &format!("allows less: {unknown} is not taken over"))?;
+        }
+        if denies {
+            self.report.row(Kind::Differs, &subject, "allows less: its Deny also applies to signed requests here")?;
+        }
+        Ok(document.map(Bytes::from))
     }
 }
 

@@ -1,6 +1,6 @@
-//! What listings do not show: every version is read from both stores and compared.
+//! What listings do not show: the locks of each version, and on request its bytes, metadata and tags.
 
-use client::{Checksum, ChecksumKind, Details, Summing};
+use client::{Checksum, Details};
 use s3_wire::timestamp;
 use s3_wire::xml::Writer;
 
@@ -9,6 +9,7 @@ use super::objects::Pair;
 use super::plan::Plan;
 use super::report::Kind;
 use crate::Result;
+use crate::content::read_object;
 use crate::place::Remote;
 use crate::text::moment;
 
@@ -19,10 +20,10 @@ impl Import {
             if there.is_marker() {
                 continue;
             }
-            self.mover.pace(there.size).await;
+            self.mover.pace(if self.options.verifies { there.size } else { 0 }).await;
             let target = pair.target.at_version(here);
             let ((their_sum, theirs), (our_sum, ours)) =
-                (read(&pair.source.at_version(there)).await?, read(&target).await?);
+                (self.read(&pair.source.at_version(there)).await?, self.read(&target).await?);
             // An object without a type gets one.
             let has_attributes = theirs.attributes.iter().all(|(name, value)| ours.attributes.get(name) == Some(value));
             let fixed = [("content", their_sum == our_sum), ("metadata", has_attributes)];
@@ -43,18 +44,19 @@ impl Import {
         }
         Ok(())
     }
-}
 
-async fn read(version: &Remote) -> Result<(Checksum, Details)> {
-    let reading = async {
-        let (found, mut download) = version.service.get(version.name(), None, None).await?;
-        let mut summing = Summing::new(ChecksumKind::Crc64Nvme);
-        while let Some(piece) = download.next().await? {
-            summing.add(&piece);
+    /// Returns what is compared of a version. Without `verifies` that is only its locks.
+    async fn read(&self, version: &Remote) -> Result<(Option<Checksum>, Details)> {
+        let Remote { service, .. } = version;
+        if self.options.verifies {
+            let (sum, found) = read_object(version).await?;
+            return Ok((Some(sum), service.details(version.name(), &found).await.map_err(version.error())?));
         }
-        Ok((summing.sum(), version.service.details(version.name(), &found).await?))
-    };
-    reading.await.map_err(version.error())
+        let mut found = service.head(version.name()).await.map_err(version.error())?;
+        let locks = found.headers.iter().filter(|(name, _)| name.as_str().starts_with("x-amz-object-lock-"));
+        found.headers = locks.map(|(name, value)| (name.clone(), value.clone())).collect();
+        Ok((None, service.details(version.name(), &found).await.map_err(version.error())?))
+    }
 }
 
 /// What can change about a version, as it is set.

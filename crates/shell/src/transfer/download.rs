@@ -192,9 +192,11 @@ pub(super) async fn verifier_of(source: &Remote, found: &Description) -> Result<
     })
 }
 
-/// Compares a whole object with the digest that its service reports.
-pub(super) async fn verify(source: &Remote, found: &Description, body: &Bytes) -> Result<()> {
-    check(verifier_of(source, found).await?, found.size, std::slice::from_ref(body), || source.shown())
+/// Compares a whole object with the digest that its service reports. Returns whether there is one.
+pub(super) async fn verify(source: &Remote, found: &Description, body: &Bytes) -> Result<bool> {
+    let verifier = verifier_of(source, found).await?;
+    let has_digest = verifier.is_some();
+    check(verifier, found.size, std::slice::from_ref(body), || source.shown()).map(|()| has_digest)
 }
 
 fn check(verifier: Option<Verifier>, size: u64, pieces: &[Bytes], name: impl FnOnce() -> String) -> Result<()> {

@@ -1,5 +1,7 @@
 //! Versions on their way into another service, with all that belongs to them.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use bytes::Bytes;
 use client::{Checksum, ChecksumKind, Object};
 
@@ -37,7 +39,8 @@ impl Mover {
             return self.send_large(&source, &target, stamp).await;
         }
         let body: Bytes = download.finish().await.map_err(source.error())?.into_body();
-        download::verify(&source, &description, &body).await?;
+        let is_verified = download::verify(&source, &description, &body).await?;
+        self.progress.unverified.fetch_add(u64::from(!is_verified), Relaxed);
         headers.extend(stamp);
         let sum = Checksum::of(ChecksumKind::Crc64Nvme, &body);
         target.service.put(target.name(), body, headers, sum).await.map_err(target.error())?;

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use client::{Checksum, ChecksumKind, Description, Verifier};
@@ -16,6 +17,7 @@ use super::PART_SIZE;
 use super::download::RangeReader;
 use super::download::verifier_of;
 use crate::place::Remote;
+use crate::progress::Progress;
 use crate::{Error, Result};
 
 /// Where the bytes of an object come from.
@@ -127,11 +129,15 @@ impl Source {
     }
 
     /// Returns what verifies the parts, in order. A CRC64NVME needs none: the upload computes that checksum anyway.
-    pub(super) async fn verifier(&self) -> Result<Option<Verifier>> {
+    pub(super) async fn verifier(&self, progress: &Progress) -> Result<Option<Verifier>> {
         let Self::Object { remote, description, .. } = self else { return Ok(None) };
         match Checksum::in_headers(&description.headers) {
             Some((ChecksumKind::Crc64Nvme, _)) => Ok(None),
-            _ => verifier_of(remote, description).await,
+            _ => {
+                let verifier = verifier_of(remote, description).await?;
+                progress.unverified.fetch_add(u64::from(verifier.is_none()), Relaxed);
+                Ok(verifier)
+            }
         }
     }
 

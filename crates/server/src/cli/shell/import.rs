@@ -33,6 +33,9 @@ pub(crate) struct ImportArguments {
     /// Delete the versions that only the new store has, and replace the objects and settings that differ.
     #[arg(long)]
     exact: bool,
+    /// Let --exact delete all versions of a bucket that is empty in the old store.
+    #[arg(long, requires = "exact")]
+    allow_empty_source: bool,
     /// Only buckets, their settings and identities: what a shadow does not bring.
     #[arg(long)]
     no_objects: bool,
@@ -58,6 +61,7 @@ impl ImportArguments {
             mode: if self.dry_run { Mode::DryRun } else { Mode::Act },
             with_objects: !self.no_objects,
             is_exact: self.exact,
+            allows_empty_source: self.allow_empty_source,
             verifies: self.verify,
             follow: self.follow.then_some(self.interval),
             rate: self.rate.filter(|rate| 0 < *rate),

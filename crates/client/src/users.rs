@@ -1,0 +1,48 @@
+//! The users of a service and their access keys, from its IAM API.
+
+use s3_wire::uri::encode;
+use s3_wire::xml::Element;
+
+use crate::service::{document, text};
+use crate::sign::Call;
+use crate::{Result, Service};
+
+impl Service {
+    /// Returns the names of the users of the caller's account.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn user_names(&self) -> Result<Vec<String>> {
+        self.list_members("ListUsers", "", |user| Some(text(user, "UserName"))).await
+    }
+
+    /// Returns the active access keys of a user.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn active_keys(&self, user: &str) -> Result<Vec<String>> {
+        let if_active = |key: &Element| (text(key, "Status") == "Active").then(|| text(key, "AccessKeyId"));
+        self.list_members("ListAccessKeys", &format!("&UserName={}", encode(user)), if_active).await
+    }
+
+    async fn list_members(
+        &self,
+        action: &'static str,
+        parameters: &str,
+        select: impl Fn(&Element) -> Option<String>,
+    ) -> Result<Vec<String>> {
+        let (mut selected, mut from) = (Vec::new(), String::new());
+        loop {
+            let call = Call::of_iam(format!("Action={action}&Version=2010-05-08{parameters}{from}"))?;
+            let response = document(self.pool.ask(&call).await?.body(), &format!("{action}Response"), action)?;
+            let fields = || response.all_children().iter().flat_map(Element::all_children);
+            selected.extend(fields().flat_map(|list| list.children("member")).filter_map(&select));
+            match fields().find(|field| field.name() == "Marker") {
+                Some(marker) => from = format!("&Marker={}", encode(marker.text())),
+                None => return Ok(selected),
+            }
+        }
+    }
+}

@@ -1,0 +1,149 @@
+"""An import widens no right, deletes nothing without evidence, and reports what it leaves. With MINIO=path the old store is a MinIO."""
+
+import json
+
+import boto3
+import botocore.config
+import pytest
+import urllib3
+from botocore import UNSIGNED
+from botocore.exceptions import ClientError
+
+from migration import imported, run, versions
+from minio_exports import archive, iam, policy, secret, statement
+from old_store import MINIO
+from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, s3_client
+from support.other_store import other_store
+
+EVERYTHING = statement("Allow", "s3:*")
+
+
+def when(operator, key, *values):
+    return {"Condition": {operator: {key: list(values)}}}
+
+
+def is_allowed(call, **arguments):
+    try:
+        call(**arguments)
+    except ClientError as error:
+        assert error.response["ResponseMetadata"]["HTTPStatusCode"] == 403, error
+        return False
+    return True
+
+
+@pytest.fixture
+def admin(new):
+    """An IAM client that accepts the short access keys of MinIO."""
+    config = botocore.config.Config(parameter_validation=False)
+    keys = {"aws_access_key_id": ACCESS_KEY, "aws_secret_access_key": SECRET_KEY}
+    return boto3.client("iam", REGION, endpoint_url=new.endpoint, config=config, **keys)
+
+
+@pytest.fixture
+def take(admin, old, new, old_bucket, tmp_path):
+    """Imports the bucket with users who have one policy each, and returns the differences. Deletes the users' keys afterwards."""
+    old.client().put_object(Bucket=old_bucket, Key="secret/key")
+
+    def take(users, accounts=None, bucket_policy=None, code=1):
+        policies = {name: policy(*statements) for name, statements in users.items()}
+        (tmp_path / "iam.zip").write_bytes(archive(iam(policies, {name: name for name in users}, {}, accounts or {})))
+        flags = ["--bucket", old_bucket, "--iam", tmp_path / "iam.zip"]
+        if bucket_policy:
+            (tmp_path / "buckets.zip").write_bytes(archive({f"export/{old_bucket}/policy.json": policy(*bucket_policy)}))
+            flags += ["--bucket-metadata", tmp_path / "buckets.zip", "--exact"]
+        return imported(new, old, *flags, code=code)[0]
+
+    yield take
+    for user in admin.list_users()["Users"]:
+        for key in admin.list_access_keys(UserName=user["UserName"])["AccessKeyMetadata"]:
+            admin.delete_access_key(UserName=user["UserName"], AccessKeyId=key["AccessKeyId"])
+
+
+def client_of(server, name):
+    return s3_client(server.endpoint, name, secret(name))
+
+
+def test_an_imported_user_cannot_publish_by_an_acl(new, old_bucket, take):
+    take({"writer": [EVERYTHING, statement("Deny", "s3:PutBucketPolicy", old_bucket)]}, code=0)
+    writer, name = client_of(new, "writer"), {"Bucket": old_bucket, "Key": "own"}
+    writer.put_object(**name, ACL="public-read")
+    assert not is_allowed(writer.delete_public_access_block, Bucket=old_bucket)
+    assert not is_allowed(new.client(signature_version=UNSIGNED).get_object, **name)
+
+
+def test_conditions_and_actions_keep_their_meaning_or_are_reported(new, old_bucket, take):
+    name = {"Bucket": old_bucket, "Key": "secret/key"}
+    differences = take({
+        "copier": [EVERYTHING, statement("Deny", "s3:PutObject", **when("StringLike", "s3:x-amz-copy-source", f"/{old_bucket}/secret/*"))],
+        "direct": [EVERYTHING, statement("Deny", "s3:GetObject", **when("StringEquals", "aws:Referer", ""))],
+        "linked": [statement("Allow", "s3:GetObject", **when("StringNotEquals", "aws:Referer", ""))],
+        "current": [EVERYTHING, statement("Deny", "s3:DeleteObject", **when("StringEquals", "s3:versionid", ""))],
+        "purger": [statement("Allow", "s3:DeleteObjectVersion s3:GetObject")],
+    })  # fmt: skip
+    assert set(differences) == {"policy current", "user current", "key current", "policy purger"}
+    copier = client_of(new, "copier")
+    assert is_allowed(copier.put_object, Bucket=old_bucket, Key="copy")
+    assert not is_allowed(copier.copy_object, Bucket=old_bucket, Key="copy", CopySource=name)
+    assert not is_allowed(client_of(new, "purger").delete_object, **name, VersionId="null")
+    for s3 in (client_of(new, "direct"), client_of(new, "linked")):
+        assert not is_allowed(s3.get_object, **name)
+        s3.meta.events.register("before-call", lambda params, **_: params["headers"].update(Referer="http://site.test/"))
+        assert is_allowed(s3.get_object, **name)
+
+
+def test_a_bucket_policy_gives_users_nothing_that_it_denies_to_anonymous_callers(new, old_bucket, take):
+    def read(effect, principal="*", **more):
+        return statement(effect, "s3:GetObject", f"{old_bucket}/*", Principal={"AWS": [principal]}, **more)
+
+    for statements in (
+        [read("Allow", **when("StringEquals", "aws:username", "reader"))],
+        [read("Allow"), read("Deny", **when("StringEquals", "aws:principaltype", "Anonymous"))],
+        [read("Allow"), read("Deny")],
+        [read("Allow", "arn:aws:iam::000000000000:user/reader")],
+    ):
+        differences = take({"reader": [statement("Allow", "s3:ListBucket")]}, bucket_policy=statements)
+        assert "allows less" in differences[f"s3://{old_bucket}?policy"]
+        assert not is_allowed(client_of(new, "reader").get_object, Bucket=old_bucket, Key="secret/key")
+    take({"reader": [statement("Allow", "s3:ListBucket")]}, bucket_policy=[read("Allow", **when("StringLike", "aws:Referer", "", "http://a/*"))], code=0)
+    statuses = [urllib3.request("GET", f"{new.endpoint}/{old_bucket}/secret/key", headers=sent).status for sent in ({}, {"Referer": "http://b/"})]
+    assert statuses == [200, 403]
+
+
+def test_keys_that_were_removed_between_two_imports_are_reported(admin, take):
+    admin.create_user(UserName="native")
+    admin.create_access_key(UserName="native")
+    take({"stayer": [EVERYTHING], "leaver": [EVERYTHING]}, {"leaked": {"parent": "stayer"}}, code=0)
+    differences = take({"stayer": [EVERYTHING]})
+    assert set(differences) == {"key leaver", "key leaked"} and differences["key leaked"].startswith("extra")
+    for user, key in (("leaver", "leaver"), ("stayer", "leaked")):
+        admin.update_access_key(UserName=user, AccessKeyId=key, Status="Inactive")
+    take({"stayer": [EVERYTHING]}, code=0)
+
+
+def test_an_exact_import_of_an_empty_bucket_deletes_only_on_request(old, new, old_bucket):
+    new.client().create_bucket(Bucket=old_bucket)
+    new.client().put_object(Bucket=old_bucket, Key="key")
+    words = ["import", old.endpoint, "--bucket", old_bucket, "--exact"]
+    assert "--allow-empty-source" in run(new, *words, code=1) and versions(new.client(), old_bucket)
+    run(new, *words, "--allow-empty-source")
+    assert not versions(new.client(), old_bucket)
+
+
+def test_a_later_legal_hold_is_noticed_without_verify(old, new):
+    name = {"Bucket": "evidence", "Key": "key"}
+    old.client().create_bucket(Bucket="evidence", ObjectLockEnabledForBucket=True)
+    old.client().put_object(**name, Tagging="a=b")
+    assert "--verify" in run(new, "import", f"{old.endpoint}/evidence")
+    old.client().put_object_legal_hold(**name, LegalHold={"Status": "ON"})
+    assert "legal-hold" in imported(new, old, "--bucket", "evidence", code=1)[0]["s3://evidence/key"]
+    imported(new, old, "--bucket", "evidence", "--exact")
+    assert new.client().head_object(**name)["ObjectLockLegalHoldStatus"] == "ON"
+    assert new.client().get_object_tagging(**name)["TagSet"] == [{"Key": "a", "Value": "b"}]
+
+
+@pytest.mark.skipif(bool(MINIO), reason="the proxy does not relay chunked responses")
+def test_copies_without_a_usable_digest_are_counted(old, new, old_bucket):
+    old.client().put_object(Bucket=old_bucket, Key="key", Body=b"text")
+    with other_store(old) as proxy:
+        words = ["import", f"http://127.0.0.1:{proxy.server_port}/{old_bucket}", "--opaque-etags", "--json"]
+        assert json.loads(run(new, *words).splitlines()[-1])["unverified"] == 1
