@@ -69,7 +69,7 @@ def test_backups_and_replicas_are_named_and_a_repository_is_searched(run, s3, bu
     for change in ({"a": b"1", "d/secret": b"2", "z": b"3"}, {"a": b"4"}, {"d/secret": None}):
         write(s3, bucket, change)
         run("backup", "run", "vault", bucket)
-    assert "may remain in a backup" in warning_of_rm(run, f"s3://{bucket}/d/secret")
+    run("rm", "--versions", f"s3://{bucket}/d/secret", code=1, said="may remain in a backup")
     for name in ("d/secret", "d/"):
         assert [line["point"] for line in run.json("backup", "locate", "vault", f"{bucket}/{name}")[:-1]] == [1, 2]
     assert "found in 0 restore points" in run("backup", "locate", "vault", f"{bucket}/d")

@@ -106,6 +106,30 @@ impl Service {
         })
     }
 
+    /// Returns whether a legal hold or a retention period protects a version. Unlike [`Service::details`], this fails
+    /// for a caller who may not read them.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn is_locked(&self, name: ObjectName<'_>) -> Result<bool> {
+        if self.lock_field(name, ["legal-hold", "LegalHold", "Status"]).await? == "ON" {
+            return Ok(true);
+        }
+        let until = self.lock_field(name, ["retention", "Retention", "RetainUntilDate"]).await?;
+        Ok(Some(self.pool.env().clock.now()) < timestamp::parse_any(&until))
+    }
+
+    /// Returns an empty string if the version has no such lock, or does not exist.
+    async fn lock_field(&self, name: ObjectName<'_>, [detail, root, field]: [&'static str; 3]) -> Result<String> {
+        match self.pool.ask(&Call::new(Method::GET, detail_path(name, detail))).await {
+            Err(error) if error.is_not_found() || error.has_code(&["NoSuchObjectLockConfiguration"]) => {
+                Ok(String::new())
+            }
+            answer => Ok(text(&document(answer?.body(), root, detail)?, field)),
+        }
+    }
+
     /// Sets the `tagging`, `retention` or `legal-hold` of a version.
     ///
     /// # Errors

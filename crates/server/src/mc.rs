@@ -8,10 +8,10 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{Args, Parser, Subcommand};
-use shell::{Afterwards, FolderNames, PatternScope};
+use shell::{Afterwards, FolderNames, PatternScope, RemoveOptions};
 
 use crate::cli::{Openness, ShellCommand, With};
-use crate::shell::{carry_out, copy, mirror, with_shell};
+use crate::shell::{carry_out, copy, mirror, remove_options, with_shell};
 
 /// Flags that change nothing here.
 const IGNORED: [&str; 5] = ["--quiet", "-q", "--no-color", "--disable-pager", "--dp"];
@@ -135,6 +135,13 @@ pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
                 copy(shell, own, Afterwards::Delete, FolderNames::WithoutSlash).await.map(done)
             }
             ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::WholePath).await.map(done),
+            ShellCommand::Rm(With { own, .. }) if (own.recursive || own.versions) && !own.force && !own.dry_run => {
+                Err(shell::Error::Usage("mc needs --force for rm --recursive and rm --versions"))
+            }
+            ShellCommand::Rm(With { own, .. }) => {
+                let options = RemoveOptions { includes_named_object: true, ..remove_options(&own) };
+                shell.telling(own.verbose).remove(&own.places, &options).await.map(done)
+            }
             other => carry_out(shell, other).await,
         }),
         Mc::Other(words) => bail!(

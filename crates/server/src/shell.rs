@@ -80,6 +80,7 @@ pub(crate) fn open(service: &ServiceArguments) -> Shell {
         profile,
         ca_bundle,
         is_insecure: insecure,
+        is_mc: crate::mc::is_called(&Vec::from_iter(std::env::args_os().take(1))),
         has_opaque_etags: opaque_etags,
         is_anonymous: no_sign_request,
         kept,
@@ -283,14 +284,22 @@ pub(crate) async fn mirror(shell: &Shell, own: MirrorArguments, scope: PatternSc
 }
 
 async fn remove(shell: &Shell, own: RemoveArguments) -> shell::Result<()> {
-    let options = RemoveOptions {
+    shell.telling(own.verbose).remove(&own.places, &remove_options(&own)).await
+}
+
+pub(crate) fn remove_options(own: &RemoveArguments) -> RemoveOptions {
+    RemoveOptions {
         is_recursive: own.recursive,
+        includes_named_object: false,
         with_versions: own.versions,
         is_forced: own.force,
         mode: mode(own.dry_run),
-        filter: filter(own.filter),
-    };
-    shell.telling(own.verbose).remove(&own.places, &options).await
+        filter: Filter {
+            include: own.filter.include.clone(),
+            exclude: own.filter.exclude.clone(),
+            ..Filter::default()
+        },
+    }
 }
 
 pub(crate) fn consent(yes: bool) -> Consent {

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use client::Scope;
 use http::{HeaderMap, HeaderValue};
-use s3_wire::timestamp;
 use s3_wire::xml::Writer;
 use serde::Serialize;
 
@@ -11,6 +10,7 @@ use crate::pattern::Filter;
 use crate::place::Remote;
 use crate::run::Mode;
 use crate::sites::warn_of_pinned;
+use crate::text::count;
 use crate::{Consent, Error, RemoveOptions, Result, Shell};
 
 /// What a new bucket can do.
@@ -106,10 +106,7 @@ impl Shell {
             }
             let is_removed = remains == Remains::Delete && mode == Mode::Act && remove_if_empty(&target).await?;
             if remains == Remains::Delete && !is_removed {
-                self.refuse_locked_versions(&target).await?;
-                let filter = Filter::default();
-                let options = RemoveOptions { is_recursive: true, with_versions: true, is_forced: true, mode, filter };
-                self.remove_all(&target, &options).await?;
+                self.empty_bucket(&target, mode).await?;
             }
             if mode == Mode::Act && !is_removed {
                 target.service.delete_bucket(&target.bucket).await.map_err(target.error())?;
@@ -123,6 +120,26 @@ impl Shell {
         Ok(())
     }
 
+    /// Deletes all versions. Fails if any remains.
+    async fn empty_bucket(&self, bucket: &Remote, mode: Mode) -> Result<()> {
+        self.refuse_locked_versions(bucket).await?;
+        let options = RemoveOptions {
+            is_recursive: true,
+            includes_named_object: false,
+            with_versions: true,
+            is_forced: true,
+            mode,
+            filter: Filter::default(),
+        };
+        let failures = self.failures();
+        let deleted = count(self.remove_all(bucket, &options).await?, "version");
+        if self.failures() == failures {
+            return Ok(());
+        }
+        let message = format!("{deleted} deleted, but the bucket remains because the others cannot be deleted");
+        Err(Error::Refused { place: bucket.shown(), message })
+    }
+
     /// Fails if a retention period or a legal hold protects a version. The bucket could then be emptied only in part.
     async fn refuse_locked_versions(&self, bucket: &Remote) -> Result<()> {
         // A user who may not read the setting cannot read the locks either.
@@ -134,21 +151,15 @@ impl Shell {
             let page = bucket.service.list_versions(&bucket.bucket, scope, next.as_ref()).await;
             let page = page.map_err(bucket.error())?;
             for version in page.objects.iter().filter(|version| !version.is_marker()).map(|it| bucket.at_version(it)) {
-                let found = match version.service.head(version.name()).await {
-                    Ok(found) => found,
-                    Err(error) if error.is_not_found() => continue,
+                let message = match version.service.is_locked(version.name()).await {
+                    Ok(false) => continue,
+                    Ok(true) => "the version is locked, so nothing is deleted from the bucket".to_owned(),
                     Err(error) => {
-                        let message =
-                            format!("its lock cannot be read ({error}): delete it with `rm --versions` first");
-                        return Err(Error::Refused { place: version.shown(), message });
+                        let reason = error.refusal().map_or_else(|| error.to_string(), |refusal| refusal.code);
+                        format!("its lock cannot be read ({reason}): delete it with `rm --versions` first")
                     }
                 };
-                let header = |name: &str| found.headers.get(name).and_then(|value| value.to_str().ok());
-                let until = header("x-amz-object-lock-retain-until-date").and_then(timestamp::parse_any);
-                if header("x-amz-object-lock-legal-hold") == Some("ON") || Some(self.env.clock.now()) < until {
-                    let message = "the version is locked, so nothing is deleted from the bucket".to_owned();
-                    return Err(Error::Refused { place: version.shown(), message });
-                }
+                return Err(Error::Refused { place: version.shown(), message });
             }
             next = page.next;
             if next.is_none() {

@@ -9,7 +9,7 @@ use crate::place::Place;
 use crate::sync::{bucket_or_folder, check_readable};
 use crate::text::printable;
 use crate::tree::Leaves;
-use crate::{Result, Shell};
+use crate::{Error, Result, Shell};
 
 /// What has to be the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ impl Shell {
     ///
     /// # Errors
     ///
-    /// As [`Shell::sync`].
+    /// As [`Shell::sync`]; [`Error::Nothing`] if both trees are empty and one is a prefix, which may be mistyped.
     pub async fn diff(&self, first: &str, second: &str, compared: Compared) -> Result<u64> {
         let [first, second] = [first, second].map(|text| Place::parse(&self.services, text));
         let (first, second) = (bucket_or_folder(first?)?, bucket_or_folder(second?)?);
@@ -43,8 +43,9 @@ impl Shell {
         let leaves = [&first, &second].map(|place| Some(Leaves::of(&self.env, place)));
         let [one, other] = leaves;
         let mut comparison = Comparison::new(one, other);
-        let mut count = 0;
+        let (mut count, mut is_empty) = (0, true);
         while let Some(pair) = comparison.next().await {
+            is_empty = false;
             let (sign, name, sizes) = match pair {
                 Err(error) if error.is_of_one_file() => {
                     self.output.fail(&error);
@@ -67,6 +68,10 @@ impl Shell {
             let event = Difference { status: "success", difference: sign, key: &name, sizes };
             self.output.tell(&event, || format!("{sign} {}", printable(&name)))?;
         }
-        Ok(count)
+        let is_prefix = |place: &&Place| matches!(place, Place::Remote(remote) if !remote.key.is_empty());
+        match [&first, &second].into_iter().find(is_prefix) {
+            Some(Place::Remote(prefix)) if is_empty => Err(Error::Nothing { name: prefix.as_folder().shown() }),
+            _ => Ok(count),
+        }
     }
 }

@@ -86,6 +86,9 @@ impl Shell {
                 Err(error) => self.fail(&error),
             }
         }
+        if places == 0 && !is_folder {
+            self.point_to_folder(&family, &target.as_folder()).await;
+        }
         for (_, bucket) in family.places.iter().filter(|(kind, _)| matches!(kind, Kind::Bucket | Kind::Fork)) {
             tell_replicas(&self.output, bucket).await?;
         }
@@ -99,6 +102,16 @@ impl Shell {
         }
         let summary = json!({ "status": "summary", "places": places });
         self.output.tell(&summary, || format!("found in {} of this service", count(places, "place")))
+    }
+
+    /// Warns if a name that is no key has data when it is read as a folder.
+    async fn point_to_folder(&self, family: &Family, folder: &Remote) {
+        let everything = Filter::default();
+        let results = family.search(Selection::Folder(&folder.key, &everything));
+        if results.any(|result| std::future::ready(matches!(result, Ok(Some(_))))).await {
+            let name = folder.shown();
+            self.output.notice(&format!("a folder of this name has data: run `stonecrop locate {}`", printable(&name)));
+        }
     }
 
     /// Warns if data of keys whose versions were deleted from `bucket` remains elsewhere. Services without snapshots

@@ -1,6 +1,6 @@
 //! `rm`, and all other deletions.
 
-use client::{Scope, Undeleted};
+use client::{Histories, KeyRange, Object, Scope, Undeleted};
 use s3_wire::xml::is_writable;
 
 use crate::locate::Selection;
@@ -18,6 +18,8 @@ const BATCH_SIZE: usize = 1000;
 pub struct RemoveOptions {
     /// Whether everything below a name is meant.
     pub is_recursive: bool,
+    /// Whether a recursive deletion includes the object that has exactly this name, as in `mc`.
+    pub includes_named_object: bool,
     /// Whether all versions are deleted, and not only hidden where the bucket keeps them.
     pub with_versions: bool,
     /// Whether a whole bucket may be emptied.
@@ -26,6 +28,18 @@ pub struct RemoveOptions {
     pub mode: Mode,
     /// Which objects below a name are meant.
     pub filter: Filter,
+}
+
+impl RemoveOptions {
+    /// Returns whether a key in the listing of `start` is to be deleted.
+    fn selects(&self, start: &Remote, key: &str) -> bool {
+        let name = key.strip_prefix(&start.key).unwrap_or(key);
+        if self.is_recursive {
+            self.filter.has(name)
+        } else {
+            name.is_empty() && self.filter.has(key.rsplit('/').next().unwrap_or(key))
+        }
+    }
 }
 
 /// Deletes objects of one bucket, many in a request.
@@ -71,8 +85,12 @@ impl<'a> Deleter<'a> {
         for Undeleted { key, message } in &left {
             self.shell.output.fail(&Error::Undeleted { name: self.bucket.shown_key(key), message: message.clone() });
         }
-        for (key, _) in listed.iter().filter(|(key, _)| !left.iter().any(|undeleted| undeleted.key == *key)) {
-            self.tell(key);
+        for (key, _) in &listed {
+            // Each refusal stands for one version of its key.
+            match left.iter().position(|undeleted| undeleted.key == *key) {
+                Some(at) => drop(left.swap_remove(at)),
+                None => self.tell(key),
+            }
         }
         for (key, version) in single {
             let object = self.bucket.at(&key);
@@ -100,6 +118,9 @@ impl Shell {
     ///
     /// What is wrong with the command, and what the service says. Single objects that remain are told.
     pub async fn remove(&self, targets: &[String], options: &RemoveOptions) -> Result<()> {
+        if !options.is_recursive && !options.filter.is_empty() {
+            return Err(Error::Usage("--include and --exclude need --recursive"));
+        }
         let parse = |text: &String| Remote::parse(&self.services, text)?.in_bucket();
         let targets = targets.iter().map(parse).collect::<Result<Vec<_>>>()?;
         for target in &targets {
@@ -115,6 +136,9 @@ impl Shell {
         }
         let mut deleted = 0;
         for target in targets {
+            if options.is_recursive && options.includes_named_object && !target.is_folder() {
+                deleted += self.remove_all(&target, &RemoveOptions { is_recursive: false, ..options.clone() }).await?;
+            }
             deleted += match (options.is_recursive, options.with_versions) {
                 (false, false) => self.remove_one(target, options.mode).await?,
                 (true, false) => self.remove_all(&target, options).await?,
@@ -132,7 +156,7 @@ impl Shell {
 
     async fn remove_one(&self, target: Remote, mode: Mode) -> Result<u64> {
         // S3 says yes to the deletion of what is not there, which is a slip of the keyboard most of the time.
-        target.service.head(target.name()).await.map_err(target.error())?;
+        target.service.head_explained(target.name()).await.map_err(target.error())?;
         let mut deleter = Deleter::new(self, target.clone(), mode);
         deleter.delete(target.key, None).await?;
         deleter.finish().await
@@ -140,7 +164,12 @@ impl Shell {
 
     /// Deletes all versions, and warns if their data remains elsewhere.
     async fn erase(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
+        let failures = self.failures();
         let deleted = self.remove_all(target, options).await?;
+        if !options.is_recursive && deleted == 0 && self.failures() == failures {
+            let message = "there is no such object; a folder is deleted with --recursive".to_owned();
+            self.fail(&Error::Refused { place: target.shown(), message });
+        }
         if options.mode == Mode::Act && options.is_recursive {
             let folder = target.as_folder();
             self.warn_of_remains(&folder, Selection::Folder(&folder.key, &options.filter)).await;
@@ -150,11 +179,14 @@ impl Shell {
         Ok(deleted)
     }
 
-    /// Deletes what is below `target`, or all versions of the one object.
+    /// Deletes what is below `target`, or the one object.
+    ///
+    /// The delete markers of a key go last, and only if no other version is left. Otherwise a deleted object would
+    /// reappear when a version is locked or the command is killed.
     pub(crate) async fn remove_all(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
         let start = if options.is_recursive { target.as_folder() } else { target.clone() };
         let mut deleter = Deleter::new(self, start.clone(), options.mode);
-        let mut next = None;
+        let (mut next, mut has_markers) = (None, false);
         loop {
             let scope = Scope { prefix: &start.key, is_folded: false };
             let page = if options.with_versions {
@@ -163,18 +195,23 @@ impl Shell {
                 start.service.list(&start.bucket, scope, next.as_ref()).await
             };
             let page = page.map_err(start.error())?;
-            for object in page.objects {
-                let name = object.key.strip_prefix(&start.key).unwrap_or(&object.key);
-                let is_meant = if options.is_recursive { options.filter.has(name) } else { name.is_empty() };
-                if is_meant {
+            for object in page.objects.into_iter().filter(|object| options.selects(&start, &object.key)) {
+                if object.is_marker() && options.mode == Mode::Act {
+                    has_markers = true;
+                } else {
                     deleter.delete(object.key, object.version.map(|version| version.id)).await?;
                 }
             }
             next = page.next;
             if next.is_none() {
-                return deleter.finish().await;
+                break;
             }
         }
+        if has_markers {
+            deleter.send().await?;
+            delete_lone_markers(&mut deleter, &start, options).await?;
+        }
+        deleter.finish().await
     }
 
     /// Deletes files and objects; returns their number.
@@ -206,4 +243,18 @@ impl Shell {
             None => Ok(deleted),
         }
     }
+}
+
+/// Deletes the delete markers of the selected keys that have no other version.
+async fn delete_lone_markers(deleter: &mut Deleter<'_>, start: &Remote, options: &RemoveOptions) -> Result<()> {
+    let range = KeyRange { prefix: start.key.clone(), with_versions: true, ..KeyRange::default() };
+    let mut histories = Histories::new(&start.service, &start.bucket, range);
+    while let Some(history) = histories.next().await.map_err(start.error())? {
+        if options.selects(start, &history.key) && history.versions.iter().all(Object::is_marker) {
+            for marker in history.versions {
+                deleter.delete(marker.key, marker.version.map(|version| version.id)).await?;
+            }
+        }
+    }
+    Ok(())
 }

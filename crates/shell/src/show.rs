@@ -4,7 +4,7 @@ use std::io::{self, Read, stdin};
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use client::{Checksum, ObjectName, Summing};
+use client::{ObjectName, Verifier};
 
 use crate::place::{Place, Remote};
 use crate::run::{Job, Mode, Run, Target};
@@ -22,13 +22,12 @@ impl Shell {
             let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
             let name = ObjectName { version, ..target.name() };
             let (found, mut download) = target.service.get(name, None, None).await.map_err(target.error())?;
-            let expected = Checksum::in_headers(&found.headers);
-            let mut summing = expected.as_ref().map(|(kind, _)| Summing::new(*kind));
+            let mut verifier = Verifier::of(&target.service, name, &found).await.map_err(target.error())?;
             while let Some(piece) = download.next().await.map_err(target.error())? {
-                summing.iter_mut().for_each(|summing| summing.add(&piece));
+                verifier.iter_mut().for_each(|verifier| verifier.add(&piece));
                 self.output.write(&piece)?;
             }
-            if summing.map(|summing| summing.sum().encode()) != expected.map(|(_, expected)| expected) {
+            if !verifier.is_none_or(Verifier::matches) {
                 return Err(Error::Damaged { name: target.shown() });
             }
         }
