@@ -15,7 +15,7 @@ HTTP = urllib3.PoolManager(retries=False)
 
 @pytest.mark.parametrize(
     ("disk", "environment", "said"),
-    [("data", {"MINIO_KMS_AUTO_ENCRYPTION": "on"}, "default encryption"), ("~/data", {}, "starts with ~")],
+    [("data", {"MINIO_KMS_AUTO_ENCRYPTION": "on"}, "default encryption"), ("~/data", {}, "starts with ~"), ("$HOME/data", {}, "or $")],
 )
 def test_the_start_is_refused_before_anything_is_created(tmp_path, disk, environment, said):
     done = subprocess.run([binary(), "server", disk], cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=120)

@@ -2,6 +2,9 @@
 
 use s3_wire::xml::Element;
 
+const UNTRUSTED: &str =
+    ", whose certificate is not accepted (a command trusts those in --ca-bundle, a server those in SSL_CERT_FILE)";
+
 /// Why a request could not be made or was refused.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -18,7 +21,7 @@ pub enum Error {
         source: std::io::Error,
     },
     /// Check that the server is up, and that an authority vouches for it that is trusted.
-    #[error("cannot connect to {authority}")]
+    #[error("cannot connect to {authority}{}", if https::is_untrusted(.source) { UNTRUSTED } else { "" })]
     Connect {
         /// Host and port.
         authority: String,

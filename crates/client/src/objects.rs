@@ -20,6 +20,13 @@ use crate::{Error, Result, Service};
 const ATTRIBUTES: [&str; 6] =
     ["content-type", "content-encoding", "content-disposition", "content-language", "cache-control", "expires"];
 
+/// Headers that describe the encryption of an object in a response, and request it in a write.
+const ENCRYPTION: [&str; 3] = [
+    "x-amz-server-side-encryption",
+    "x-amz-server-side-encryption-aws-kms-key-id",
+    "x-amz-server-side-encryption-bucket-key-enabled",
+];
+
 /// Where an object is, and which version of it is meant.
 #[derive(Clone, Copy, Debug)]
 pub struct ObjectName<'a> {
@@ -61,6 +68,12 @@ impl Description {
         let own = self.headers.iter().filter(|(name, _)| is_own(name.as_str()));
         own.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
+
+    /// The headers with which a copy in the same service is encrypted in the same way, by SSE-S3 or SSE-KMS.
+    pub fn encryption(&self) -> HeaderMap {
+        let own = self.headers.iter().filter(|(name, _)| ENCRYPTION.contains(&name.as_str()));
+        own.map(|(name, value)| (name.clone(), value.clone())).collect()
+    }
 }
 
 /// An object or version that could not be deleted.
@@ -82,6 +95,23 @@ impl Service {
         let path = object_path(name.bucket, name.key, name.version);
         let call = Call::new(Method::HEAD, path).with_header("x-amz-checksum-mode", "ENABLED")?;
         Ok(Description::of(std::mem::take(self.pool.ask(&call).await?.headers_mut())))
+    }
+
+    /// As [`Service::head`], for an object that a user has named. A response to HEAD has no body, so a refusal is
+    /// repeated by GET to learn its cause, such as a missing bucket or a wrong secret.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::buckets`].
+    pub async fn head_explained(&self, name: ObjectName<'_>) -> Result<Description> {
+        let found = self.head(name).await;
+        if let Err(Error::Refused { status, .. }) = &found
+            && let Err(error) = self.get(name, Some(0..1), None).await
+            && matches!(&error, Error::Refused { status: repeated, .. } if repeated == status)
+        {
+            return Err(error);
+        }
+        found
     }
 
     /// Returns the size of one part of the object that has this ETag. Parts are numbered from 1.
@@ -163,8 +193,8 @@ impl Service {
     /// # Errors
     ///
     /// As [`Service::buckets`].
-    pub async fn copy(&self, source: ObjectName<'_>, target: ObjectName<'_>) -> Result<()> {
-        let call = Call::new(Method::PUT, object_path(target.bucket, target.key, None));
+    pub async fn copy(&self, source: ObjectName<'_>, target: ObjectName<'_>, headers: HeaderMap) -> Result<()> {
+        let call = Call { headers, ..Call::new(Method::PUT, object_path(target.bucket, target.key, None)) };
         let answer = self.pool.ask(&call.with_header("x-amz-copy-source", &copy_source(source))?).await?;
         document(answer.body(), "CopyObjectResult", "CopyObject").map(drop)
     }

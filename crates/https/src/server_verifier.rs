@@ -42,7 +42,8 @@ impl ServerCertVerifier for ServerVerifier {
         if self.named.iter().any(|named| named.as_ref() == certificate.as_ref()) {
             check_validity(certificate, UnixMillis(now.as_secs() * 1000))?;
         } else {
-            verify_server_cert_signed_by_trust_anchor(&parsed, &self.anchors, intermediates, now, self.algorithms.all)?;
+            verify_server_cert_signed_by_trust_anchor(&parsed, &self.anchors, intermediates, now, self.algorithms.all)
+                .map_err(as_unknown_issuer)?;
         }
         verify_server_name(&parsed, name)?;
         Ok(ServerCertVerified::assertion())
@@ -69,6 +70,12 @@ impl ServerCertVerifier for ServerVerifier {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.algorithms.supported_schemes()
     }
+}
+
+/// Reports a self-signed authority like any other certificate that nobody has named. rustls has no variant for it.
+fn as_unknown_issuer(error: Error) -> Error {
+    let is_authority = error.to_string().contains("CaUsedAsEndEntity");
+    if is_authority { CertificateError::UnknownIssuer.into() } else { error }
 }
 
 fn check_validity(certificate: &[u8], now: UnixMillis) -> Result<(), CertificateError> {

@@ -44,7 +44,7 @@ impl Shell {
                 Access::Upload => Method::PUT,
                 Access::Download => {
                     // A link to nothing would be found out by somebody else, later.
-                    target.service.head(target.name()).await.map_err(target.error())?;
+                    target.service.head_explained(target.name()).await.map_err(target.error())?;
                     Method::GET
                 }
             };

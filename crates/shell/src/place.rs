@@ -39,6 +39,9 @@ impl Place {
         if let Some(rest) = text.strip_prefix("s3://") {
             return Ok(Self::Remote(Remote::new(services.main()?, "s3://".to_owned(), rest)));
         }
+        if text.starts_with("s3:/") && UserFiles.stat(Path::new("s3:")).is_err() {
+            return Err(Error::Usage("s3:// has two slashes; a local folder of this name is written ./s3:/"));
+        }
         let (name, rest) = text.split_once('/').unwrap_or((text, ""));
         let service = match services.named(name) {
             // A broken file of aliases is no reason not to copy a file.

@@ -68,7 +68,7 @@ impl Shell {
 
     async fn stat_object(&self, target: &Remote, version: Option<&str>) -> Result<()> {
         let name = ObjectName { version, ..target.name() };
-        let found = target.service.head(name).await.map_err(target.error())?;
+        let found = target.service.head_explained(name).await.map_err(target.error())?;
         let is_about_object = |name: &str| !OF_CONNECTION.contains(&name) && !name.starts_with("access-control-");
         let own = found.headers.iter().filter(|(name, _)| is_about_object(name.as_str()));
         let text = |value: &http::HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();

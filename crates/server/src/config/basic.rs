@@ -95,7 +95,7 @@ fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, E
     }
     // An earlier release may have created a store in a directory named `~`. That store still starts.
     let is_unexpanded = |path: &&PathBuf| {
-        let first = path.iter().next().filter(|first| first.as_encoded_bytes().starts_with(b"~"));
+        let first = path.iter().next().filter(|first| matches!(first.as_encoded_bytes(), [b'~' | b'$', ..]));
         first.is_some_and(|first| !files.exists(Path::new(first)).unwrap_or(false))
     };
     if let Some(path) = disks.iter().find(is_unexpanded) {

@@ -48,7 +48,7 @@ pub(crate) enum Error {
     /// A setting of MinIO that asks for protection, and that this server cannot apply.
     #[error("{name} asks for protection that this server would not apply: {remedy}. Then unset {name}")]
     UnappliedProtection { name: String, remedy: &'static str },
-    #[error("{path:?} starts with ~, which only a shell expands: write the full path, or ./~ for a directory named ~")]
+    #[error("{path:?} starts with ~ or $, which only a shell expands: write the full path, or put ./ before it")]
     Tilde { path: PathBuf },
     #[error("STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY cannot be used: the {reason}")]
     KeyPair { reason: iam::Error },

@@ -75,6 +75,8 @@ pub struct Surroundings {
     pub ca_bundle: Option<PathBuf>,
     /// Whether any certificate is accepted.
     pub is_insecure: bool,
+    /// Whether the program runs as `mc`, so that `MC_INSECURE` and the certificates of `mc` apply.
+    pub is_mc: bool,
     /// Whether ETags are never taken for digests.
     pub has_opaque_etags: bool,
     /// Ask without credentials.
@@ -195,16 +197,18 @@ impl Services {
             None => Endpoint::anonymous(url, region).map_err(wrong)?,
         };
         let endpoint = if self.surroundings.has_opaque_etags { endpoint.with_opaque_etags() } else { endpoint };
-        if self.surroundings.is_insecure {
+        let around = &self.surroundings;
+        if around.is_insecure || around.is_mc && mc_config::is_insecure(around) {
             return Ok(endpoint.insecure());
         }
-        match self.surroundings.ca_bundle.as_deref().filter(|path| !path.as_os_str().is_empty()) {
-            Some(path) if endpoint.is_encrypted() => {
-                let certificates = read(path)?.unwrap_or_default();
-                endpoint.trust(&certificates).map_err(|source| settings_error(path, &source))
-            }
-            _ => Ok(endpoint),
+        if !endpoint.is_encrypted() {
+            return Ok(endpoint);
         }
+        let endpoint = if around.is_mc { mc_config::trust(around, endpoint) } else { endpoint };
+        let Some(path) = around.ca_bundle.as_deref().filter(|path| !path.as_os_str().is_empty()) else {
+            return Ok(endpoint);
+        };
+        endpoint.trust(&read(path)?.unwrap_or_default()).map_err(|source| settings_error(path, &source))
     }
 
     /// What variables, options and `~/.aws` say of `s3://`.
