@@ -4,9 +4,9 @@
 //! permissions that their umask gives, dates that matter, and names of any bytes. All calls block.
 
 use std::ffi::OsString;
-use std::fs::{self, File, Metadata, OpenOptions};
+use std::fs::{self, File, Metadata, OpenOptions, Permissions};
 use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
@@ -93,6 +93,24 @@ impl UserFiles {
     /// As `open(2)`.
     pub fn create_new(self, path: &Path) -> io::Result<File> {
         OpenOptions::new().read(true).write(true).create_new(true).open(path)
+    }
+
+    /// Gives `target` the permission bits of the file at `source`, if there is one. The group and the owner are copied
+    /// as far as the user may set them.
+    ///
+    /// # Errors
+    ///
+    /// As `fchmod(2)`.
+    pub fn copy_permissions(self, source: &Path, target: &File) -> io::Result<()> {
+        let Ok(wanted) = fs::metadata(source) else { return Ok(()) };
+        // Only a member may set the group, and only root the owner.
+        let _ = fchown(target, None, Some(wanted.gid()));
+        let mode = wanted.mode() & 0o777;
+        if target.metadata()?.mode() & 0o777 != mode {
+            target.set_permissions(Permissions::from_mode(mode))?;
+        }
+        let _ = fchown(target, Some(wanted.uid()), None);
+        Ok(())
     }
 
     /// Removes an empty directory.

@@ -107,7 +107,7 @@ impl Shell {
                 Remedy::Copy(object) => {
                     let name = ObjectName { version: Some(version(object).0), ..target.name() };
                     let mover = Mover::new(&self.env, Progress::default().into(), std::path::PathBuf::new());
-                    mover.copy_within(name, object.size, &target).await?;
+                    mover.copy_within(name, &target).await?;
                 }
             }
         }

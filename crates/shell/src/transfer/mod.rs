@@ -5,6 +5,7 @@
 //! a name stands for nothing or for all of the bytes, and their checksum has been compared.
 
 mod download;
+mod durable;
 mod folder;
 mod partial;
 mod replica;
@@ -13,10 +14,12 @@ mod stream;
 mod upload;
 mod upload_record;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use env::{Env, Throttle};
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::place::Place;
@@ -46,12 +49,17 @@ pub(crate) struct Mover {
     throttle: Option<Arc<Throttle>>,
     /// Where it is kept which uploads are under way.
     records: PathBuf,
+    /// The folders whose own names are known to be durable.
+    durable_folders: Arc<Mutex<BTreeSet<PathBuf>>>,
+    /// Whether a target bucket has a default encryption, by its name.
+    encrypting_buckets: Arc<Mutex<BTreeMap<String, bool>>>,
 }
 
 impl Mover {
     pub(crate) fn new(env: &Env, progress: Arc<Progress>, records: PathBuf) -> Self {
         let memory = Arc::new(Semaphore::new(MEMORY_MAX as usize));
-        Self { env: env.clone(), progress, memory, throttle: None, records }
+        let (durable_folders, encrypting_buckets) = (Arc::default(), Arc::default());
+        Self { env: env.clone(), progress, memory, throttle: None, records, durable_folders, encrypting_buckets }
     }
 
     /// The same, which reads at most so many bytes a second for replicas.

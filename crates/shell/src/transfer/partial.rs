@@ -4,16 +4,16 @@
 //! Before the file gets its name, this is cut off and everything is synced: a name never stands for half a file,
 //! whatever happens.
 
-use std::fs::{File, TryLockError};
+use std::fs::{File, Permissions, TryLockError};
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use client::hex_md5;
-use env::{Env, FileStat, UnixMillis, UserFiles};
+use env::{Env, FileKind, FileStat, UnixMillis, UserFiles};
 
 use crate::file_name::PARTIAL;
 
@@ -32,8 +32,13 @@ impl Partial {
     ///
     /// # Errors
     ///
-    /// As `open(2)`, and [`io::ErrorKind::ResourceBusy`] while another process writes it.
+    /// As `open(2)`, and [`io::ErrorKind::ResourceBusy`] while another process writes it. A target that is no
+    /// regular file is refused, because the rename would replace a device or a pipe.
     pub(super) fn open(target: &Path) -> io::Result<Self> {
+        let existing = UserFiles.stat(target).ok();
+        if existing.is_some_and(|found| found.kind != FileKind::File) {
+            return Err(io::Error::other("it is not a regular file; `cat` writes to pipes and devices"));
+        }
         let name = target.file_name().unwrap_or_default();
         let path = target.with_file_name(format!("{PARTIAL}{}", hex_md5(name.as_encoded_bytes())));
         loop {
@@ -50,6 +55,10 @@ impl Partial {
             // Whoever had the lock until now may have given this very file its name, and it is not ours to write.
             let own = FileStat::try_from(&file)?.identity;
             if UserFiles.stat(&path).is_ok_and(|found| found.identity == own) {
+                if existing.is_some() {
+                    // The target may be private. Some file systems have no permissions and refuse this.
+                    let _ = file.set_permissions(Permissions::from_mode(0o600));
+                }
                 return Ok(Self { file, path, target: target.to_owned() });
             }
         }
@@ -102,12 +111,14 @@ impl Partial {
     }
 
     /// Gives the file its name once its first `size` bytes are durable. It was changed when the object was.
+    /// It takes over the permissions of a file that it replaces.
     pub(super) fn finish(&self, env: &Env, size: u64, modified: UnixMillis) -> io::Result<()> {
         // Truncating costs a transaction of the file system, also where it changes nothing.
         if self.file.metadata()?.len() != size {
             self.file.set_len(size)?;
         }
         self.file.set_modified(UNIX_EPOCH + Duration::from_millis(modified.0))?;
+        UserFiles.copy_permissions(&self.target, &self.file)?;
         self.file.sync_data()?;
         let renamed = env.files.rename(&self.path, &self.target);
         if renamed.is_err() {

@@ -36,7 +36,7 @@ impl Mover {
     /// Writes an object within its service, or in another one, with its metadata.
     pub(crate) async fn relay(&self, source: &Remote, size: u64, target: &Remote) -> Result<()> {
         if source.service.is_same(&target.service) {
-            return self.copy_within(source.name(), size, target).await;
+            return self.copy_within(source.name(), target).await;
         }
         let memory = self.reserve(size.min(PART_SIZE)).await;
         let source = Source::object(source, size).await?;
@@ -109,7 +109,7 @@ impl Mover {
         known: &[Part],
         target: &Remote,
     ) -> Result<(Vec<Part>, Checksum)> {
-        let (size, mut verifier) = (source.size(), source.verifier().await?);
+        let (size, mut verifier) = (source.size(), source.verifier(&self.progress).await?);
         let is_verified = verifier.is_some();
         let send = |(range, number): (std::ops::Range<u64>, u32)| -> Sent<'_> {
             Box::pin(async move {
@@ -157,16 +157,23 @@ impl Mover {
         Ok((sent.into_iter().map(|(part, _)| part).collect(), whole))
     }
 
-    /// Has the service copy an object of its own, with its metadata.
-    pub(crate) async fn copy_within(&self, source: ObjectName<'_>, size: u64, target: &Remote) -> Result<()> {
+    /// Has the service copy an object of its own, with its metadata. The copy is encrypted like its source, unless it
+    /// goes to another bucket that has a default encryption.
+    pub(crate) async fn copy_within(&self, source: ObjectName<'_>, target: &Remote) -> Result<()> {
         let service = &target.service;
-        if size <= COPY_SIZE_MAX {
-            service.copy(source, target.name()).await.map_err(target.error())?;
-            self.progress.advance(size);
+        let description =
+            service.head(source).await.map_err(target.with_bucket(source.bucket).at(source.key).error())?;
+        let mut headers = description.encryption();
+        if !headers.is_empty() && source.bucket != target.bucket && self.encrypts_by_default(target).await {
+            headers.clear();
+        }
+        if description.size <= COPY_SIZE_MAX {
+            service.copy(source, target.name(), headers).await.map_err(target.error())?;
+            self.progress.advance(description.size);
             return Ok(());
         }
-        let description = service.head(source).await.map_err(target.error())?;
-        let begun = service.begin_upload(target.name(), description.attributes()).await;
+        headers.extend(description.attributes());
+        let begun = service.begin_upload(target.name(), headers).await;
         let upload = begun.map_err(target.error())?;
         let copied = self.copy_parts(service, &upload, source, description.size).await;
         let completed = match copied {
@@ -178,6 +185,17 @@ impl Mover {
             let _ = service.abort_upload(&upload).await;
         }
         completed.map_err(target.error())
+    }
+
+    /// Returns whether the bucket of `target` is known to have a default encryption.
+    async fn encrypts_by_default(&self, target: &Remote) -> bool {
+        let known = self.encrypting_buckets.lock().get(&target.bucket).copied();
+        if let Some(encrypts) = known {
+            return encrypts;
+        }
+        let encrypts = matches!(target.service.bucket_document(&target.bucket, "encryption").await, Ok(Some(_)));
+        self.encrypting_buckets.lock().insert(target.bucket.clone(), encrypts);
+        encrypts
     }
 
     async fn copy_parts(
