@@ -112,6 +112,28 @@ pub enum Error {
         /// What would be replaced.
         name: String,
     },
+    /// Copy it by itself, to another name.
+    #[error("{} is not copied: {} {reason}", printable(.name), printable(.target))]
+    Collision {
+        /// The file or object that stays where it is.
+        name: String,
+        /// Its target.
+        target: String,
+        /// Why the target must not be written.
+        reason: &'static str,
+    },
+    /// Grant the permission, or copy and delete in two steps.
+    #[error(
+        "{} and {} may be in the same bucket, so nothing is changed: the check needs s3:ListMultipartUploadParts on the source",
+        printable(.name),
+        printable(.target)
+    )]
+    UnknownOverlap {
+        /// The source.
+        name: String,
+        /// The target.
+        target: String,
+    },
     /// Correct the name, or mount the disk.
     #[error(
         "{} has no files, so nothing is deleted from the target: check the name, or pass --allow-empty-source to delete {}",

@@ -2,6 +2,8 @@
 //!
 //! S3 dates an object to the second, so two versions can have the same date. A download that happens within that second
 //! therefore marks its file, and `sync` compares a marked file by content. Git treats "racily clean" files likewise.
+//!
+//! A restore brings an object back with its old date, so a later date of the copy is no proof either.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -12,7 +14,7 @@ use s3_wire::timestamp::parse_http_date;
 use crate::content::compare_content;
 use crate::place::Place;
 use crate::tree::Leaf;
-use crate::{Result, Shell};
+use crate::{Error, Result, Shell};
 
 /// The milliseconds of a marked file's date.
 const MARK: u64 = 1;
@@ -27,6 +29,8 @@ pub(crate) enum Freshness {
     Stale,
     /// Only the content can tell.
     Ambiguous,
+    /// The copy is current unless a digest differs.
+    Presumed,
 }
 
 /// Compares `copy` with `source`, which has the same size. A leaf without an ETag is a file.
@@ -35,8 +39,12 @@ pub(crate) fn by_dates(source: &Leaf, copy: &Leaf) -> Freshness {
     let is_same_second = source.modified.0 / 1000 == copy.modified.0 / 1000;
     let is_certain = match (&source.etag, &copy.etag) {
         (Some(one), Some(other)) if one != other && source.modified <= copy.modified => {
-            source.modified.0 + MARGIN_MILLIS < copy.modified.0
+            // The ETags of equal content differ with the part size and the encryption.
+            let is_later = source.modified.0 + MARGIN_MILLIS < copy.modified.0;
+            return if is_later { Freshness::Presumed } else { Freshness::Ambiguous };
         }
+        // The file has the date of a download, but of a later version.
+        (Some(_), None) if !is_same_second && source.modified < copy.modified && millis(copy) <= MARK => false,
         _ if !is_same_second => true,
         (None, _) => source.modified <= copy.modified || millis(source) != MARK,
         (Some(_), None) if millis(copy) == 0 => return Freshness::Current,
@@ -47,6 +55,16 @@ pub(crate) fn by_dates(source: &Leaf, copy: &Leaf) -> Freshness {
         true if source.modified <= copy.modified => Freshness::Current,
         true => Freshness::Stale,
         false => Freshness::Ambiguous,
+    }
+}
+
+/// Interprets a comparison by content. Returns `None` if the digests are not comparable or the user may not read them.
+/// After any other failure the copy does not count as current.
+pub(crate) fn is_current(compared: &Result<Option<bool>>) -> Option<bool> {
+    match compared {
+        Ok(is_same) => *is_same,
+        Err(Error::Service { source, .. }) if source.has_code(&["AccessDenied", "Forbidden"]) => None,
+        Err(_) => Some(false),
     }
 }
 
@@ -79,7 +97,7 @@ pub(crate) async fn compare_and_unmark(shell: &Shell, source: &Place, copy: &Pla
 
 #[cfg(test)]
 mod tests {
-    use super::Freshness::{Ambiguous, Current, Stale};
+    use super::Freshness::{Ambiguous, Current, Presumed, Stale};
     use super::*;
 
     #[test]
@@ -94,11 +112,14 @@ mod tests {
             (object(5_700, "a"), file(5_001), Ambiguous),
             (object(5_700, "a"), file(5_900), Ambiguous),
             (object(6_000, "a"), file(5_001), Stale),
-            (object(4_999, "a"), file(5_001), Current),
+            (object(4_999, "a"), file(5_001), Ambiguous),
+            (object(2_000, "a"), file(5_000), Ambiguous),
+            (object(2_000, "a"), file(5_300), Current),
             (object(5_700, "a"), object(5_200, "a"), Current),
             (object(5_000, "b"), object(5_000, "a"), Ambiguous),
             (object(5_950, "b"), object(6_020, "a"), Ambiguous),
-            (object(5_950, "b"), object(9_000, "a"), Current),
+            (object(5_950, "b"), object(9_000, "a"), Presumed),
+            (object(5_950, "a"), object(9_000, "a"), Current),
             (object(6_000, "a"), object(5_000, "a"), Stale),
         ] {
             assert_eq!(by_dates(&source, &copy), expected, "{source:?} and {copy:?}");

@@ -1,7 +1,8 @@
 //! [`Filter`]: which names are meant.
 
 /// Names that count: those that a pattern includes, or all if there is none, without those that one excludes. `*`
-/// stands for anything, slashes too, and `?` for one character.
+/// stands for anything, slashes too, and `?` for one character. A pattern that ends with a slash matches everything
+/// below that folder.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     /// Patterns of names that count.
@@ -23,9 +24,17 @@ pub enum PatternScope {
 }
 
 impl Filter {
+    /// Returns whether there is no pattern.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.include.is_empty() && self.exclude.is_empty()
+    }
+
     pub(crate) fn has(&self, name: &str) -> bool {
         let is_match = if self.scope == PatternScope::WholePath { matches_whole } else { is_match };
-        let is_one_of = |patterns: &[String]| patterns.iter().any(|pattern| is_match(pattern, name));
+        let applies = |pattern: &String| {
+            if pattern.ends_with('/') { matches_whole(&format!("{pattern}*"), name) } else { is_match(pattern, name) }
+        };
+        let is_one_of = |patterns: &[String]| patterns.iter().any(applies);
         (self.include.is_empty() || is_one_of(&self.include)) && !is_one_of(&self.exclude)
     }
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::crew::Crew;
-use crate::freshness::compare_and_unmark;
+use crate::freshness::{compare_and_unmark, is_current};
 use crate::place::{Place, Remote};
 use crate::progress::Progress;
 use crate::text::{count, number, printable, size};
@@ -58,7 +58,14 @@ pub(crate) struct Job {
     pub(crate) target: Target,
     pub(crate) afterwards: Afterwards,
     /// What is in its place: if it has the same bytes, no copy is needed.
-    pub(crate) twin: Option<Place>,
+    pub(crate) twin: Option<Twin>,
+}
+
+/// A file or object of the same size at the target of a copy.
+pub(crate) struct Twin {
+    pub(crate) place: Place,
+    /// Whether it counts as equal if the digests cannot be compared.
+    pub(crate) is_presumed_same: bool,
 }
 
 /// What came of a copy.
@@ -89,7 +96,7 @@ struct Tally {
     copied: AtomicU64,
     deleted: AtomicU64,
     same: AtomicU64,
-    /// Copies that failed, other than those of keys that can never be files.
+    /// Copies that failed.
     uncopied: AtomicU64,
 }
 
@@ -172,7 +179,7 @@ impl Run {
                     }
                 }
                 Err(error) => {
-                    tally.uncopied.fetch_add(u64::from(!matches!(error, Error::Unnameable { .. })), Relaxed);
+                    tally.uncopied.fetch_add(1, Relaxed);
                     shell.output.fail(&error);
                 }
             }
@@ -268,7 +275,7 @@ impl Summary {
 }
 
 impl Target {
-    fn shown(&self) -> String {
+    pub(crate) fn shown(&self) -> String {
         match self {
             Self::Object(remote) => remote.shown(),
             Self::File(path) => path.to_string_lossy().into_owned(),
@@ -286,6 +293,13 @@ impl Shell {
         let _ = self.output.tell(&event, || format!("{action} {} -> {}", printable(&source), printable(&target)));
     }
 
+    /// Reports the files that are not deleted because they are behind symbolic links.
+    pub(crate) fn tell_linked(&self, files: u64) {
+        if 0 < files {
+            self.output.notice(&format!("not deleted: {} behind a symbolic link", count(files, "file")));
+        }
+    }
+
     /// Tells of one deletion.
     pub(crate) fn tell_deletion(&self, status: &'static str, target: &str) {
         let event = Event { status, action: "delete", source: None, target, size: None };
@@ -301,7 +315,7 @@ impl Job {
 
     async fn make(&self, shell: &Shell, mover: &Mover) -> Result<Made> {
         if let Some(twin) = &self.twin
-            && matches!(compare_and_unmark(shell, &self.source, twin).await, Ok(Some(true)))
+            && is_current(&compare_and_unmark(shell, &self.source, &twin.place).await).unwrap_or(twin.is_presumed_same)
         {
             return Ok(Made::Nothing);
         }
@@ -327,7 +341,10 @@ impl Job {
             }
         };
         match &self.source {
-            Place::Remote(source) => mover.download(source, self.leaf.size, &path).await,
+            Place::Remote(source) => {
+                mover.download(source, self.leaf.size, &path).await?;
+                if self.afterwards == Afterwards::Delete { mover.sync_name(&path).await } else { Ok(()) }
+            }
             Place::Local(_) => needs_service(&self.source, &Place::Local(path)),
         }
     }
@@ -358,6 +375,11 @@ impl Job {
                 mover.env.files.remove(path).map_err(Error::file("delete", path))
             }
             Place::Remote(remote) => {
+                // MinIO ignores `If-Match` on a DELETE.
+                let found = remote.service.head(remote.name()).await.map_err(remote.error())?;
+                if self.leaf.etag.as_ref() != Some(&found.etag) {
+                    return Err(changed());
+                }
                 let deleted = remote.service.delete_same(remote.name(), self.leaf.etag.as_deref()).await;
                 deleted.map_err(|error| {
                     let has_changed = error.refusal().is_some_and(|refusal| refusal.code == "PreconditionFailed");

@@ -7,12 +7,13 @@ use env::UserFiles;
 use crate::compare::{Comparison, Pair};
 use crate::content::compare_content;
 use crate::copy::{Targets, inside};
-use crate::freshness::{self, Freshness, compare_and_unmark};
+use crate::freshness::{self, Freshness, compare_and_unmark, is_current};
+use crate::overlap::{NESTED, have_nested_names, probe_same_bucket};
 use crate::pattern::Filter;
 use crate::place::{Place, Remote};
-use crate::run::{Job, Mode, Run};
+use crate::run::{Job, Mode, Run, Twin};
 use crate::transfer::needs_service;
-use crate::tree::{Leaf, Leaves};
+use crate::tree::{Leaf, Leaves, is_behind_link};
 use crate::{Error, Result, Shell};
 
 /// Looking for changes takes at most this part of the time.
@@ -63,7 +64,7 @@ impl Shell {
     pub async fn sync(&self, source: &str, target: &str, options: &SyncOptions) -> Result<()> {
         let (source, target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
         needs_service(&source, &target)?;
-        refuse_nested(&source, &target)?;
+        refuse_nested(&source, &target, options).await?;
         let Some(pause) = options.watch else { return self.sync_once(&source, &target, options).await };
         loop {
             let begun = self.env.clock.monotonic();
@@ -132,6 +133,7 @@ impl Shell {
         let targets = Targets::new(self, target);
         let mut comparison = Comparison::new(Some(Leaves::of(&self.env, source)), there);
         let (mut unwanted, mut is_complete, mut is_source_empty) = (Vec::new(), true, true);
+        let mut linked = 0;
         while let Some(pair) = comparison.next().await {
             if let Ok(Pair::First(leaf) | Pair::Both(leaf, _)) = &pair {
                 is_source_empty &= !options.filter.has(&leaf.name) || leaf.name.ends_with('/');
@@ -143,6 +145,8 @@ impl Shell {
                 }
                 Err(error) => return Err(error),
                 Ok(pair) if !options.filter.has(&pair.leaf().name) => {}
+                Ok(Pair::Second(_)) if options.deletes.is_none() => {}
+                Ok(Pair::Second(leaf)) if is_behind_link(&self.env, target, &leaf.name) => linked += 1,
                 Ok(Pair::Second(leaf)) => unwanted.push(inside(target, &leaf.name)),
                 Ok(Pair::First(leaf)) if targets.has_no_use_for(&leaf) => {}
                 Ok(Pair::First(leaf)) => {
@@ -158,6 +162,9 @@ impl Shell {
             }
         }
         let Some(limits) = options.deletes else { return Ok(()) };
+        if options.watch.is_none() {
+            self.tell_linked(linked);
+        }
         if !is_complete {
             // What could not be read only seems to be gone.
             self.output.notice("nothing is deleted, as not all of the source could be read");
@@ -181,16 +188,18 @@ impl Shell {
             Freshness::Current => true,
             Freshness::Stale => false,
             // Compared beside others, as the copies are made.
-            Freshness::Ambiguous if may_replace && options.mode == Mode::Act => {
+            Freshness::Ambiguous | Freshness::Presumed if may_replace && options.mode == Mode::Act => {
+                let twin = Twin { place: twin, is_presumed_same: freshness == Freshness::Presumed };
                 return run.copy(Job { twin: Some(twin), ..job }).await;
             }
-            Freshness::Ambiguous => {
+            Freshness::Ambiguous | Freshness::Presumed => {
                 let compared = match options.mode {
                     Mode::DryRun => compare_content(self, &job.source, &twin).await,
                     Mode::Act => compare_and_unmark(self, &job.source, &twin).await,
                 };
                 // What has no comparable digest is copied where that is allowed. Its date alone proves no difference.
-                compared.is_ok_and(|is_same| is_same.unwrap_or(!may_replace && !options.by_content))
+                is_current(&compared)
+                    .unwrap_or(freshness == Freshness::Presumed || (!may_replace && !options.by_content))
             }
         };
         match (is_same, may_replace) {
@@ -201,13 +210,15 @@ impl Shell {
     }
 }
 
-fn refuse_nested(source: &Place, target: &Place) -> Result<()> {
+async fn refuse_nested(source: &Place, target: &Place, options: &SyncOptions) -> Result<()> {
     let (Place::Remote(source), Place::Remote(target)) = (source, target) else { return Ok(()) };
-    let [one, other] = [source, target].map(|place| place.as_folder().key);
-    let is_nested = source.service.is_same(&target.service)
-        && source.bucket == target.bucket
-        && (one.starts_with(&other) || other.starts_with(&one));
-    if is_nested { Err(Error::Usage("source and target are the same, or one is in the other")) } else { Ok(()) }
+    // A folder that is compared with itself has nothing to delete.
+    let could_delete_source =
+        options.deletes.is_some() && options.mode == Mode::Act && source.as_folder().key != target.as_folder().key;
+    let is_nested = have_nested_names(source, target)
+        && (source.service.is_same(&target.service)
+            || (could_delete_source && probe_same_bucket(source, target).await?));
+    if is_nested { Err(NESTED) } else { Ok(()) }
 }
 
 /// A folder that cannot be read must not look empty.

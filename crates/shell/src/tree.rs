@@ -72,6 +72,16 @@ impl FromIterator<Leaf> for Leaves {
     }
 }
 
+/// Returns whether the path from `folder` to its leaf `name` passes through a symbolic link, or cannot be resolved.
+/// Such a file has another name, possibly outside of the folder, and is never deleted.
+pub(crate) fn is_behind_link(env: &Env, folder: &Place, name: &str) -> bool {
+    let (Place::Local(root), Some((parent, _))) = (folder, name.rsplit_once('/')) else { return false };
+    match (env.files.canonical(root), env.files.canonical(&root.join(parent))) {
+        (Ok(root), Ok(real)) => root.join(parent) != real,
+        _ => true,
+    }
+}
+
 /// Sends all objects below a folder; ends early once nobody reads.
 async fn list(folder: &Remote, sender: &mpsc::Sender<Result<Leaf>>) {
     let mut next = None;
