@@ -74,6 +74,19 @@ enum GrantedBy {
 struct ResourceContext<'a> {
     access: Option<&'a BucketAccess>,
     object: Option<&'a ObjectFacts>,
+    /// The value of `s3:prefix`, if an action on the bucket is needed for one key.
+    prefix: Option<&'a str>,
+}
+
+impl<'a> ResourceContext<'a> {
+    fn new(access: &'a BucketAccess, object: Option<&'a ObjectFacts>) -> Self {
+        Self { access: Some(access), object, prefix: None }
+    }
+
+    /// The context of an action on the bucket that is needed for `key` alone.
+    fn for_key(access: &'a BucketAccess, key: &'a str) -> Self {
+        Self { access: Some(access), object: None, prefix: Some(key) }
+    }
 }
 
 /// What deciding about a request has shown besides that it may happen.
@@ -162,7 +175,7 @@ impl Frontend {
         request.access = Some(access);
         shadow::refuse_loop(request)?;
         let object = self.object_facts(request, action).await?;
-        let resource_context = ResourceContext { access: Some(request.access()), object: object.as_ref() };
+        let resource_context = ResourceContext::new(request.access(), object.as_ref());
         let may_list = self.decide(request, resource_context, Action::ListBucket, request.bucket()).is_ok();
         if let Err(denied) = self.check_all(request, resource_context, action) {
             // The old store of a shadow is not asked for somebody who is refused.
@@ -171,8 +184,8 @@ impl Frontend {
         }
         if request.found().snapshot_of.is_some() {
             snapshot::check_unchanged(action)?;
-            if request.target.key().is_some() {
-                self.check_may_see_past(request, request.access())?;
+            if let Some(key) = request.target.key() {
+                self.check_may_see_past(request, request.access(), key)?;
             }
         }
         Ok(Authorization { may_list, charged })
@@ -197,7 +210,7 @@ impl Frontend {
     /// `AccessDenied`.
     pub(crate) async fn check_described(&self, request: &mut Request, action: Action) -> Result<()> {
         let object = self.object_facts(request, action).await?;
-        let resource_context = ResourceContext { access: Some(request.access()), object: object.as_ref() };
+        let resource_context = ResourceContext::new(request.access(), object.as_ref());
         self.check(request, resource_context, action, &resource_name(request.bucket(), request.target.key()))
     }
 
@@ -219,7 +232,7 @@ impl Frontend {
             Ok::<_, Error>(ObjectFacts::new(acl, tags))
         };
         let object = source.map(facts).transpose()?;
-        let resource_context = ResourceContext { access: Some(request.access()), object: object.as_ref() };
+        let resource_context = ResourceContext::new(request.access(), object.as_ref());
         let is_versioned = request.found().versioning.is_some();
         let action = if is_versioned { Action::GetObjectVersion } else { Action::GetObject };
         let resource = resource_name(request.bucket(), request.target.key());
@@ -270,9 +283,9 @@ impl Frontend {
         check_payer(request, &access)?;
         let action = if version.is_some() { Action::GetObjectVersion } else { Action::GetObject };
         let object = self.facts_if_needed(request, &access, &[action], key, version).await?;
-        let resource_context = ResourceContext { access: Some(&access), object: object.as_ref() };
+        let resource_context = ResourceContext::new(&access, object.as_ref());
         self.check(request, resource_context, action, &resource_name(bucket, Some(key)))?;
-        self.check_may_see_past(request, &access)?;
+        self.check_may_see_past(request, &access, key)?;
         Ok(access.bucket)
     }
 
@@ -292,7 +305,7 @@ impl Frontend {
         let (read, read_version, write) = attribute.actions();
         let action = if version.is_some() { read_version } else { read };
         let object = self.facts_if_needed(request, &access, &[action], key, *version).await?;
-        let resource_context = ResourceContext { access: Some(&access), object: object.as_ref() };
+        let resource_context = ResourceContext::new(&access, object.as_ref());
         self.check(request, resource_context, action, &resource_name(&bucket.name, Some(key)))?;
         self.check_object(request, write, request.key())
     }
@@ -301,7 +314,7 @@ impl Frontend {
     pub(crate) fn permits(&self, request: &Request, object: &Object, action: Action) -> bool {
         let Ok(acl) = object.acl.as_deref().map(bucket_config::acl::of_object).transpose() else { return false };
         let facts = ObjectFacts::new(acl, object.tags.clone());
-        let resource_context = ResourceContext { access: Some(request.access()), object: Some(&facts) };
+        let resource_context = ResourceContext::new(request.access(), Some(&facts));
         self.decide(request, resource_context, action, &resource_name(request.bucket(), request.target.key())).is_ok()
     }
 
@@ -311,7 +324,7 @@ impl Frontend {
     ///
     /// `AccessDenied`.
     pub(crate) fn check_object(&self, request: &Request, action: Action, key: &str) -> Result<()> {
-        let resource_context = ResourceContext { access: Some(request.access()), object: None };
+        let resource_context = ResourceContext::new(request.access(), None);
         self.check(request, resource_context, action, &resource_name(request.bucket(), Some(key)))
     }
 
@@ -354,10 +367,8 @@ impl Frontend {
         action: Action,
         resource: &str,
     ) -> Result<GrantedBy, String> {
-        let ResourceContext { access, object } = resource_context;
-        if let Some(today) = object.and_then(|object| object.today.as_deref()) {
-            self.decide(request, ResourceContext { access, object: Some(today) }, action, resource)?;
-        }
+        let ResourceContext { access, object, prefix } = resource_context;
+        self.decide_by_today(request, resource_context, action, resource)?;
         if let Some(access) = access {
             denial::decide_listing(self, request, access, action)?;
         }
@@ -365,7 +376,7 @@ impl Frontend {
             request,
             region: &self.config.region,
             now: self.env.clock.now(),
-            prefix: request.target.key().filter(|_| action == Action::ListBucket),
+            prefix: prefix.or(request.target.key().filter(|_| action == Action::ListBucket)),
             owner: access.map(|access| access.bucket.owner.as_str()),
             object_tags: object.map(|object| &object.tags),
             bucket_tags: access.and_then(|access| access.settings.deciding_tags()),

@@ -8,7 +8,8 @@ use iam::condition::ConditionKey;
 use store::bucket::{Bucket, Hlc};
 use store::{Object, VersionName};
 
-use super::{BucketAccess, more_actions, snapshot};
+use super::snapshot::{self, Today};
+use super::{BucketAccess, more_actions};
 use crate::error::Result;
 use crate::frontend::Frontend;
 use crate::operation::{Operation, upload_id};
@@ -19,8 +20,8 @@ pub(super) struct ObjectFacts {
     /// Its ACL, unless it is the bucket's owner's alone.
     pub(super) acl: Option<Acl>,
     pub(super) tags: BTreeMap<String, String>,
-    /// For an object in a snapshot: the same version in the bucket itself, if its tags have changed since.
-    pub(super) today: Option<Box<ObjectFacts>>,
+    /// For an object in a snapshot: what has become of it, if that can change the decision.
+    pub(super) today: Option<Today>,
 }
 
 impl ObjectFacts {
@@ -88,10 +89,9 @@ impl Frontend {
         let bucket = if tags_count { bucket } else { &bucket.without_shadow() };
         // The operation itself reports a missing object.
         let Some(object) = self.object_if_present(bucket, key, version).await? else { return Ok(None) };
+        let today = if tags_count { self.today(bucket, key, &object).await? } else { None };
         let acl = object.acl.filter(|_| bucket.snapshot_of.is_none());
         let acl = acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
-        let today = if tags_count { self.tags_today(bucket, key, object.version).await? } else { None };
-        let today = today.filter(|tags| *tags != object.tags).map(|tags| Box::new(ObjectFacts::new(None, tags)));
         Ok(Some(ObjectFacts { acl, tags: object.tags, today }))
     }
 

@@ -34,7 +34,7 @@ impl Frontend {
     ///
     /// `AccessDenied`.
     pub(crate) fn check_bucket(&self, request: &Request, access: &BucketAccess, action: Action) -> Result<()> {
-        self.check(request, ResourceContext { access: Some(access), object: None }, action, &access.bucket.name)
+        self.check(request, ResourceContext::new(access, None), action, &access.bucket.name)
     }
 
     /// Whether `request` may create a bucket called `name`.
@@ -55,7 +55,7 @@ impl Frontend {
     pub(crate) fn check_reads_all(&self, request: &Request, access: &BucketAccess) -> Result<()> {
         let bucket = &access.bucket;
         for key in UNLIKE_KEYS {
-            let resource_context = ResourceContext { access: Some(access), object: None };
+            let resource_context = ResourceContext::new(access, None);
             self.check(request, resource_context, Action::GetObjectVersion, &resource_name(&bucket.name, Some(key)))?;
         }
         let name = bucket.plain_name();

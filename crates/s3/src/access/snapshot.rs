@@ -1,12 +1,10 @@
 //! Who may look into a snapshot: who may read the versions of its bucket, by what is configured there today.
 
-use std::collections::BTreeMap;
-
 use iam::Action;
-use store::VersionName;
 use store::bucket::Bucket;
+use store::{Object, VersionName};
 
-use super::BucketAccess;
+use super::{BucketAccess, ObjectFacts, ResourceContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
@@ -20,6 +18,14 @@ const OF_VERSIONS: [(Action, Action); 6] = [
     (Action::GetObjectTagging, Action::GetObjectVersionTagging),
     (Action::ListObjectAnnotations, Action::ListObjectVersionAnnotations),
 ];
+
+/// What has become of a snapshot's version in the bucket itself.
+pub(super) enum Today {
+    /// It has other tags.
+    Retagged(Box<ObjectFacts>),
+    /// It was removed or overwritten, so its last tags are unknown.
+    Gone,
+}
 
 /// What has to be permitted on the bucket itself for `action` on a snapshot of it. `s3:*` has no right to delete one: a
 /// key that may write objects must not thereby take the way back.
@@ -44,23 +50,52 @@ impl Frontend {
     /// # Errors
     ///
     /// `AccessDenied`.
-    pub(super) fn check_may_see_past(&self, request: &Request, access: &BucketAccess) -> Result<()> {
-        access.bucket.snapshot_of.map_or(Ok(()), |_| self.check_bucket(request, access, Action::ListBucket))
+    pub(super) fn check_may_see_past(&self, request: &Request, access: &BucketAccess, key: &str) -> Result<()> {
+        if access.bucket.snapshot_of.is_none() {
+            return Ok(());
+        }
+        self.check(request, ResourceContext::for_key(access, key), Action::ListBucket, &access.bucket.name)
     }
 
-    /// Returns the tags that a version in `snapshot` has in the bucket itself, if it is still there.
-    pub(super) async fn tags_today(
-        &self,
-        snapshot: &Bucket,
-        key: &str,
-        version: Option<VersionName>,
-    ) -> Result<Option<BTreeMap<String, String>>> {
+    /// Returns what has become of `object` of `snapshot`, unless the bucket itself still has it with the same tags.
+    pub(super) async fn today(&self, snapshot: &Bucket, key: &str, object: &Object) -> Result<Option<Today>> {
         if snapshot.snapshot_of.is_none() || snapshot.is_deleted() {
             return Ok(None);
         }
         let bucket = self.store.buckets().source_of(snapshot).await?.without_shadow();
-        let object = self.object_if_present(&bucket, key, Some(version.unwrap_or(VersionName::Null))).await?;
-        Ok(object.map(|object| object.tags))
+        let found = self.object_if_present(&bucket, key, Some(object.version.unwrap_or(VersionName::Null))).await?;
+        Ok(match found.filter(|found| found.etag == object.etag) {
+            Some(found) if found.tags == object.tags => None,
+            Some(found) => Some(Today::Retagged(Box::new(ObjectFacts::new(None, found.tags)))),
+            None => Some(Today::Gone),
+        })
+    }
+
+    /// Refuses `action` on an object in a snapshot unless its current tags permit it. A version that is gone has none.
+    /// It is open only to a caller who may restore it, because a restore brings back the tags of the snapshot too.
+    pub(super) fn decide_by_today(
+        &self,
+        request: &Request,
+        resource_context: ResourceContext<'_>,
+        action: Action,
+        resource: &str,
+    ) -> Result<(), String> {
+        let ResourceContext { access: Some(access), object: Some(object), .. } = resource_context else {
+            return Ok(());
+        };
+        match (&object.today, resource.split_once('/')) {
+            (Some(Today::Retagged(today)), _) => {
+                self.decide(request, ResourceContext::new(access, Some(today)), action, resource).map(drop)
+            }
+            (Some(Today::Gone), Some((bucket, key))) => {
+                let reason = "because a policy depends on tags and the bucket no longer has this version, so reading \
+                              it needs stonecrop:RestoreBucket";
+                let decided =
+                    self.decide(request, ResourceContext::for_key(access, key), Action::RestoreBucket, bucket);
+                decided.map(drop).map_err(|_| reason.to_owned())
+            }
+            (Some(Today::Gone), None) | (None, _) => Ok(()),
+        }
     }
 }
 
