@@ -14,6 +14,7 @@ use crate::record::*;
 use crate::root_secret::session_binding;
 use crate::seal::Seals;
 use crate::session::{SessionRecord, Subject};
+use crate::transfer::Receipt;
 
 const TIME: u64 = 1_700_000_000_000;
 
@@ -115,6 +116,14 @@ fn golden_identities() {
     };
     add(&mut samples, "provider", &provider);
     add(&mut samples, "use", &UseRecord { at: TIME, service: text("s3"), region: text("us-east-1") });
+    let receipt = Receipt {
+        stamp: 5,
+        hashes: [(text("iam/user/name"), text("hash"))].into(),
+        cluster: Some(text("01")),
+        upstream: [text("02")].into(),
+        is_rolled_back: true,
+    };
+    samples.add(7, "receipt", encode(&receipt));
     samples.check();
 }
 

@@ -22,6 +22,12 @@ use crate::transaction::Transaction;
 
 const KINDS: [&str; 7] = ["account", "group", "key", "policy", "provider", "role", "user"];
 const KEY_PREFIX: &str = "iam/key/";
+const RECEIPT_PREFIX: &str = "iam/received/";
+const OLDER: &str = "The identities are older than those that their source sent before";
+const ROLLED_BACK: &str = "The identities are older than those that their source sent before, and would revive revoked \
+    keys. To send them anyway, remove the site and add it again";
+const CIRCULAR: &str = "The target sends its own identities to this cluster, and identities travel one way. To reverse \
+    it, repeat `stonecrop site add` there without --identities";
 
 /// Accounts, users, groups, roles, policies, providers and access keys. The secrets are not sealed.
 #[derive(Serialize, Deserialize)]
@@ -29,13 +35,36 @@ pub struct Identities {
     /// Rises with each change at their source.
     stamp: u64,
     documents: BTreeMap<String, Value>,
+    /// Absent in a backup, and if the source is of release 0.6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<Origin>,
+}
+
+/// Where identities that are sent to a site come from.
+#[derive(Serialize, Deserialize)]
+struct Origin {
+    /// The id of the sending cluster.
+    cluster: String,
+    /// The sources that this cluster has received identities from, directly or through others.
+    upstream: BTreeSet<String>,
+    /// The hash of what the site had from this source before the identities were read.
+    seen: String,
 }
 
 /// What a source has sent last.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-struct Receipt {
-    stamp: u64,
-    hashes: BTreeMap<String, String>,
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Receipt {
+    pub(crate) stamp: u64,
+    pub(crate) hashes: BTreeMap<String, String>,
+    /// As in [`Origin`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cluster: Option<String>,
+    /// As in [`Origin`].
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) upstream: BTreeSet<String>,
+    /// Whether the source has since been found with an older state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_rolled_back: bool,
 }
 
 impl Identities {
@@ -68,6 +97,16 @@ impl Identities {
         self
     }
 
+    /// Refuses identities of a cluster that receives those which this one sends as one of `sources`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Validation`].
+    pub fn refuse_circle(&self, sources: &[u128]) -> Result<()> {
+        let is_upstream = |origin: &Origin| sources.iter().any(|source| origin.upstream.contains(&id_text(*source)));
+        if self.origin.as_ref().is_some_and(is_upstream) { Err(Error::Validation(CIRCULAR.to_owned())) } else { Ok(()) }
+    }
+
     fn read(transaction: &Transaction<'_>, seals: &Seals) -> Result<Self> {
         let mut documents = BTreeMap::new();
         for prefix in KINDS.map(|kind| format!("iam/{kind}/")) {
@@ -79,7 +118,63 @@ impl Identities {
         for (name, document) in &mut documents {
             convert_secrets(name, document, |key| Some(access_key::open(seals, key)?.to_string()))?;
         }
-        Ok(Self { stamp: transaction.stamp()?, documents })
+        Ok(Self { stamp: transaction.stamp()?, documents, origin: None })
+    }
+
+    /// The documents that `receipt` names, as they are now.
+    fn read_received(transaction: &Transaction<'_>, seals: &Seals, receipt: &Receipt) -> Result<Self> {
+        let mut all = Self::read(transaction, seals)?;
+        all.documents.retain(|name, _| receipt.hashes.contains_key(name));
+        Ok(all)
+    }
+
+    fn receipt(&self) -> Receipt {
+        Receipt {
+            stamp: self.stamp,
+            hashes: self.documents.iter().map(|(name, document)| (name.clone(), hash(document))).collect(),
+            cluster: self.origin.as_ref().map(|origin| origin.cluster.clone()),
+            upstream: self.origin.as_ref().map(|origin| origin.upstream.clone()).unwrap_or_default(),
+            is_rolled_back: false,
+        }
+    }
+
+    /// Removes and returns the receipt that the same cluster has under another source: it has added this site again.
+    /// That is also how the operator accepts a source that was rolled back.
+    fn take_former_receipt(&self, transaction: &mut Transaction<'_>) -> Result<Receipt> {
+        let Some(origin) = &self.origin else { return Ok(Receipt::default()) };
+        let mut all = receipts(transaction)?.into_iter();
+        let Some((source, former)) = all.find(|(_, receipt)| receipt.cluster.as_ref() == Some(&origin.cluster)) else {
+            return Ok(Receipt::default());
+        };
+        transaction.erase(format!("{RECEIPT_PREFIX}{source}"));
+        Ok(Receipt { stamp: if former.is_rolled_back { 0 } else { former.stamp }, is_rolled_back: false, ..former })
+    }
+
+    /// Replaces what `source` sent before, and returns the receipt that is stored now.
+    fn replace(
+        &self,
+        transaction: &mut Transaction<'_>,
+        seals: &Seals,
+        entropy: &dyn Entropy,
+        source: u128,
+    ) -> Result<Receipt> {
+        let stored: Option<Receipt> = transaction.read(&receipt_name(source))?;
+        let last = stored.clone().map_or_else(|| self.take_former_receipt(transaction), Ok)?;
+        let mut receipt = self.receipt();
+        if receipt.hashes == last.hashes || !last.is_rolled_back && last.stamp < self.stamp || last.stamp == 0 {
+            self.write(transaction, seals, entropy, &last)?;
+        } else {
+            // If the site has changed since the source looked, a newer request may have overtaken this one.
+            let had = Self::read_received(transaction, seals, &stored.clone().unwrap_or_default())?.hash();
+            if !last.is_rolled_back && self.origin.as_ref().is_none_or(|origin| origin.seen != had) {
+                return Err(Error::Validation(OLDER.to_owned()));
+            }
+            receipt = Receipt { is_rolled_back: true, cluster: receipt.cluster.or(last.cluster.clone()), ..last };
+        }
+        if stored.as_ref() != Some(&receipt) {
+            transaction.write(receipt_name(source), &receipt);
+        }
+        Ok(receipt)
     }
 
     fn write(
@@ -89,11 +184,6 @@ impl Identities {
         entropy: &dyn Entropy,
         last: &Receipt,
     ) -> Result<()> {
-        if self.stamp < last.stamp {
-            return Err(Error::Validation(
-                "The identities are older than those that their source sent before".to_owned(),
-            ));
-        }
         let present = Self::read(transaction, seals)?.documents;
         for name in self.documents.keys().chain(last.hashes.keys()).collect::<BTreeSet<_>>() {
             let (had, wanted) = (present.get(name), self.documents.get(name));
@@ -129,6 +219,22 @@ impl Directory {
         self.documents.view(move |transaction| Identities::read(transaction, &seals)).await
     }
 
+    /// All identities, as the cluster `cluster` sends them to a site that has just answered with the hash `seen`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Directory::export`].
+    pub async fn export_to_site(&self, cluster: u128, seen: String) -> Result<Identities> {
+        let seals = self.documents.seals().await?;
+        let read = move |transaction: &Transaction<'_>| {
+            let all = receipts(transaction)?.into_iter();
+            let upstream = all.flat_map(|(source, receipt)| receipt.upstream.into_iter().chain([source])).collect();
+            let origin = Origin { cluster: id_text(cluster), upstream, seen: seen.clone() };
+            Ok(Identities { origin: Some(origin), ..Identities::read(transaction, &seals)? })
+        };
+        self.documents.view(read).await
+    }
+
     /// The identities that `source` has sent, as they are now.
     ///
     /// # Errors
@@ -138,9 +244,7 @@ impl Directory {
         let seals = self.documents.seals().await?;
         let read = move |transaction: &Transaction<'_>| {
             let receipt: Receipt = transaction.read(&receipt_name(source))?.unwrap_or_default();
-            let mut all = Identities::read(transaction, &seals)?;
-            all.documents.retain(|name, _| receipt.hashes.contains_key(name));
-            Ok(all)
+            Identities::read_received(transaction, &seals, &receipt)
         };
         self.documents.view(read).await
     }
@@ -149,7 +253,8 @@ impl Directory {
     ///
     /// # Errors
     ///
-    /// [`Error::Validation`] if one of them is different here; nothing is changed then.
+    /// [`Error::Validation`] if one of them is different here, or if they are older than the last; no identity is
+    /// changed then.
     pub async fn receive(&self, source: Option<u128>, identities: Identities) -> Result<()> {
         if identities.documents.contains_key(&KeyOwner::document_name(self.root().credential.access_key.as_str())) {
             return Err(Error::Validation("One of the access keys is the root key of the target".to_owned()));
@@ -157,22 +262,33 @@ impl Directory {
         let (seals, entropy) = (self.documents.seals().await?, self.documents.env.entropy.clone());
         let change = move |transaction: &mut Transaction<'_>| {
             transaction.require_level(level::SITES)?;
-            let name = source.map(receipt_name);
-            let last = name.as_ref().map(|name| transaction.read(name)).transpose()?.flatten().unwrap_or_default();
-            identities.write(transaction, &seals, entropy.as_ref(), &last)?;
-            let hashes = identities.documents.iter().map(|(name, document)| (name.clone(), hash(document))).collect();
-            let receipt = Receipt { stamp: identities.stamp, hashes };
-            if let Some(name) = name.filter(|_| receipt != last) {
-                transaction.write(name, &receipt);
+            match source {
+                Some(source) => Ok(identities.replace(transaction, &seals, entropy.as_ref(), source)?.is_rolled_back),
+                None => identities.write(transaction, &seals, entropy.as_ref(), &Receipt::default()).map(|()| false),
             }
-            Ok(())
         };
-        self.documents.change(change).await
+        // This refusal is stored, so it cannot be an error of the transaction.
+        let is_rolled_back = self.documents.change(change).await?;
+        if is_rolled_back { Err(Error::Validation(ROLLED_BACK.to_owned())) } else { Ok(()) }
     }
 }
 
+/// All receipts, each with its source as [`id_text`] writes it.
+fn receipts(transaction: &Transaction<'_>) -> Result<Vec<(String, Receipt)>> {
+    let mut all = Vec::new();
+    transaction.scan(RECEIPT_PREFIX, None, |source, receipt| {
+        all.push((source.to_owned(), receipt));
+        true
+    })?;
+    Ok(all)
+}
+
 fn receipt_name(source: u128) -> String {
-    format!("iam/received/{source:032x}")
+    format!("{RECEIPT_PREFIX}{}", id_text(source))
+}
+
+fn id_text(id: u128) -> String {
+    format!("{id:032x}")
 }
 
 fn hash(value: &impl Serialize) -> String {

@@ -56,6 +56,9 @@ pub struct SiteEntry {
     pub options: SiteOptions,
     /// Why it does not answer, or lacks the identities.
     pub error: Option<String>,
+    /// A consequence of the change that was just made to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// How the replication of a bucket stands.

@@ -76,7 +76,11 @@ impl Replication<'_> {
     /// Forgets a site.
     pub async fn remove_site(&self, name: &str) -> Result<()> {
         self.ask_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
-        self.0.output.tell(&json!({ "status": "success", "site": name }), || format!("removed the site {name}"))
+        self.0.output.tell(&json!({ "status": "success", "site": name }), || {
+            format!(
+                "removed the site {name}. It keeps its buckets and any identities that it has received, with their keys"
+            )
+        })
     }
 
     /// Has a bucket replicated.
@@ -213,7 +217,8 @@ impl Replication<'_> {
     }
 
     fn tell_site(&self, site: &SiteEntry) -> Result<()> {
-        let SiteEntry { name, options, error } = site;
+        let SiteEntry { name, options, error, warning } = site;
+        warning.iter().for_each(|warning| self.0.output.notice(&format!("warning: {}", printable(warning))));
         self.0.output.tell(site, || {
             let kind = if options.plain { "plain S3: current objects only" } else { "Stonecrop" };
             let mut text = format!("{name}  {}  {kind}, every {} s", options.url, options.every_seconds);

@@ -3,6 +3,7 @@
 //! Only the leader sends regularly. The other nodes compare hashes, so that each node can report a failure.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use canonical::protocol::Cluster;
@@ -16,13 +17,32 @@ const COMPARISON_PAUSE: Duration = Duration::from_secs(15);
 const OUTDATED: &str = "the site lacks the current identities: `stonecrop site list` says why";
 
 impl Sites {
-    /// Gives a site all identities, unless its hash shows that it has them.
+    /// The numbers by which the sites that get identities know this cluster.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`](crate::Error::Store).
+    pub async fn identity_sources(&self) -> Result<Vec<u128>> {
+        Ok(self.all().await?.into_values().filter(|site| site.options.identities).map(|site| site.source).collect())
+    }
+
+    /// Gives a site all identities, unless its hash shows that it has them. A new connection sends them in any case,
+    /// because the hash does not cover their origin.
     pub(crate) async fn send_identities(&self, name: &str) -> Result<()> {
         let send = async {
-            let (connection, identities) = (self.connect(name).await?, self.directory.export().await?);
-            let Connection { site, service, .. } = connection.as_ref();
-            if site.options.identities && received_hash(&connection).await? != identities.hash() {
-                peer::ask_cluster::<()>(service, &Cluster::PutIdentities(Some(site.source), identities.text())).await?;
+            let connection = self.connect(name).await?;
+            let Connection { site, service, has_sent_identities, .. } = connection.as_ref();
+            if !site.options.identities {
+                return Ok(());
+            }
+            // The site is asked first: if it then has newer identities than these, this cluster was rolled back.
+            let seen = received_hash(&connection).await?;
+            let identities = self.directory.export_to_site(self.store.events().cluster_id(), seen.clone()).await?;
+            if seen != identities.hash() || !has_sent_identities.load(Ordering::Relaxed) {
+                let request = Cluster::PutIdentities(Some(site.source), identities.text());
+                let sent = peer::ask_cluster::<()>(service, &request).await;
+                has_sent_identities.store(sent.is_ok(), Ordering::Relaxed);
+                sent?;
             }
             Ok(())
         };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use canonical::Record;
@@ -25,6 +26,8 @@ use crate::stored::Stored;
 /// How long a site may take while somebody waits for the answer.
 const PATIENCE: Duration = Duration::from_secs(20);
 const DAY_SECONDS: u64 = 24 * 3600;
+const NO_REVOCATIONS: &str = "without --identities, the site keeps the identities that it has received, and keys that \
+    are deleted here stay valid there";
 
 /// Says why a version of a site cannot be stored here.
 pub type RecordCheck = fn(&Record) -> std::result::Result<(), String>;
@@ -60,6 +63,8 @@ pub(crate) struct Connection {
     pub(crate) site: Site,
     pub(crate) service: Service,
     pub(crate) limiter: Arc<Limiter>,
+    /// Whether the site has accepted the identities that were last sent over this connection.
+    pub(crate) has_sent_identities: AtomicBool,
 }
 
 impl Site {
@@ -127,9 +132,10 @@ impl Sites {
         if stored.value.options.plain != site.options.plain {
             self.refuse_in_use(&site.name).await?;
         }
+        let warning = (stored.value.options.identities && !site.options.identities).then(|| NO_REVOCATIONS.to_owned());
         stored.value = site.clone();
         stored.save(&self.store).await?;
-        Ok(self.entry(site).await)
+        Ok(SiteEntry { warning, ..self.entry(site).await })
     }
 
     /// All sites, each as it answers now.
@@ -190,7 +196,7 @@ impl Sites {
             if options.identities { self.send_identities(&name).await } else { Ok(()) }
         };
         let error = self.in_time(ask).await.err().map(|error| error.to_string());
-        SiteEntry { name, options, error }
+        SiteEntry { name, options, error, warning: None }
     }
 
     async fn refuse_in_use(&self, name: &str) -> Result<()> {
@@ -210,7 +216,8 @@ impl Sites {
             if authorities.is_empty() { Ok(endpoint) } else { endpoint.trust(&authorities) }
         });
         let service = Service::new(&self.env, endpoint.await?.within(Reach::Private).following_its_clock());
-        Ok(Connection { site: site.clone(), service, limiter: Arc::new(Limiter::new(&self.env.clock, &limits)) })
+        let limiter = Arc::new(Limiter::new(&self.env.clock, &limits));
+        Ok(Connection { site: site.clone(), service, limiter, has_sent_identities: AtomicBool::new(false) })
     }
 }
 

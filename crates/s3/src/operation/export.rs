@@ -83,7 +83,13 @@ pub(super) async fn ask_cluster(frontend: &Frontend, mut request: Request) -> Re
         Cluster::Identities(Secrets::Without) => answer(&directory.export().await?.without_keys().text()),
         Cluster::ReceivedIdentities(source) => answer(&directory.received_from(source).await?.hash()),
         Cluster::PutIdentities(source, text) => {
-            match async { directory.receive(source, Identities::parse(&text)?).await }.await {
+            let own_sources = frontend.sites.identity_sources().await?;
+            let receive = async {
+                let identities = Identities::parse(&text)?;
+                identities.refuse_circle(&own_sources)?;
+                directory.receive(source, identities).await
+            };
+            match receive.await {
                 Err(identity::Error::Validation(reason)) => {
                     return Err(Error::with_message(ErrorCode::InvalidRequest, reason));
                 }
