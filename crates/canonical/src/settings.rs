@@ -14,6 +14,8 @@ pub const ACL: u8 = 4;
 pub const ENCRYPTION: u8 = 23;
 /// The kind of the lifecycle rules.
 pub const LIFECYCLE: u8 = 21;
+/// The kind of the configuration that holds an [`Inheritance`].
+pub const INHERITANCE: u8 = 47;
 /// Numbers the default retention among the kinds of configurations.
 pub const RETENTION: u8 = 254;
 /// Numbers the quota among the kinds of configurations.
@@ -39,6 +41,9 @@ pub const KINDS: [(u8, &str); 17] = [
     (29, "snapshot schedule"),
     (LIFECYCLE, "lifecycle rules"),
 ];
+
+/// Ends the note of a [`Difference`] if the replica lacks a Deny statement of its source's policy.
+pub const DENIALS_MISSING: &str = "Deny statements of the source are not in force";
 
 /// The value of one setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,6 +116,32 @@ impl Settings {
         let retention = self.retention.map(|retention| (RETENTION, Value::Retention(retention)));
         let quota = self.quota.filter(|quota| *quota != (None, None)).map(|quota| (QUOTA, Value::Quota(quota)));
         documents.chain(retention).chain(quota).collect()
+    }
+}
+
+impl Inheritance {
+    /// The offer that a replica with these `own` settings makes to a further one: the offer of its source, except
+    /// for the values that were set at the replica.
+    pub fn forward(self, mut own: Offer) -> Offer {
+        let Some(source) = self.offer else {
+            own.omitted.push("the settings of the first source".to_owned());
+            return own;
+        };
+        let mut values = own.settings.values();
+        values.retain(|kind, value| !self.adopted.contains(&value.stamp(*kind)));
+        // A policy names its bucket, and an ACL its owner.
+        let bucket = if values.contains_key(&POLICY) { own.bucket } else { source.bucket };
+        let owner = if values.contains_key(&ACL) { own.settings.owner } else { source.settings.owner };
+        let mut settings = Settings { owner, region: own.settings.region, ..source.settings };
+        for (kind, value) in values {
+            match value {
+                Value::Document(text) => drop(settings.configurations.insert(kind, text)),
+                Value::Retention(retention) => settings.retention = Some(retention),
+                Value::Quota(quota) => settings.quota = Some(quota),
+            }
+        }
+        let omitted = BTreeSet::from_iter(source.omitted.into_iter().chain(own.omitted)).into_iter().collect();
+        Offer { bucket, versioning: own.versioning, settings, omitted }
     }
 }
 

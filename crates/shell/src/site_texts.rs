@@ -1,7 +1,7 @@
 //! How the replication of a bucket stands, in words.
 
 use canonical::Digest;
-use canonical::settings::Difference;
+use canonical::settings::{DENIALS_MISSING, Difference};
 use s3_wire::sites::{Arrived, ConflictList, LostVersion, ReplicationStatus, TargetState, TargetStatus};
 
 use crate::past::shown_time;
@@ -29,6 +29,14 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
         TargetState::Compared if !target.notes.is_empty() => "has the records of all versions, compared",
         TargetState::Compared => "has acknowledged all current objects, compared",
         TargetState::Incomplete if !target.diverged.is_empty() => "serves other current versions than the source",
+        TargetState::Incomplete if target.notes.iter().any(|note| note.ends_with(DENIALS_MISSING)) => {
+            "lacks Deny statements of the source"
+        }
+        TargetState::Incomplete
+            if target.two_way.is_none() && target.last.as_ref().is_some_and(|it| it.skipped == 0) =>
+        {
+            "may serve other current versions than the source"
+        }
         TargetState::Incomplete => "has all but the versions under customers' keys",
         TargetState::Behind => "behind",
         TargetState::Failing => "failing",

@@ -207,7 +207,7 @@ impl Round<'_> {
     /// Gives the bucket's settings to a Stonecrop with this binding, unless it is of an older release.
     async fn offer_settings(&self, binding: Option<Binding>) -> Result<()> {
         let Some(binding) = binding.filter(|_| !self.target.is_plain) else { return Ok(()) };
-        let offer = self.sites.store.records().offer(self.bucket).await?;
+        let offer = self.sites.store.records().offer_to_replica(self.bucket).await?;
         match self.target.peer.order(&Receive::Offer(binding, offer)).await {
             Err(error) if !error.is_unknown_request() => Err(error.into()),
             _ => Ok(()),

@@ -1,6 +1,7 @@
 //! How the replication of a bucket stands. Both sides are asked now: nothing is called proven from memory.
 
 use canonical::protocol::{Hold, Pairing};
+use canonical::settings::DENIALS_MISSING;
 use canonical::{Change, Digest, Record, Span, Sum};
 use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
@@ -117,13 +118,16 @@ impl Sites {
         peer: &Peer,
         error: Option<String>,
     ) -> Result<()> {
-        let stamp = Some(self.store.records().offer(bucket).await?.stamp());
+        let stamp = Some(self.store.records().offer_to_replica(bucket).await?.stamp());
         if !has_arrived(status) {
             return Ok(());
         }
         match self.in_time(async { Ok(peer.compare_settings().await?) }).await {
             Ok(None) => status.notes.push("that release does not receive bucket settings".to_owned()),
             Ok(Some(found)) if found.stamp == stamp => {
+                if found.differences.iter().any(|difference| difference.note.ends_with(DENIALS_MISSING)) {
+                    status.state = TargetState::Incomplete;
+                }
                 let lasting = found.differences.into_iter().filter(|difference| !difference.is_pending);
                 status.notes.extend(lasting.map(|it| format!("at the target, {}: {}", it.setting, it.note)));
             }

@@ -10,7 +10,9 @@
 use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
 use canonical::message;
 use canonical::protocol::{Binding, Claim, LifecycleRules, Settings};
-use canonical::settings::{Comparison, Difference, Inheritance, KINDS, Offer, QUOTA, RETENTION, Value, Values};
+use canonical::settings::{
+    Comparison, DENIALS_MISSING, Difference, INHERITANCE, Inheritance, KINDS, Offer, QUOTA, RETENTION, Value, Values,
+};
 use iam::PublicAccessBlock;
 use iam::acl::Acl;
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
@@ -20,7 +22,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 
 /// The configuration that holds the [`Inheritance`].
-const KIND: ConfigurationKind = ConfigurationKind::new(47).expect("not zero");
+const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("not zero");
 
 /// Whether a request may apply offered values.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -198,6 +200,9 @@ impl<'a> Heir<'a> {
         for (kind, name) in KINDS {
             let Outcome { value, note } = self.outcome(kind).await;
             if let Some(note) = note {
+                let lacks_denials = kind == BucketPolicy::KIND
+                    && !translation::has_denials(value.as_ref(), self.renamed(kind).as_ref());
+                let note = if lacks_denials { format!("{note}; {DENIALS_MISSING}") } else { note };
                 differences.push(differing(name, &note));
             } else if value.as_ref() != self.current.get(&kind) {
                 let note = value.map(|value| translation::consequence(kind, &value, &self.bucket.name));
@@ -289,10 +294,15 @@ impl<'a> Heir<'a> {
         self.current.get(&kind).is_some_and(|value| !self.state.adopted.contains(&value.stamp(kind)))
     }
 
+    /// The value of the source, with the name of this bucket.
+    fn renamed(&self, kind: u8) -> Option<Value> {
+        let offer = self.state.offer.as_ref()?;
+        Some(translation::renamed(kind, &offer.settings.values().remove(&kind)?, offer, &self.bucket))
+    }
+
     /// The value of the source for this bucket, or why the bucket cannot have it.
     async fn offered(&self, kind: u8) -> Option<Result<Value>> {
-        let offer = self.state.offer.as_ref()?;
-        let value = translation::renamed(kind, &offer.settings.values().remove(&kind)?, offer, &self.bucket);
+        let (offer, value) = (self.state.offer.as_ref()?, self.renamed(kind)?);
         if self.current.get(&kind) == Some(&value) {
             return Some(Ok(value));
         }
@@ -334,7 +344,10 @@ impl<'a> Heir<'a> {
                 let is_encryption = kind == BucketEncryption::KIND;
                 let fallback = is_encryption.then(|| Value::Document(translation::SSE_S3.to_owned()));
                 let note = format!("the value of the source cannot be used here: {}", error.message());
-                Outcome { value: aside.or(current).or(fallback), note: Some(note) }
+                // A policy that is refused for what it allows must still deny.
+                let policy = self.renamed(kind).filter(|_| kind == BucketPolicy::KIND);
+                let denials = policy.and_then(|policy| translation::valid_denials(&policy, &self.bucket.name));
+                Outcome { value: denials.or(aside).or(current).or(fallback), note: Some(note) }
             }
         }
     }

@@ -8,6 +8,7 @@ mod defaults;
 pub(crate) mod inherited;
 pub(crate) mod rights;
 mod translation;
+mod wildcards;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use store::past::Schedule;
 
-use super::backup;
+use super::{backup, wildcards};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 
@@ -24,7 +24,8 @@ pub(super) fn renamed(kind: u8, value: &Value, offer: &Offer, bucket: &Bucket) -
     let arn = |name: &str, end: &str| format!("arn:aws:s3:::{name}{end}");
     let ends = ["\"", "/", "\\/", SNAPSHOT_SEPARATOR];
     let rename = |text: String, end| text.replace(&arn(&offer.bucket, end), &arn(&bucket.name, end));
-    Value::Document(ends.into_iter().fold(text.clone(), rename))
+    let expanded = if offer.bucket == bucket.name { None } else { wildcards::expand(text, &offer.bucket) };
+    Value::Document(ends.into_iter().fold(expanded.unwrap_or_else(|| text.clone()), rename))
 }
 
 /// Refuses a value that `bucket` cannot have, or that would mean something else in this cluster.
@@ -116,14 +117,27 @@ pub(super) fn consequence(kind: u8, value: &Value, bucket: &str) -> String {
     }
 }
 
+/// The Deny statements of a policy, if it has any and they are a valid policy of `bucket`.
+pub(super) fn valid_denials(policy: &Value, bucket: &str) -> Option<Value> {
+    let Value::Document(text) = policy else { return None };
+    denials(text).ok()?.filter(|text| BucketPolicy::parse(text.as_bytes(), bucket).is_ok()).map(Value::Document)
+}
+
+/// Whether `policy` contains each Deny statement of `source`.
+pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> bool {
+    let [present, wanted] = [policy, source].map(|value| {
+        let Some(Value::Document(text)) = value else { return Vec::new() };
+        let mut policy: Json = serde_json::from_str(text).unwrap_or_default();
+        policy.get_mut("Statement").map(wildcards::take_list).unwrap_or_default()
+    });
+    wanted.iter().all(|statement| statement["Effect"] != "Deny" || present.contains(statement))
+}
+
 /// The policy with its Deny statements alone, if it has any.
 fn denials(text: &str) -> Result<Option<String>> {
     let mut policy: Json = serde_json::from_str(text).map_err(|_| ErrorCode::MalformedPolicy)?;
     let slot = policy.get_mut("Statement").ok_or(ErrorCode::MalformedPolicy)?;
-    let mut statements = match slot.take() {
-        Json::Array(all) => all,
-        one => vec![one],
-    };
+    let mut statements = wildcards::take_list(slot);
     let count = statements.len();
     statements.retain(|statement| statement["Effect"] == "Deny");
     Ok(match statements.len() {

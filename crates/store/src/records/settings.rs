@@ -1,7 +1,8 @@
 //! The settings of a bucket, as sites and backups carry them.
 
-use canonical::protocol::Settings;
-use canonical::settings::{KINDS, Offer, QUOTA, RETENTION};
+use canonical::message;
+use canonical::protocol::{Pairing, Settings};
+use canonical::settings::{INHERITANCE, Inheritance, KINDS, Offer, QUOTA, RETENTION};
 use meta::{View, query};
 
 use super::Records;
@@ -39,6 +40,21 @@ impl Records<'_> {
             Ok(Offer { bucket: record.name, versioning, settings, omitted })
         };
         self.store.metadata().query(move |view| Ok(offer(view))).await?
+    }
+
+    /// The settings that a bucket sends to its replicas. If it is a replica itself, it restricts the settings of its
+    /// source until its promotion, so it forwards them as it has received them.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn offer_to_replica(self, bucket: &Bucket) -> Result<Offer> {
+        let (own, Pairing { description, is_paired, .. }) = (self.offer(bucket).await?, self.pairing(bucket).await?);
+        let Some(binding) = description.binding.filter(|_| !is_paired) else { return Ok(own) };
+        let kind = ConfigurationKind::new(INHERITANCE).expect("not zero");
+        let stored = self.store.buckets().configuration(bucket, kind).await?;
+        let state = stored.and_then(|stored| message::decode::<Inheritance>(&stored).ok());
+        Ok(state.filter(|state| state.source == binding.source).unwrap_or_default().forward(own))
     }
 
     /// Checks that new objects of a bucket can be encrypted as `protection` says.

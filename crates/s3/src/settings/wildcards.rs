@@ -1,0 +1,74 @@
+//! Removes wildcards from the bucket names in a policy's resources, so that the bucket can be renamed.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value as Json;
+
+const ARN_PREFIX: &str = "arn:aws:s3:::";
+
+/// Returns an equivalent policy of `bucket` whose resources all begin with its name, or `None` if they already do.
+pub(super) fn expand(text: &str, bucket: &str) -> Option<String> {
+    let (mut policy, mut is_changed) = (serde_json::from_str::<Json>(text).ok()?, false);
+    let mut statements = take_list(policy.get_mut("Statement")?);
+    let members = statements.iter_mut().filter_map(Json::as_object_mut).flatten();
+    for (_, slot) in members.filter(|(name, _)| matches!(name.as_str(), "Resource" | "NotResource")) {
+        let mut resources = Vec::new();
+        for resource in take_list(slot) {
+            let pattern = resource.as_str()?.strip_prefix(ARN_PREFIX)?;
+            let is_literal = pattern.split('/').next() == Some(bucket);
+            let names = if is_literal { vec![pattern.to_owned()] } else { in_bucket(pattern, bucket) };
+            resources.extend(names.iter().map(|name| format!("{ARN_PREFIX}{name}")));
+            is_changed |= !is_literal;
+        }
+        *slot = resources.into();
+    }
+    policy["Statement"] = statements.into();
+    is_changed.then(|| policy.to_string())
+}
+
+/// Takes a member of a policy that is either one value or a list.
+pub(super) fn take_list(slot: &mut Json) -> Vec<Json> {
+    match slot.take() {
+        Json::Array(all) => all,
+        one => vec![one],
+    }
+}
+
+/// Returns the patterns that begin with `bucket` and together match what `pattern` matches of it and its objects.
+fn in_bucket(pattern: &str, bucket: &str) -> Vec<String> {
+    let itself = remainders(pattern, bucket).contains("").then(|| bucket.to_owned());
+    let keys = remainders(pattern, &format!("{bucket}/"));
+    // `*rest` includes `rest`, and no key is empty.
+    let needed = keys.iter().filter(|rest| !rest.is_empty() && !keys.contains(format!("*{rest}").as_str()));
+    itself.into_iter().chain(needed.map(|rest| format!("{bucket}/{rest}"))).collect()
+}
+
+/// Returns each end of `pattern` that can be left after it has matched `text`. A star also matches slashes.
+fn remainders<'a>(pattern: &'a str, text: &str) -> BTreeSet<&'a str> {
+    let with_empty_stars = |rest: &'a str| [rest, rest.trim_start_matches('*')];
+    let mut rests = BTreeSet::from(with_empty_stars(pattern));
+    for character in text.chars() {
+        let step = |rest: &'a str| if rest.starts_with('*') { Some(rest) } else { rest.strip_prefix(['?', character]) };
+        rests = rests.into_iter().filter_map(step).flat_map(with_empty_stars).collect();
+    }
+    rests
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wildcards_keep_their_reach_into_the_keys() {
+        for (pattern, expected) in [
+            ("pay*", &["payroll", "payroll/*"][..]),
+            ("*", &["payroll", "payroll/*"]),
+            ("payrol?", &["payroll"]),
+            ("p?yroll/a/*", &["payroll/a/*"]),
+            ("pay*/secret", &["payroll/*/secret", "payroll/secret"]),
+            ("*roll", &["payroll", "payroll/*roll"]),
+        ] {
+            assert_eq!(in_bucket(pattern, "payroll"), expected, "{pattern}");
+        }
+    }
+}

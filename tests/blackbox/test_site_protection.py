@@ -1,0 +1,128 @@
+"""Revoked keys stay revoked at other sites, and denials and settings reach renamed and chained replicas."""
+
+import random
+
+import pytest
+
+from stonecrop import wait_until
+from test_identities import Identity, allow, code, deny, policy
+from test_replica_settings import BLOCK, RULES, promote, publish, rule_status, visit
+from test_sites import SEEDS, Side
+from two_sites import add_site, copy_disk
+
+pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
+
+
+@pytest.fixture
+def here(make_server):
+    return Side(make_server().start())
+
+
+@pytest.fixture
+def there(make_server):
+    return Side(make_server().start())
+
+
+def send_identities(source, target, name="tokyo", **options):
+    return add_site(source.run, name, target.server.endpoint, "--identities", **options)
+
+
+def works(side, user):
+    return code(Identity(side.server, user.access_key, user.secret_key).s3.list_buckets) != "InvalidAccessKeyId"
+
+
+def revoke(side, name, user):
+    side.root.iam.delete_access_key(UserName=name, AccessKeyId=user.access_key)
+
+
+def test_identities_travel_one_way(here, there):
+    ann = here.root.user("ann")
+    send_identities(here, there)
+    send_identities(there, here, "home", code=1, said="identities travel one way")
+    revoke(here, "ann", ann)
+    there.run("site", "list", code=1, said="identities travel one way")
+    assert "has all identities" in here.run("site", "list")
+    assert not works(here, ann) and not works(there, ann)
+
+    add_site(here.run, "tokyo", there.server.endpoint, said="keys that are deleted here stay valid there")
+    bob = there.root.user("bob")
+    assert "has all identities" in there.run("site", "list")
+    assert works(here, bob)
+
+
+def test_a_site_that_is_added_again_loses_the_keys_revoked_meanwhile(here, there):
+    ann = here.root.user("ann")
+    send_identities(here, there)
+    assert "with their keys" in here.run("site", "remove", "tokyo")
+    revoke(here, "ann", ann)
+    assert works(there, ann)
+    assert "has all identities" in send_identities(here, there, "another-name")
+    assert not works(there, ann)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_after_any_history_the_site_has_its_own_keys_and_the_valid_ones_of_its_source(here, there, seed):
+    chance, own, users, valid = random.Random(seed), there.root.user("own"), {}, set()
+    send_identities(here, there, "site-0")
+    for step in range(5):
+        if chance.random() < 0.7:
+            here.run("site", "remove", f"site-{step}")
+        else:
+            add_site(here.run, f"site-{step}", there.server.endpoint)
+        for name in chance.sample(sorted(valid), len(valid) // 2):
+            revoke(here, name, users[name])
+            valid.remove(name)
+        for name in (f"user-{step}-{number}" for number in range(chance.randint(1, 3))):
+            users[name] = here.root.user(name)
+            valid.add(name)
+        send_identities(here, there, f"site-{step + 1}")
+    assert {name for name, user in users.items() if works(there, user)} == valid and works(there, own)
+
+
+def test_a_source_on_old_disks_is_refused_until_the_site_is_added_again(here, there):
+    ann = here.root.user("ann")
+    send_identities(here, there)
+    disk = here.server.disks[0].name
+    copy_disk(here.server, disk, "old")
+    revoke(here, "ann", ann)
+    wait_until(lambda: not works(there, ann))
+    copy_disk(here.server, "old", disk)
+    here.run("site", "list", code=1, said="would revive revoked keys")
+    for number in range(3):
+        here.root.iam.create_group(GroupName=f"unrelated-{number}")
+    here.run("site", "list", code=1, said="would revive revoked keys")
+    assert not works(there, ann)
+    here.run("site", "remove", "tokyo")
+    assert "has all identities" in send_identities(here, there)
+    assert works(there, ann)
+
+
+def test_denials_reach_the_replica_or_the_status_says_so(here, there):
+    add_site(here.run, "tokyo", there.server.endpoint)
+    here.bucket({"open": b"1", "a/secret": b"2"}, "payroll")
+    denial = deny("s3:GetObject", "arn:aws:s3:::pay*/secret", Principal="*")
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(allow("s3:GetObject", "arn:aws:s3:::payroll*", Principal="*"), denial))
+    there.s3.put_public_access_block(Bucket=there.bucket(name="copy"), PublicAccessBlockConfiguration=BLOCK)
+    here.run("replicate", "payroll", "tokyo", "--to", "copy")
+    here.wait("payroll")
+    assert [code(there.s3.get_object, Bucket="copy", Key=key) for key in ("open", "a/secret")] == [None, "AccessDenied"]
+    there.s3.put_bucket_policy(Bucket="copy", Policy=policy(deny("s3:GetObject", "arn:aws:s3:::copy/other", Principal="*")))
+    assert "lacks Deny statements of the source" in here.run("replicate", "status", "payroll", code=1)
+
+
+def test_a_replica_forwards_the_settings_of_its_source(here, there):
+    add_site(here.run, "tokyo", there.server.endpoint)
+    add_site(there.run, "home", here.server.endpoint)
+    here.bucket({"open": b"1", "private": b"2"}, "first")
+    publish(here, "first")
+    here.s3.put_bucket_lifecycle_configuration(Bucket="first", LifecycleConfiguration={"Rules": RULES})
+    here.run("snapshot", "schedule", "first", "daily:1")
+    here.run("replicate", "first", "tokyo", "--to", "second")
+    here.wait("first")
+    there.run("snapshot", "schedule", "second", "daily:30")
+    there.run("replicate", "second", "home", "--to", "third")
+    there.wait("second")
+    assert (visit(here, "third/open"), rule_status(here, "third")) == (403, "Disabled")
+    assert set(promote(here, "third")) == {"policy", "lifecycle rules", "snapshot schedule"}
+    assert (visit(here, "third/open"), visit(here, "third/private"), rule_status(here, "third")) == (200, 403, "Enabled")
+    assert "daily:30" in here.run("snapshot", "schedule", "third")
