@@ -88,7 +88,6 @@ def release_0_1():
 # Words after `admin`, what is asked in the end, and what is printed.
 OF_0_1 = [
     ("info", "GET /admin/v1/info", "node 1 127.0.0.1:9002 up, votes"),
-    ("token", "POST /admin/v1/token", "stonecrop1.abc"),
     ("disk add 1 /mnt/a --yes", "POST /admin/v1/node/1/add-disk/2f6d6e742f61", "disk 0123456789 is added"),
     ("disk drain 0123", "POST /admin/v1/disk/0123/drain", "disk 0123456789 is being emptied"),
     ("disk remove 0123", "POST /admin/v1/disk/0123/remove", "disk 0123456789 is removed"),
@@ -111,6 +110,11 @@ def test_the_command_line_asks_servers_of_release_0_1_too(release_0_1, words, as
     assert (done.returncode, done.stderr) == (0, b"")
     assert printed in done.stdout.decode()
     assert [path.split("/")[2] for path in release_0_1.asked] == ["v2", "v1"] and release_0_1.asked[-1] == asked
+
+
+def test_a_token_of_release_0_1_comes_with_the_warning_about_parity(release_0_1):
+    done = admin(release_0_1.server_port, "token")
+    assert done.returncode == 0 and b"stonecrop1.abc" in done.stdout and b"no parity" in done.stderr
 
 
 def test_machines_are_printed_what_the_server_says(release_0_1):
