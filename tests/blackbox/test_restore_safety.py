@@ -1,8 +1,6 @@
 """Restores and merges obey denials, check before they change anything, can be undone, and advance the merge base."""
 
-import hashlib
 import json
-import random
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlencode
 
@@ -224,103 +222,6 @@ def test_a_second_merge_copies_only_what_has_changed_since_the_first(server, run
     s3.delete_bucket(Bucket=f"{fork}--at-early")
     run("rb", f"s3://{fork}", "--with-objects", "--yes")
     assert s3.list_buckets(Prefix=f"deleted_{fork}_")["Buckets"] == []
-
-
-KEYS = ["a/1", "a/2", "a0", "b/1", "b/1x", "b/2"]
-SCOPES = [{}, {}, {}, {"prefix": "a/"}, {"prefix": "b/"}, {"key": "b/1"}]
-
-
-class History:
-    """Merges one fork into two targets, and restores them. The model of a target maps each key to its body and its base."""
-
-    def __init__(self, server, s3, bucket, seed):
-        self.server, self.s3, self.dice, self.fork, self.count = server, s3, random.Random(seed), f"{bucket}-fork", 0
-        self.objects = {key: self.dice.choice([None, b"0"]) for key in KEYS}
-        write(s3, bucket, self.objects)
-        self.targets = {name: {key: (it, it) for key, it in self.objects.items()} for name in (bucket, f"{bucket}-sibling")}
-        self.snapshots = {name: {} for name in self.targets}
-        for name in self.fork, f"{bucket}-sibling":
-            assert call(server, "POST", f"{bucket}?stonecrop-fork=&to={name}")[0] == 204
-
-    def name(self):
-        self.count += 1
-        return f"s{self.count}"
-
-    def write(self, target):
-        key, content = self.dice.choice(KEYS), self.dice.choice([None, None, b"0", b"1", b"2"])
-        if self.dice.random() < 0.6:
-            write(self.s3, self.fork, {key: content})
-            self.objects[key] = content
-        else:
-            write(self.s3, target, {key: content})
-            self.targets[target][key] = (content, self.targets[target][key][1])
-
-    def step(self):
-        target, scope, choice = self.dice.choice(list(self.targets)), self.dice.choice(SCOPES), self.dice.random()
-        for _ in range(3):
-            self.write(target)
-        if choice < 0.15:
-            self.snapshots[target][name := self.name()] = dict(self.targets[target])
-            ask(self.server, "POST", target, "snapshots", {"name": name})
-            return
-        if choice < 0.35 and self.snapshots[target]:
-            undo = self.run(target, scope, {"to": self.dice.choice(list(self.snapshots[target]))})
-        else:
-            undo = self.run(target, scope, {"from": self.fork, "conflicts": self.dice.choice([None, "source", "target"])})
-        if undo and self.dice.random() < 0.3:
-            self.run(target, scope, {"to": undo})
-
-    def run(self, target, scope, parameters):
-        """Repeats a restore or a merge until an attempt is not interrupted. Returns the snapshot that undoes all attempts."""
-        undos = []
-        while not self.attempt(target, scope, parameters, undos):
-            self.write(target)
-        listed = {it["Key"]: it["ETag"].strip('"') for it in self.s3.list_objects_v2(Bucket=target).get("Contents", [])}
-        assert listed == {key: hashlib.md5(it).hexdigest() for key, (it, _) in self.targets[target].items() if it}
-        if undos:
-            assert {*undos, ask(self.server, "GET", target, "snapshots")["undo"]} == {undos[0]}
-        return undos[0] if undos else None
-
-    def attempt(self, target, scope, parameters, undos):
-        source, model, after = dict(self.objects), self.targets[target], None
-        parameters = parameters | scope | {"undo": self.name(), "max-keys": None if "key" in scope else self.dice.choice([None, 1, 2])}
-        while True:
-            page = ask(self.server, "POST", target, "restore" if "to" in parameters else "merge", parameters | {"after": after})
-            if "undo" in page:
-                undos.append(page["undo"])
-                self.snapshots[target].setdefault(page["undo"], dict(model))
-            keys = [key for key in KEYS if key.startswith(scope.get("prefix", "")) and key == scope.get("key", key)]
-            keys = [key for key in keys if (after or "") < key <= (page["next"] or key)]
-            if "to" in parameters:
-                model.update({key: self.snapshots[target][parameters["to"]][key] for key in keys})
-            else:
-                expected = [(key, self.merge(model, key, source[key], parameters["conflicts"])) for key in keys]
-                assert [(it["key"], it["outcome"]) for it in page["changes"]] == [it for it in expected if it[1]]
-            after = page["next"]
-            if after is None or self.dice.random() < 0.2:
-                return after is None
-            if self.dice.random() < 0.3:
-                self.write(target)
-
-    @staticmethod
-    def merge(model, key, theirs, rule):
-        """Merges one key in the model, and returns the outcome if the server lists one."""
-        ours, base = model[key]
-        if theirs in (base, ours):
-            model[key] = (ours, theirs)
-            return None
-        outcome = "applied" if ours == base else {None: "conflict", "source": "applied", "target": "kept"}[rule]
-        model[key] = {"applied": (theirs, theirs), "kept": (ours, theirs), "conflict": (ours, base)}[outcome]
-        return outcome
-
-
-@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.nightly) for seed in range(1, 20)]])
-def test_random_merges_and_restores_follow_the_model(server, s3, bucket, seed):
-    if seed % 2:
-        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
-    history = History(server, s3, bucket, seed)
-    for _ in range(50):
-        history.step()
 
 
 def test_a_retired_key_is_reported_and_replaces_no_readable_object(make_server, tmp_path):

@@ -58,7 +58,7 @@ pub struct ChangePage {
     pub atomic: bool,
     /// Whether that has disabled its lifecycle rules.
     pub lifecycle_disabled: bool,
-    /// Why the restore may not last.
+    /// Why the restore may not last, why the merge may miss changes, or which objects lack the bucket's encryption.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
     /// The name of the snapshot that undoes the restore or merge, including its earlier attempts.
@@ -67,6 +67,18 @@ pub struct ChangePage {
     /// The value that a dry run sends as `checked` with its next request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<String>,
+    /// The versions that an atomic restore would remove from a versioned bucket. The first page of a dry run has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed_versions: Option<RemovedVersions>,
+}
+
+/// A number of versions and delete markers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemovedVersions {
+    /// How many were counted.
+    pub count: u64,
+    /// Whether these are all.
+    pub exact: bool,
 }
 
 /// A key that differs.

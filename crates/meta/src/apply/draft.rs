@@ -269,8 +269,7 @@ impl<'a> Draft<'a> {
         match query::bucket_by_id(self.view, bucket)? {
             Some(record) if record.snapshot_of.is_some() => Err(Refusal::IsSnapshot.into()),
             Some(record) => {
-                let is_bound = record.binding.is_some() && record.site.is_none();
-                self.bound.set(is_bound.then_some(bucket).or(self.bound.get()));
+                self.bound.set(record.is_read_only().then_some(bucket).or(self.bound.get()));
                 self.shadowed.set(record.shadow.map(|shadow| (bucket, shadow)));
                 self.observed.set(record.has_consumers.then_some(bucket));
                 Ok(if self.replica.is_some() { replica::without_defaults(record) } else { record })

@@ -136,6 +136,18 @@ pub fn list_buckets_and_deleted(view: &dyn View, after: &str, limit: usize) -> R
     Ok(page)
 }
 
+/// The forks that descend from `origin`, including deleted ones that have left snapshots.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn forks(view: &dyn View, origin: BucketId) -> Result<Vec<BucketId>> {
+    scan(view, TreeId::Catalog, &keys::forks_of(origin), None, usize::MAX, |key, _| {
+        let id = key.last_chunk().ok_or(Error::Inconsistent("malformed key of a fork"))?;
+        Ok(BucketId(u64::from_be_bytes(*id)))
+    })
+}
+
 /// Of snapshots and forks, an older tree that exists and is much like it: that of the snapshot taken before it, or of
 /// its bucket; for a fork that of the oldest relative. Likewise of the copies that a restore keeps for its events.
 ///

@@ -31,7 +31,7 @@ use crate::view::{TreeId, View};
 pub(crate) use annotation::annotations;
 pub use annotation::{Annotations, annotation, list_annotations};
 pub use bucket::{
-    Bucket, BucketPage, bucket, bucket_by_id, bucket_configuration, draining_buckets, list_buckets,
+    Bucket, BucketPage, bucket, bucket_by_id, bucket_configuration, draining_buckets, forks, list_buckets,
     list_buckets_and_deleted, nearest_relatives, snapshots,
 };
 pub use changes::{ChangePage, ChangedKey, KeySelection, changed_keys, differ, is_same_key};

@@ -56,6 +56,11 @@ impl BucketRecord {
     pub fn is_deleted(&self) -> bool {
         crate::deleted::former_name(&self.name).is_some()
     }
+
+    /// Whether it is a replica whose objects only its source changes.
+    pub fn is_read_only(&self) -> bool {
+        self.binding.is_some() && self.site.is_none()
+    }
 }
 
 const NAME: u8 = 0;

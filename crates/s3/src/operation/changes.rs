@@ -2,7 +2,7 @@
 
 use bucket_config::Document;
 use iam::Action;
-use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, Side};
+use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions, Side};
 use s3_wire::timestamp::iso_8601;
 use store::lifecycle::{self, Lifecycle};
 use store::past::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, ObjectBase, Plan};
@@ -21,6 +21,9 @@ const PAGE_SIZE: u16 = 1000;
 const SELECTING: [&str; 4] = ["key", "prefix", "after", "max-keys"];
 /// The parameters that restores and merges have in common.
 const CHANGING: [&str; 4] = ["undo", "dry-run", "checked", "allow-unreadable"];
+const LOST_BASE: &str = "a merge base is deleted. Each key that differs from the snapshot 'forked' and from the target \
+                         is a conflict. A key that the fork has changed back to that snapshot, or has added and \
+                         deleted, is not merged";
 
 /// `GET ?stonecrop-diff`.
 pub(super) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
@@ -39,6 +42,7 @@ pub(super) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let (undo, keeps_lifecycle) = (undo_name(&request)?, request.flag("keep-lifecycle")?);
     let to = request.required("to")?;
     let snapshot = past.find(&bucket, to).await?.bucket;
+    past.check_writable(&bucket).await?;
     // The objects come back with their old dates, by which the rules would expire them again.
     let acting = request.settings().lifecycle.clone().filter(|rules| !keeps_lifecycle && !rules.enabled().is_empty());
     let keeps_rules = acting.is_some() && is_denied(frontend, &request, Action::PutLifecycleConfiguration);
@@ -57,7 +61,12 @@ pub(super) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
         frontend.sites.check_restore(&bucket).await?
     };
     let Some(undo) = undo else {
-        return Ok(response::json(&ChangePage { atomic: true, checked, warning, ..ChangePage::default() }));
+        let mut page = ChangePage { atomic: true, checked, warning, ..ChangePage::default() };
+        if bucket.versioning.is_some() && !request.query.has("checked") {
+            let (count, exact) = past.count_removed_versions(&bucket, &snapshot).await?;
+            page.removed_versions = Some(RemovedVersions { count, exact });
+        }
+        return Ok(response::json(&page));
     };
     let disabled = acting.map(|mut document| {
         document.disable();
@@ -86,6 +95,7 @@ pub(super) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> R
     frontend.check_reads_all(&request, &from)?;
     let (past, attempt) = (frontend.store.past(), undo.map(|undo| Attempt::new(&from.bucket, &selection, undo)));
     let (bucket, from) = (request.found().clone(), from.bucket);
+    past.check_writable(&bucket).await?;
     let Some(attempt) = attempt else {
         let plan = past.plan_merge(&bucket, &from, selection, conflicts).await?;
         return carry_out(frontend, request, plan, None).await;
@@ -111,7 +121,8 @@ async fn carry_out(
         None => (None, checked),
     };
     let changes = plan.keys.into_iter().map(|(change, fate)| encode(change, Some(fate))).collect();
-    Ok(response::json(&ChangePage { changes, next: plan.next, undo, checked, ..ChangePage::default() }))
+    let warning = plan.lacks_base.then(|| LOST_BASE.to_owned());
+    Ok(response::json(&ChangePage { changes, next: plan.next, undo, checked, warning, ..ChangePage::default() }))
 }
 
 /// Returns the name for the snapshot before the first change, or `None` for a dry run.

@@ -9,7 +9,7 @@ use s3_wire::past::{self, SnapshotList};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use store::past::{
-    Schedule, Snapshot, SnapshotKind, SnapshotSize, SnapshotTerm, TakeSnapshot, is_time_name, time_name,
+    KeySelection, Schedule, Snapshot, SnapshotKind, SnapshotSize, SnapshotTerm, TakeSnapshot, is_time_name, time_name,
 };
 
 use crate::error::{Error, ErrorCode, Result};
@@ -59,7 +59,7 @@ pub(super) async fn take_snapshot(frontend: &Frontend, request: Request) -> Resu
 
 /// `GET ?stonecrop-snapshots`.
 pub(super) async fn list_snapshots(frontend: &Frontend, request: Request) -> Result<Response> {
-    request.check_parameters(&["sizes"])?;
+    request.check_parameters(&["sizes", "undo-key", "undo-prefix"])?;
     let (past, bucket) = (frontend.store.past(), request.found());
     let snapshots = if request.flag("sizes")? {
         past.list_with_sizes(bucket)
@@ -71,7 +71,9 @@ pub(super) async fn list_snapshots(frontend: &Frontend, request: Request) -> Res
         past.list(bucket).await?.iter().map(|snapshot| encode(frontend, snapshot, None)).collect()
     };
     let schedule = past.schedule(bucket).await?.map(|schedule| schedule.text().to_owned());
-    let undo = past.undo_target(bucket).await?;
+    let text = |name| request.query.get(name).map(str::to_owned);
+    let folder = KeySelection::Page { prefix: text("undo-prefix").unwrap_or_default(), after: None, limit: 0 };
+    let undo = past.undo_target(bucket, &text("undo-key").map_or(folder, KeySelection::Key)).await?;
     Ok(response::json(&SnapshotList { snapshots, schedule, undo }))
 }
 

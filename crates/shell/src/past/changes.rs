@@ -4,7 +4,7 @@ use std::path::Path;
 
 use env::UserFiles;
 use http::Method;
-use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome};
+use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
 use serde::Serialize;
 
 use super::{Parameters, Past, ask};
@@ -23,6 +23,10 @@ pub(super) struct Pages<'a> {
     pub(super) tally: Tally,
     /// The snapshot that undoes them, if the server has named one.
     pub(super) undo: Option<String>,
+    /// The last warning of the server.
+    pub(super) warning: Option<String>,
+    /// What the dry run of an atomic restore has counted.
+    pub(super) removed_versions: Option<RemovedVersions>,
 }
 
 /// Numbers of keys.
@@ -38,7 +42,17 @@ pub(super) struct Tally {
 
 impl<'a> Pages<'a> {
     pub(super) fn new(bucket: &'a Remote, method: Method, name: &'static str, parameters: Parameters) -> Self {
-        Self { bucket, method, name, parameters, has_ended: false, tally: Tally::default(), undo: None }
+        Self {
+            bucket,
+            method,
+            name,
+            parameters,
+            has_ended: false,
+            tally: Tally::default(),
+            undo: None,
+            warning: None,
+            removed_versions: None,
+        }
     }
 
     /// What turns the bucket `from` into `to`, among the keys that `to` names.
@@ -58,6 +72,8 @@ impl<'a> Pages<'a> {
     pub(super) fn take(&mut self, page: ChangePage) -> Vec<Change> {
         self.has_ended = page.next.is_none() && page.checked.is_none();
         self.undo = page.undo.or(self.undo.take());
+        self.warning = page.warning.or(self.warning.take());
+        self.removed_versions = page.removed_versions.or(self.removed_versions);
         self.parameters.retain(|(name, _)| !matches!(*name, "after" | "checked"));
         self.parameters.extend(page.checked.map(|checked| ("checked", checked)));
         self.parameters.extend(page.next.map(|after| ("after", after)));

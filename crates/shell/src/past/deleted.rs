@@ -39,7 +39,12 @@ impl Past {
         for bucket in deleted_as(&former).await?.iter().rev() {
             let snapshots = unless_gone(bucket, snapshots_of(bucket).await.map(|list| list.snapshots)).await?;
             if let Some(newest) = snapshots.iter().rfind(|snapshot| at.is_none_or(|at| at == snapshot.name)) {
-                return self.fork(&bucket.shown(), fork, Some(&newest.name)).await;
+                self.fork(&bucket.shown(), fork, Some(&newest.name)).await?;
+                self.output.notice(
+                    "the encryption keys of its objects were not checked: `stonecrop key usage` counts the objects \
+                     that the server cannot decrypt",
+                );
+                return Ok(());
             }
         }
         let wanted = format!("{} from before a deletion", at.unwrap_or("left"));

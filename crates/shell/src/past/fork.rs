@@ -4,9 +4,10 @@ use http::Method;
 use serde_json::json;
 
 use super::changes::{Pages, is_left};
+use super::restore::undo_advice;
 use super::{Consent, Past, ask};
 use crate::place::Place;
-use crate::text::{count, number};
+use crate::text::{count, number, printable};
 use crate::usage::FolderSizes;
 use crate::{Error, Mode, Result};
 
@@ -81,28 +82,32 @@ impl Past {
         };
         let (what, mut trial) =
             (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
+        // The dry run also has the server check all pages against policies, the quota, keys and shards.
+        let tally = self.tell_changes(&mut trial, if mode == Mode::DryRun { |_| true } else { is_left }).await?;
+        if let Some(warning) = &trial.warning {
+            self.output.notice(&printable(warning));
+        }
         if mode == Mode::DryRun {
-            let tally = self.tell_changes(&mut trial, |_| true).await?;
             let event = json!({ "status": "would", "action": "merge", "keys": tally });
             return self.output.tell(&event, || {
                 format!("would merge {what}: {}, {}", tally.text(), count(tally.conflicts, "conflict"))
             });
         }
-        // The dry run also has the server check all pages against policies, the quota, keys and shards.
-        if let keys @ 1.. = self.tell_changes(&mut trial, is_left).await?.conflicts {
+        if let keys @ 1.. = tally.conflicts {
             return Err(Error::Conflicts { keys });
         }
         let undo = self.undo_name("merge");
         let mut pages = pages(("undo", undo.clone()));
         let tally = self.tell_changes(&mut pages, is_left).await?;
         let undo = pages.undo.or((0 < tally.changed()).then_some(undo));
-        self.output.tell(&json!({ "status": "success", "action": "merge", "undo": undo, "keys": tally }), || {
-            let mut text = format!("merged {what}: {}, {} kept", tally.text(), number(tally.kept));
-            if undo.is_some() {
-                text.push_str(&format!("\nto undo it within 7 days: stonecrop restore {} --undo", target.shown()));
-            }
-            text
-        })?;
+        self.output.tell(
+            &json!({ "status": "success", "action": "merge", "undo": undo, "keys": tally, "warning": trial.warning }),
+            || {
+                let mut text = format!("merged {what}: {}, {} kept", tally.text(), number(tally.kept));
+                text.extend(undo.as_deref().map(|undo| undo_advice(&target, undo)));
+                text
+            },
+        )?;
         tally.check_complete()
     }
 

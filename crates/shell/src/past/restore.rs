@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use env::UnixMillis;
 use http::Method;
-use s3_wire::past::{ChangePage, Snapshot, SnapshotList, UNDO};
+use s3_wire::past::{ChangePage, RemovedVersions, Snapshot, SnapshotList, UNDO};
 use s3_wire::timestamp;
 use serde_json::json;
 
 use super::changes::{Pages, is_left, selection};
-use super::{Consent, Parameters, Past, decode, shown_time, snapshots_of};
+use super::{Consent, Parameters, Past, ask, decode, shown_time, snapshots_of};
 use crate::place::Remote;
-use crate::text::{moment, printable};
+use crate::text::{count, moment, printable};
 use crate::{Error, Mode, Result};
 
 /// How long changes are counted for the question.
@@ -40,8 +40,10 @@ impl Past {
     /// What is wrong with a name, and what the service says.
     pub async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
         let target = self.keys_named(target)?;
-        let SnapshotList { snapshots, undo, .. } = snapshots_of(&target).await?;
-        let snapshot = choose(&target, snapshots, options.to.as_deref().or(undo.as_deref()))?;
+        let snapshot = match &options.to {
+            Some(to) => choose(&target, snapshots_of(&target).await?.snapshots, Some(to))?,
+            None => self.choose_undo(&target).await?,
+        };
         let mut parameters = vec![("to", snapshot.name.clone())];
         parameters.extend(selection(&target));
         parameters.extend(options.keeps_lifecycle.then(|| ("keep-lifecycle", String::new())));
@@ -52,37 +54,63 @@ impl Past {
         let what = printable(&what);
         if options.mode == Mode::DryRun {
             let tally = self.tell_changes(&mut diff, |_| true).await?;
-            match self.check_restore(&target, parameters).await {
+            let removed = match self.check_restore(&target, parameters).await {
                 // A user who may only list versions can still see what a restore would change.
                 Err(Error::Refused { message, .. }) => {
                     self.output.notice(&format!("the restore would be refused: {}", printable(&message)));
+                    None
                 }
                 checked => checked?,
-            }
-            let event = json!({ "status": "would", "action": "restore", "to": snapshot.name, "keys": tally });
-            return self.output.tell(&event, || format!("would restore {what}: {}", tally.text()));
+            };
+            let event = json!({
+                "status": "would", "action": "restore", "to": snapshot.name, "keys": tally, "removedVersions": removed,
+            });
+            return self.output.tell(&event, || format!("would restore {what}: {}{}", tally.text(), removal(removed)));
         }
+        let removed = self.check_restore(&target, parameters.clone()).await?;
         if options.consent == Consent::Ask {
             let deadline = self.env.clock.monotonic() + COUNTING_TIME;
             while diff.next().await?.is_some() && self.env.clock.monotonic() < deadline {}
             let more = if diff.has_ended { "" } else { "at least " };
-            options.consent.confirm(&format!("Restore {what}, with {more}{}?", diff.tally.text()))?;
+            options.consent.confirm(&format!(
+                "Restore {what}, with {more}{}{}?",
+                diff.tally.text(),
+                removal(removed)
+            ))?;
         }
-        self.check_restore(&target, parameters.clone()).await?;
         self.restore_to(&target, &snapshot.name, &what, parameters).await
     }
 
+    /// Returns the snapshot from before the last restore or merge that included any of the keys of `target`.
+    async fn choose_undo(&self, target: &Remote) -> Result<Snapshot> {
+        if let Some((name, keys)) = selection(target) {
+            let scope = [(if name == "key" { "undo-key" } else { "undo-prefix" }, keys)];
+            match ask(target, Method::GET, "snapshots", &scope).await {
+                Ok(SnapshotList { undo: None, .. }) => {
+                    let wanted = format!("from before a restore or a merge of {}", target.key);
+                    return Err(Error::NoSnapshot { bucket: target.at("").shown(), wanted });
+                }
+                Ok(SnapshotList { snapshots, undo, .. }) => return choose(target, snapshots, undo.as_deref()),
+                Err(error) if is_unknown_parameter(&error) => {
+                    self.output.notice("the server cannot tell which keys its last restore or merge has changed");
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        let SnapshotList { snapshots, undo, .. } = snapshots_of(target).await?;
+        choose(target, snapshots, undo.as_deref())
+    }
+
     /// Has the server check all pages, so that no later page is refused after an earlier one has changed keys.
-    async fn check_restore(&self, target: &Remote, mut parameters: Parameters) -> Result<()> {
+    async fn check_restore(&self, target: &Remote, mut parameters: Parameters) -> Result<Option<RemovedVersions>> {
         parameters.push(("dry-run", String::new()));
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
         match self.tell_changes(&mut pages, |_| false).await {
-            // Release 0.6 does not know the parameter.
-            Err(Error::Service { source, .. }) if source.refusal().is_some_and(|it| it.code == "InvalidArgument") => {
+            Err(error) if is_unknown_parameter(&error) => {
                 self.output.notice("the server cannot check the quota and the encryption keys before a restore");
-                Ok(())
+                Ok(None)
             }
-            checked => checked.map(drop),
+            checked => checked.map(|_| pages.removed_versions),
         }
     }
 
@@ -98,10 +126,10 @@ impl Past {
             answer => decode(target, answer)?,
         };
         let ChangePage { atomic, lifecycle_disabled, .. } = first;
-        let warning = first.warning.clone();
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
         pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.tell_change(change))?;
         let tally = self.tell_changes(&mut pages, is_left).await?;
+        let warning = pages.warning.take();
         let undo = pages.undo.or((atomic || 0 < tally.changed()).then_some(undo));
         let event = json!({
             "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
@@ -114,11 +142,8 @@ impl Past {
                 text.push_str("\nits lifecycle rules are disabled now, as they would expire old objects again");
             }
             text.extend(warning.iter().map(|warning| format!("\nwarning: {}", printable(warning))));
-            if undo.is_some() {
-                text.push_str(&format!(
-                    "\nto undo it within 7 days: stonecrop restore {} --undo",
-                    printable(&target.shown())
-                ));
+            if let Some(undo) = &undo {
+                text.push_str(&undo_advice(target, undo));
             } else if selection(target).is_some_and(|(name, _)| name == "key") {
                 text.push_str("\nfor all keys below a name, end it with a slash");
             }
@@ -126,6 +151,26 @@ impl Past {
         })?;
         tally.check_complete()
     }
+}
+
+/// Returns the line that says how to undo a restore or a merge. It names the snapshot, so it stays right after others.
+pub(super) fn undo_advice(target: &Remote, undo: &str) -> String {
+    format!("\nto undo it within 7 days: stonecrop restore {} --to {}", printable(&target.shown()), printable(undo))
+}
+
+/// Returns what follows the numbers of keys if a restore would also remove versions.
+fn removal(removed: Option<RemovedVersions>) -> String {
+    match removed {
+        None | Some(RemovedVersions { count: 0, exact: true }) => String::new(),
+        Some(removed) => {
+            format!(", {}{} removed", if removed.exact { "" } else { "at least " }, count(removed.count, "version"))
+        }
+    }
+}
+
+/// Whether a request was refused as release 0.6 refuses a parameter that it does not know.
+fn is_unknown_parameter(error: &Error) -> bool {
+    matches!(error, Error::Service { source, .. } if source.refusal().is_some_and(|it| it.code == "InvalidArgument"))
 }
 
 /// The snapshot that is called `to`, or the last one up to that time. Release 0.6 names none for `--undo`.

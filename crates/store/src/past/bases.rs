@@ -1,4 +1,4 @@
-//! Merge bases: for each key of a bucket, the snapshot of a fork from which that key was last merged.
+//! Merge bases: for each key of a bucket, the newest snapshot of a relative that it contains of that key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::range::{KeyRange, successor};
 use crate::bucket::BucketId;
 
-/// Stands for the fork's first snapshot. Ids ascend with time, and no snapshot has this one.
+/// Stands for none of the relative's own changes. Ids ascend with time, and no snapshot has this one.
 pub(super) const FORKED: BucketId = BucketId(0);
 /// Stands for a base that is no longer known. No snapshot of a fork has this id.
 pub(super) const UNKNOWN: BucketId = BucketId(1);
@@ -17,6 +17,9 @@ pub(super) const UNKNOWN: BucketId = BucketId(1);
 /// entry have the base [`FORKED`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Bases(BTreeMap<String, BucketId>);
+
+/// The version vector of each key of a bucket or a snapshot: its bases, by relative.
+pub(super) type VersionVector = BTreeMap<BucketId, Bases>;
 
 /// The keys that one page of a restore or a merge has dealt with.
 pub(super) struct Settled<'a> {
@@ -34,16 +37,26 @@ pub(super) struct BaseHistory {
 }
 
 impl Bases {
+    /// Returns the same base for all keys.
+    pub(super) fn all(base: BucketId) -> Self {
+        Self(BTreeMap::from([(String::new(), base)]))
+    }
+
     /// Returns the base of `key`.
     pub(super) fn at(&self, key: &str) -> BucketId {
         let below = self.0.range::<str, _>((Bound::Unbounded, Bound::Included(key))).next_back();
         below.map_or(FORKED, |(_, base)| *base)
     }
 
-    /// Returns the bases of all keys in `range`.
-    pub(super) fn within(&self, range: &KeyRange) -> BTreeSet<BucketId> {
-        let inside = self.0.iter().filter(|(start, _)| range.contains(start)).map(|(_, base)| *base);
-        inside.chain([self.at(&range.start)]).collect()
+    /// Returns the smallest key above `key` that may have another base.
+    pub(super) fn next_start(&self, key: &str) -> Option<&String> {
+        self.0.range::<str, _>((Bound::Excluded(key), Bound::Unbounded)).next().map(|(start, _)| start)
+    }
+
+    /// Returns for each key the newer of its two bases.
+    pub(super) fn newest(&self, other: &Self) -> Self {
+        let starts = self.0.keys().chain(other.0.keys());
+        Self(starts.map(|start| (start.clone(), self.at(start).max(other.at(start)))).collect())
     }
 
     /// Returns these bases with those of `other` for the settled keys.
@@ -65,13 +78,15 @@ impl Bases {
 }
 
 impl BaseHistory {
-    /// Records a merge from the fork's snapshot `source`. A base never moves to an older snapshot. `newest` is the
-    /// newest snapshot of the bucket.
-    pub(super) fn advance(&mut self, source: BucketId, settled: &Settled<'_>, newest: Option<BucketId>) {
-        let starts = self.current.0.keys().cloned().chain([String::new()]);
-        let advanced = starts.map(|start| (self.current.at(&start).max(source), start));
-        let advanced = Bases(advanced.map(|(base, start)| (start, base)).collect());
-        self.set(self.current.with(&advanced, settled), newest);
+    /// Returns the history of a new fork that starts with `current`.
+    pub(super) fn new(current: Bases) -> Self {
+        Self { current, past: Vec::new() }
+    }
+
+    /// Records a merge from a snapshot that has the bases `source`. A base never moves to an older snapshot. `newest`
+    /// is the newest snapshot of the bucket.
+    pub(super) fn advance(&mut self, source: &Bases, settled: &Settled<'_>, newest: Option<BucketId>) {
+        self.set(self.current.with(&self.current.newest(source), settled), newest);
     }
 
     /// Records a restore to the bucket's snapshot `snapshot`: the keys get the bases that they had in it.
@@ -79,15 +94,17 @@ impl BaseHistory {
         self.set(self.current.with(self.in_snapshot(snapshot), settled), newest);
     }
 
-    /// Records that a restore or a merge has bypassed the journal: the bases of all merged keys are unknown.
-    pub(super) fn invalidate(&mut self, newest: Option<BucketId>) {
-        let bases = self.current.0.iter().map(|(start, base)| (start.clone(), (*base).min(UNKNOWN)));
+    /// Records that a restore or a merge has bypassed the journal: the bases of all merged keys are unknown. Those up
+    /// to `fork_point` are inherited, and stay.
+    pub(super) fn invalidate(&mut self, fork_point: Option<BucketId>, newest: Option<BucketId>) {
+        let invalid = |base: BucketId| if Some(base) <= fork_point { base } else { base.min(UNKNOWN) };
+        let bases = self.current.0.iter().map(|(start, base)| (start.clone(), invalid(*base)));
         self.set(Bases(bases.collect()), newest);
     }
 
     /// Returns the history of a new fork of the bucket, or of its snapshot `snapshot`.
     pub(super) fn inherited(&self, snapshot: Option<BucketId>) -> Self {
-        Self { current: snapshot.map_or(&self.current, |id| self.in_snapshot(id)).clone(), past: Vec::new() }
+        Self::new(snapshot.map_or(&self.current, |id| self.in_snapshot(id)).clone())
     }
 
     /// Forgets the bases that none of the bucket's `snapshots` has.
@@ -105,7 +122,8 @@ impl BaseHistory {
         all.flat_map(|bases| bases.0.values()).any(|used| *used == base)
     }
 
-    fn in_snapshot(&self, snapshot: BucketId) -> &Bases {
+    /// Returns the bases that the bucket's snapshot `snapshot` has.
+    pub(super) fn in_snapshot(&self, snapshot: BucketId) -> &Bases {
         self.past.iter().find(|(last, _)| snapshot <= *last).map_or(&self.current, |(_, bases)| bases)
     }
 

@@ -14,6 +14,8 @@ use crate::error::{Error, Result};
 
 /// Versions that are compared in one step.
 pub(super) const VERSION_COUNT_MAX: usize = 1000;
+/// Steps after which removed versions are no longer counted.
+const COUNTED_PAGES_MAX: usize = 100;
 
 /// One change that a restore or a merge would make.
 #[derive(Clone, Debug)]
@@ -63,6 +65,32 @@ pub struct Growth {
 }
 
 impl Past<'_> {
+    /// Counts the versions and delete markers that restoring all versions of `bucket` would remove. Also returns
+    /// whether the count is exact, which it is unless more than 100,000 versions differ.
+    ///
+    /// # Errors
+    ///
+    /// As [`Past::diff`].
+    pub async fn count_removed_versions(self, bucket: &Bucket, from: &Bucket) -> Result<(u64, bool)> {
+        let (sides, mut count, mut after) = ([bucket.id, from.id], 0, None::<VersionKey>);
+        for _ in 0..COUNTED_PAGES_MAX {
+            let page = self.ask_of([bucket, from], move |view| {
+                query::changed_versions(view, sides, [after.as_ref(), None], VERSION_COUNT_MAX)
+            });
+            let page = page.await?;
+            after = page.rest.and(page.changes.keys().next_back().cloned());
+            for found in page.changes.into_values() {
+                // Another null version can take the place of the null version.
+                let [now, then] = found.map(|version| version.map(|it| it.record.object().map(|it| it.modified)));
+                count += u64::from(now.is_some() && now != then);
+            }
+            if after.is_none() {
+                break;
+            }
+        }
+        Ok((count, after.is_none()))
+    }
+
     /// Returns one page of the effects of restoring all versions of `bucket`, and the cursor of the next page.
     ///
     /// # Errors

@@ -7,14 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use meta::{View, query};
 use serde::{Deserialize, Serialize};
 
-use super::bases::{BaseHistory, Bases};
+use super::bases::BaseHistory;
 use super::range::KeyRange;
 use super::{KeySelection, Snapshot, SnapshotKind};
 use crate::bucket::{Bucket, BucketId};
 
+/// The name of a journal is this and the id of its bucket.
+pub(super) const NAME_PREFIX: &str = "restores/";
 /// First byte of the document.
 const VERSION: u8 = 1;
-/// Runs that are remembered. Only the last run, unfinished runs and repeated runs count.
+/// Runs that are remembered. A finished run counts while it has an undo snapshot.
 const RUN_COUNT_MAX: usize = 100;
 
 /// The restores and merges of one bucket.
@@ -22,7 +24,7 @@ const RUN_COUNT_MAX: usize = 100;
 pub(super) struct Journal {
     /// The leases, and then the runs in the order of their last requests.
     runs: Vec<Run>,
-    /// By fork.
+    /// By relative. The entry of the bucket itself is its [fork point](Journal::fork_point).
     pub(super) forks: BTreeMap<BucketId, BaseHistory>,
     /// The newest undo snapshot that the journal accounts for.
     known_undo: Option<BucketId>,
@@ -66,7 +68,7 @@ impl Attempt {
 impl Journal {
     /// Returns the name of the document of `bucket`.
     pub(super) fn name(bucket: BucketId) -> String {
-        format!("restores/{}", bucket.0)
+        format!("{NAME_PREFIX}{}", bucket.0)
     }
 
     /// Returns the journal of `bucket`, and the version of its document if there is one.
@@ -85,11 +87,12 @@ impl Journal {
     }
 
     /// Invalidates the merge bases if an undo snapshot shows a restore or a merge by a release without a journal.
-    pub(super) fn reconcile(&mut self, snapshots: &[Snapshot]) {
+    pub(super) fn reconcile(&mut self, bucket: BucketId, snapshots: &[Snapshot]) {
+        let fork_point = self.fork_point(bucket);
         for snapshot in snapshots.iter().filter(|snapshot| snapshot.kind == SnapshotKind::Undo) {
             let id = Some(snapshot.bucket.id);
             if self.known_undo < id && !self.has_attempt(snapshot.name()) {
-                self.forks.values_mut().for_each(|history| history.invalidate(id));
+                self.forks.values_mut().for_each(|history| history.invalidate(fork_point, id));
             }
             self.known_undo = self.known_undo.max(id);
         }
@@ -105,9 +108,9 @@ impl Journal {
         self.runs.iter().flat_map(|run| &run.attempts).any(|name| name == undo)
     }
 
-    /// Returns the current merge bases of `fork`.
-    pub(super) fn bases(&self, fork: BucketId) -> Bases {
-        self.forks.get(&fork).map(|history| history.current.clone()).unwrap_or_default()
+    /// Returns the version of its parent from which `bucket`, whose journal this is, was forked.
+    pub(super) fn fork_point(&self, bucket: BucketId) -> Option<BucketId> {
+        self.forks.get(&bucket).map(|history| history.current.at(""))
     }
 
     /// Whether a merge needs the snapshot `base` of a fork.
@@ -189,14 +192,15 @@ impl Journal {
         }
     }
 
-    /// Returns the snapshot that `--undo` restores.
-    pub(super) fn undo_target<'a>(&self, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
+    /// Returns the snapshot that `--undo` restores: that of the last run which includes a key of `scope`.
+    pub(super) fn undo_target<'a>(&self, scope: &KeyRange, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
         let newest = snapshots.iter().rfind(|snapshot| snapshot.kind == SnapshotKind::Undo)?;
-        // The journal omits earlier runs of one attempt, and the runs of older releases.
+        // The journal omits the runs of older releases.
         if !self.has_attempt(newest.name()) {
             return Some(newest);
         }
-        let (run, first) = self.runs.iter().rev().find_map(|run| Some((run, run.first_snapshot(snapshots)?)))?;
+        let mut runs = self.runs.iter().rev().filter(|run| run.scope.overlaps(scope));
+        let (run, first) = runs.find_map(|run| Some((run, run.first_snapshot(snapshots)?)))?;
         // An interrupted undo is repeated. It is not undone in turn.
         let is_undone = |snapshot: &&Snapshot| snapshot.bucket.id == run.source && snapshot.kind == SnapshotKind::Undo;
         snapshots.iter().find(is_undone).filter(|_| !run.is_finished).or(Some(first))
@@ -205,9 +209,6 @@ impl Journal {
     /// Forgets what no later request can need.
     pub(super) fn prune(&mut self, snapshots: &[Snapshot]) {
         self.runs.retain(|run| !run.is_finished || run.first_snapshot(snapshots).is_some());
-        let last = self.runs.pop();
-        self.runs.retain(|run| !run.is_finished || 1 < run.attempts.len());
-        self.runs.extend(last);
         let leases = self.runs.iter().take_while(|run| run.is_lease()).count();
         self.runs.drain(leases..self.runs.len().saturating_sub(RUN_COUNT_MAX).max(leases));
         let ids: BTreeSet<BucketId> = snapshots.iter().map(|snapshot| snapshot.bucket.id).collect();
@@ -241,7 +242,7 @@ pub(super) fn undo_snapshot<'a>(snapshots: &'a [Snapshot], name: &str) -> Option
 
 #[cfg(test)]
 mod tests {
-    use super::super::bases::Settled;
+    use super::super::bases::{Bases, Settled};
     use super::*;
 
     #[test]
@@ -252,7 +253,7 @@ mod tests {
         journal.enter(&attempt, &[]).pinned = Some(BucketId(4));
         journal.skip(&attempt, &[]);
         let settled = Settled { range: &attempt.scope, except: BTreeSet::new() };
-        journal.forks.entry(BucketId(2)).or_default().advance(BucketId(4), &settled, Some(BucketId(5)));
+        journal.forks.entry(BucketId(2)).or_default().advance(&Bases::all(BucketId(4)), &settled, Some(BucketId(5)));
         assert_eq!(Journal::decode(&journal.encode()), Some(journal.clone()));
         let mut samples = golden::Samples::new("document-restores");
         samples.add(7, &Journal::name(BucketId(1)), journal.encode());

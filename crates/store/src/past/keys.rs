@@ -1,23 +1,27 @@
 //! Comparing, restoring and merging key by key: a page of differences is planned in one state of the metadata, and
 //! each key is then copied by a command of its own, unless it has changed since.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use futures_util::future::try_join_all;
-use meta::command::{Cause, CopyKey, FORK_BASE};
+use meta::command::{Cause, CopyKey};
 use meta::{Command, Refusal, View, query};
 
-use super::bases::{FORKED, UNKNOWN};
+use super::ancestry::Ancestry;
+use super::bases::VersionVector;
 use super::effect::{Effect, Growth, signed};
 use super::range::KeyRange;
-use super::run::State;
-use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Past, SnapshotKind};
+use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Past};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 
 /// Keys that are copied at once. They share a batch of the log.
 const BATCH_SIZE: usize = 128;
 /// Why a bucket cannot be merged.
-pub(super) const NO_BASE: &str =
-    "Only a fork can be merged, and only while it has its snapshot 'forked' or that of its last merge";
+pub(super) const NO_FORK: &str = "Only a fork can be merged";
+const NO_BASE: &str = "The two buckets have no merge base: the snapshot that they have in common, 'forked' or that of \
+                       a merge, is deleted or was not recorded. Compare them with `stonecrop diff --changes`, and \
+                       copy the keys that you need";
 
 /// What a merge does with a key that both sides have changed, differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +56,10 @@ pub struct Plan {
     pub(super) target: BucketId,
     /// The fork that is merged; `None` for a restore.
     pub(super) fork: Option<BucketId>,
+    /// The versions that the source of a merge contains.
+    pub(super) merged: VersionVector,
+    /// Whether a merge base is lost, so that the merge may miss changes of the fork.
+    pub lacks_base: bool,
     /// All keys of the page, including those that do not differ.
     pub(super) range: KeyRange,
     cause: Option<Cause>,
@@ -66,6 +74,17 @@ pub struct Plan {
 }
 
 impl Past<'_> {
+    /// Refuses a restore or a merge into a read-only replica, before it takes a snapshot or enters the journal.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidBucketState`.
+    pub async fn check_writable(self, bucket: &Bucket) -> Result<()> {
+        let id = bucket.id;
+        let record = self.metadata.query(move |view| query::bucket_by_id(view, id)).await?;
+        if record.is_some_and(|record| record.is_read_only()) { Err(Refusal::Bound.into()) } else { Ok(()) }
+    }
+
     /// The selected keys that differ between two relatives.
     ///
     /// # Errors
@@ -104,11 +123,18 @@ impl Past<'_> {
         conflicts: Conflicts,
     ) -> Result<Plan> {
         let (source, target, fork) = (from.id, bucket.clone(), from.snapshot_of.unwrap_or(from.id));
+        if from.origin == fork && from.origin == bucket.origin {
+            return Err(Error::InvalidRequest(NO_FORK));
+        }
         let plan = self.ask_of([bucket, from], move |view| {
-            let Some(page) = merge_page(view, [fork, source, target.id], &selection, conflicts)? else {
+            let Some(ancestry) = Ancestry::find(view, [fork, source, target.id], &KeyRange::page(&selection, None))?
+            else {
                 return Ok(None);
             };
-            Ok(Some(Plan { fork: Some(fork), ..Plan::new(view, source, &target, &selection, page)? }))
+            let page = merge_page(view, [source, target.id], &ancestry, &selection, conflicts)?;
+            let lacks_base = ancestry.all().any(|ancestors| ancestors.is_incomplete);
+            let plan = Plan::new(view, source, &target, &selection, page)?;
+            Ok(Some(Plan { fork: Some(fork), merged: ancestry.source, lacks_base, ..plan }))
         });
         plan.await?.ok_or(Error::InvalidRequest(NO_BASE))
     }
@@ -194,7 +220,8 @@ impl Plan {
             headroom = Growth { bytes: left(quota.bytes, used.bytes), objects: left(quota.objects, used.objects) };
         }
         let (range, cause) = (KeyRange::page(selection, next.as_deref()), target.cause().cloned());
-        Ok(Self { source, target: target.id, fork: None, range, cause, effects, headroom, keys, next })
+        let (target, merged) = (target.id, VersionVector::new());
+        Ok(Self { source, target, fork: None, merged, lacks_base: false, range, cause, effects, headroom, keys, next })
     }
 
     /// Returns the changes that the page would make.
@@ -223,34 +250,26 @@ impl Plan {
     }
 }
 
-/// Decides one page of a three-way merge from `source`, which is `fork` or a snapshot of it. Returns `None` if the fork
-/// has no snapshot to compare with.
+/// Decides one page of a three-way merge. A side has changed a key if that differs from any of its ancestors.
 fn merge_page(
     view: &dyn View,
-    [fork, source, target]: [BucketId; 3],
+    [source, target]: [BucketId; 2],
+    ancestry: &Ancestry,
     selection: &KeySelection,
     conflicts: Conflicts,
-) -> meta::Result<Option<Page>> {
-    let forked = query::snapshot_by_name(view, fork, FORK_BASE)?.map(|forked| forked.record);
-    let forked = forked.filter(|forked| forked.kind == SnapshotKind::ForkBase).map(|forked| forked.id);
-    let bases = State::read(view, target, 0)?.journal.bases(fork);
-    let (mut candidates, mut next) = (Vec::new(), None::<String>);
-    // A snapshot has nothing to add to the keys that were merged from it or from a later one.
-    for base in bases.within(&KeyRange::page(selection, None)).into_iter().filter(|it| source == fork || *it < source) {
-        let known = match base {
-            FORKED => forked,
-            UNKNOWN => None,
-            _ => query::bucket_by_id(view, base)?.map(|_| base),
-        };
-        // Without the base, nothing tells which side has changed a key, and every difference is a conflict.
-        let Some(side) = known.or(forked) else { return Ok(None) };
-        let page = query::changed_keys(view, [side, source], selection)?;
+) -> meta::Result<Page> {
+    let (mut candidates, mut next) = (BTreeMap::new(), None::<String>);
+    for base in ancestry.all().flat_map(|ancestors| &ancestors.snapshots).collect::<BTreeSet<_>>() {
+        let page = query::changed_keys(view, [*base, source], selection)?;
         next = next.into_iter().chain(page.next).min();
-        let changed = page.changes.into_iter().map(|change| change.key);
-        candidates.extend(changed.filter(|key| bases.at(key) == base).map(|key| (key, known)));
+        for ChangedKey { key, .. } in page.changes {
+            if let Some(ancestors) = ancestry.at(&key).filter(|ancestors| ancestors.snapshots.contains(base)) {
+                candidates.insert(key, ancestors);
+            }
+        }
     }
+    let mut candidates = Vec::from_iter(candidates);
     candidates.retain(|(key, _)| next.as_ref().is_none_or(|next| key <= next));
-    candidates.sort();
     if let KeySelection::Page { limit, .. } = *selection
         && limit < candidates.len()
     {
@@ -258,14 +277,18 @@ fn merge_page(
         next = candidates.last().map(|(key, _)| key.clone());
     }
     let mut keys = Vec::new();
-    for (key, base) in candidates {
-        let is_untouched = base.map_or(Ok(false), |base| query::is_same_key(view, [base, target], &key))?;
+    for (key, ancestors) in candidates {
+        // Without the base, nothing tells which side has changed a key, and every difference is a conflict.
+        let mut is_untouched = !ancestors.is_incomplete;
+        for base in &ancestors.snapshots {
+            is_untouched = is_untouched && query::is_same_key(view, [*base, target], &key)?;
+        }
         for change in query::changed_keys(view, [target, source], &KeySelection::Key(key))?.changes {
             let fate = if is_untouched { Fate::Copied } else { conflicts.decide(&change) };
             keys.push((change, fate));
         }
     }
-    Ok(Some((keys, next)))
+    Ok((keys, next))
 }
 
 impl Conflicts {

@@ -3,7 +3,10 @@
 //! and `held` how much space they take. `effect` describes a restore or a merge for the checks before it. `run` carries
 //! it out and records it in the bucket's `journal`, which also has the merge `bases` and the `lease` that
 //! serializes merges. `readable` checks the keys and shards of the objects that a restore or a merge would put.
+//! `ancestry` finds the common ancestors of a merge in the bases of its two sides, and `relatives` keeps the bases
+//! when buckets are forked and deleted.
 
+mod ancestry;
 mod bases;
 mod effect;
 mod held;
@@ -13,6 +16,7 @@ mod keys;
 mod lease;
 mod range;
 mod readable;
+mod relatives;
 mod run;
 mod schedule;
 

@@ -34,6 +34,12 @@ impl KeyRange {
         self.start.as_str() <= key && self.end.as_deref().is_none_or(|end| key < end)
     }
 
+    /// Whether a key is in both ranges.
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        let start = self.start.as_str().max(other.start.as_str());
+        self.contains(start) && other.contains(start)
+    }
+
     /// Whether all keys of `other` are in this range.
     pub(super) fn covers(&self, other: &Self) -> bool {
         self.start <= other.start && (self.end.is_none() || other.end.is_some() && other.end <= self.end)

@@ -4,14 +4,15 @@
 
 use std::collections::BTreeSet;
 
-use meta::command::{DocumentState, DropReason, DropSnapshot, SetDocument, SetDocuments};
+use meta::command::{DocumentState, SetDocument, SetDocuments};
 use meta::{Command, Refusal, View, query};
 
 use super::bases::Settled;
 use super::journal::{Attempt, Journal, undo_snapshot};
-use super::keys::NO_BASE;
+use super::keys::NO_FORK;
 use super::range::KeyRange;
-use super::{Fate, Past, Plan, Snapshot, SnapshotKind, SnapshotTerm, TakeSnapshot};
+use super::relatives::base_prefix;
+use super::{Fate, KeySelection, Past, Plan, Snapshot, SnapshotKind, SnapshotTerm, TakeSnapshot};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 use crate::lifecycle::Lifecycle;
@@ -20,27 +21,33 @@ use crate::lifecycle::Lifecycle;
 const TRY_COUNT_MAX: usize = 256;
 /// Size of a journal from which on it takes no further unresolved conflicts, each of which splits a range of bases.
 const JOURNAL_SIZE_BYTES_MAX: usize = 256 * 1024;
+/// Deleted relatives whose bases a journal keeps. Two buckets that have both merged one have its changes in common.
+const DELETED_COUNT_MAX: usize = 100;
 
 /// A journal and the snapshots of its bucket, the oldest first, from one state of the metadata.
 pub(super) struct State {
     pub(super) journal: Journal,
-    version: Option<u64>,
-    snapshots: Vec<Snapshot>,
+    pub(super) version: Option<u64>,
+    pub(super) snapshots: Vec<Snapshot>,
 }
 
 impl State {
     /// Reads the journal of `bucket`, and brings it up to date with the snapshots and forks that exist.
     pub(super) fn read(view: &dyn View, bucket: BucketId, found_at: u64) -> meta::Result<Self> {
         let (mut journal, version) = Journal::read(view, bucket)?;
-        for fork in journal.forks.keys().copied().collect::<Vec<_>>() {
+        let mut deleted_count = 0;
+        for fork in journal.forks.keys().rev().copied().filter(|fork| *fork != bucket).collect::<Vec<_>>() {
             if query::bucket_by_id(view, fork)?.is_none() {
-                journal.forks.remove(&fork);
                 journal.set_lease(fork, None);
+                deleted_count += 1;
+                if DELETED_COUNT_MAX < deleted_count {
+                    journal.forks.remove(&fork);
+                }
             }
         }
         let snapshots = query::snapshots_by_age(view, bucket)?.into_iter();
         let snapshots: Vec<_> = snapshots.map(|found| Snapshot::of(found, found_at)).collect();
-        journal.reconcile(&snapshots);
+        journal.reconcile(bucket, &snapshots);
         journal.prune(&snapshots);
         Ok(Self { journal, version, snapshots })
     }
@@ -52,14 +59,14 @@ impl State {
 }
 
 impl Past<'_> {
-    /// Returns the name of the snapshot that undoes the last restore or merge of `bucket`.
+    /// Returns the name of the snapshot that undoes the last restore or merge of any of `keys` in `bucket`.
     ///
     /// # Errors
     ///
     /// Only ours.
-    pub async fn undo_target(self, bucket: &Bucket) -> Result<Option<String>> {
+    pub async fn undo_target(self, bucket: &Bucket, keys: &KeySelection) -> Result<Option<String>> {
         let State { journal, snapshots, .. } = self.load(bucket.id).await?;
-        Ok(journal.undo_target(&snapshots).map(|snapshot| snapshot.name().to_owned()))
+        Ok(journal.undo_target(&KeyRange::scope(keys), &snapshots).map(|snapshot| snapshot.name().to_owned()))
     }
 
     /// As [`Past::restore`], with the journal. Returns the name of the snapshot that undoes the run.
@@ -121,7 +128,7 @@ impl Past<'_> {
             return Err(Refusal::Unrelated.into());
         }
         if from.origin == from.id {
-            return Err(Error::InvalidRequest(NO_BASE));
+            return Err(Error::InvalidRequest(NO_FORK));
         }
         let pinned = self.load(bucket.id).await?.journal.pinned(attempt);
         if let Some(snapshot) = self.list(from).await?.into_iter().find(|snapshot| Some(snapshot.bucket.id) == pinned) {
@@ -175,47 +182,6 @@ impl Past<'_> {
         Ok(state.undo(attempt).map(|undo| undo.name().to_owned()))
     }
 
-    /// Gives the new fork called `name` the merge bases of the bucket or snapshot `from`, whose objects it has.
-    ///
-    /// # Errors
-    ///
-    /// Only ours.
-    pub async fn inherit_bases(self, from: &Bucket, name: &str) -> Result<()> {
-        let forks = self.load(from.snapshot_of.unwrap_or(from.id)).await?.journal.forks;
-        if forks.is_empty() {
-            return Ok(());
-        }
-        let (name, snapshot) = (name.to_owned(), from.snapshot_of.map(|_| from.id));
-        let Some(fork) = self.metadata.query(move |view| query::bucket(view, &name)).await? else { return Ok(()) };
-        let inherit = |journal: &mut Journal, _: &[Snapshot]| {
-            journal.forks = forks.iter().map(|(id, history)| (*id, history.inherited(snapshot))).collect();
-        };
-        self.update(fork.id, inherit).await.map(drop)
-    }
-
-    /// Removes the journal of a bucket that was just deleted, and the snapshots that merges into it have taken. Removes
-    /// its own merge bases too, unless it has left other snapshots. A failure is only logged, as the bucket is gone.
-    pub async fn forget(self, bucket: &Bucket) {
-        let forgotten = async {
-            let State { journal, version, snapshots } = self.load(bucket.id).await?;
-            if version.is_some() {
-                self.write_journal(bucket.id, DocumentState::Any, None).await?;
-            }
-            for fork in journal.sources() {
-                self.drop_unused_bases(bucket.id, fork, None).await?;
-            }
-            if snapshots.iter().all(|snapshot| snapshot.kind == SnapshotKind::ForkBase) {
-                for snapshot in &snapshots {
-                    self.drop_unless_locked(snapshot.bucket.id).await?;
-                }
-            }
-            Ok::<(), Error>(())
-        };
-        if let Err(error) = forgotten.await {
-            tracing::warn!(bucket = bucket.name, %error, "cannot remove the merge records of a deleted bucket");
-        }
-    }
-
     /// Keeps the undo snapshot of a run's first attempt for as long as that of its last attempt.
     async fn prolong_undo(self, bucket: BucketId, attempt: &Attempt) -> Result<()> {
         let state = self.load(bucket).await?;
@@ -229,34 +195,7 @@ impl Past<'_> {
         Ok(())
     }
 
-    /// Deletes the snapshots that merges into `bucket` have taken of `fork`, and that its journal no longer uses.
-    /// With `last`, newer snapshots stay.
-    async fn drop_unused_bases(self, bucket: BucketId, fork: BucketId, last: Option<BucketId>) -> Result<()> {
-        let unused = self.metadata.query(move |view| {
-            let (journal, prefix) = (State::read(view, bucket, 0)?.journal, base_prefix(bucket));
-            let mut unused = Vec::new();
-            for snapshot in query::snapshots_by_age(view, fork)? {
-                let snapshot = Snapshot::of(snapshot, 0);
-                let id = snapshot.bucket.id;
-                let is_own = snapshot.kind == SnapshotKind::ForkBase && snapshot.name().starts_with(&prefix);
-                unused.extend((is_own && !journal.uses(id) && last.is_none_or(|last| id <= last)).then_some(id));
-            }
-            Ok(unused)
-        });
-        for snapshot in unused.await? {
-            self.drop_unless_locked(snapshot).await?;
-        }
-        Ok(())
-    }
-
-    async fn drop_unless_locked(self, snapshot: BucketId) -> Result<()> {
-        match self.propose(Command::DropSnapshot(DropSnapshot { snapshot, reason: DropReason::Requested })).await {
-            Err(Error::NoSuchBucket | Error::SnapshotLocked) => Ok(()),
-            dropped => dropped,
-        }
-    }
-
-    async fn load(self, bucket: BucketId) -> Result<State> {
+    pub(super) async fn load(self, bucket: BucketId) -> Result<State> {
         let reading = self.metadata.read().await?;
         let found_at = reading.index;
         self.metadata.ask(reading, move |view| State::read(view, bucket, found_at)).await
@@ -281,7 +220,7 @@ impl Past<'_> {
         Err(Error::ConcurrentChange)
     }
 
-    async fn write_journal(
+    pub(super) async fn write_journal(
         self,
         bucket: BucketId,
         expected: DocumentState,
@@ -297,7 +236,11 @@ fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attem
     let left = plan.keys.iter().filter(|(_, fate)| matches!(fate, Fate::Conflict | Fate::Skipped));
     let settled = Settled { range: &plan.range, except: left.map(|(change, _)| change.key.as_str()).collect() };
     match plan.fork {
-        Some(fork) => journal.forks.entry(fork).or_default().advance(plan.source, &settled, newest(snapshots)),
+        Some(_) => {
+            for (relative, bases) in plan.merged.iter().filter(|(relative, _)| **relative != plan.target) {
+                journal.forks.entry(*relative).or_default().advance(bases, &settled, newest(snapshots));
+            }
+        }
         None => journal.forks.values_mut().for_each(|history| history.rewind(plan.source, &settled, newest(snapshots))),
     }
     if plan.has(Fate::Skipped) {
@@ -312,9 +255,4 @@ fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attem
 
 fn newest(snapshots: &[Snapshot]) -> Option<BucketId> {
     snapshots.last().map(|snapshot| snapshot.bucket.id)
-}
-
-/// Returns the start of the names of the snapshots that merges into `bucket` take of a fork.
-fn base_prefix(bucket: BucketId) -> String {
-    format!("merged-{}-", bucket.0)
 }

@@ -184,7 +184,7 @@ pub(crate) struct RestoreArguments {
     #[arg(long, value_name = "SNAPSHOT", required_unless_present = "undo")]
     pub(crate) to: Option<String>,
 
-    /// Go back to before the last restore or merge.
+    /// Go back to before the last restore or merge of these keys.
     #[arg(long, conflicts_with = "to")]
     pub(crate) undo: bool,
 

@@ -1,0 +1,162 @@
+//! [`Ancestry`]: the snapshots that both sides of a merge contain, from which it takes its bases (decision 0038).
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use meta::command::FORK_BASE;
+use meta::{View, query};
+
+use super::SnapshotKind;
+use super::bases::{Bases, FORKED, UNKNOWN, VersionVector};
+use super::range::KeyRange;
+use super::run::State;
+use crate::bucket::BucketId;
+
+/// Stands for the present state of a bucket, which contains all its snapshots.
+const PRESENT: BucketId = BucketId(u64::MAX);
+/// The only bucket of which a snapshot can have the id [`UNKNOWN`].
+const FIRST_BUCKET: BucketId = BucketId(0);
+
+/// What a merge compares a key with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Ancestors {
+    /// The latest common ancestors. There are several if none of them contains the others.
+    pub(super) snapshots: Vec<BucketId>,
+    /// Whether a base is lost, and an older snapshot stands in for it.
+    pub(super) is_incomplete: bool,
+}
+
+/// The common ancestors of the keys of a merge.
+pub(super) struct Ancestry {
+    /// The versions that the source contains.
+    pub(super) source: VersionVector,
+    /// An interval map, as in [`Bases`].
+    ranges: BTreeMap<String, Ancestors>,
+}
+
+/// Reads the version vectors of buckets and snapshots, each once.
+struct Reader<'a> {
+    view: &'a dyn View,
+    fork: BucketId,
+    /// Of the source and of the target.
+    sides: [VersionVector; 2],
+    /// By the bucket and the id of a version: the snapshot that has its objects, and what that contains.
+    versions: BTreeMap<[BucketId; 2], Option<(BucketId, VersionVector)>>,
+}
+
+impl Ancestry {
+    /// Finds the ancestors of `range` for a merge from `source`, which is `fork` or a snapshot of it. Returns `None` if
+    /// a key has none.
+    pub(super) fn find(
+        view: &dyn View,
+        [fork, source, target]: [BucketId; 3],
+        range: &KeyRange,
+    ) -> meta::Result<Option<Self>> {
+        let mut sides =
+            [vector(view, fork, if source == fork { PRESENT } else { source })?, vector(view, target, PRESENT)?];
+        // Release 0.6 did not record the parent of a fork. Its first snapshot counts as common.
+        if State::read(view, fork, 0)?.journal.fork_point(fork).is_none()
+            && let Some(forked) = forked(view, fork)?
+        {
+            for side in &mut sides {
+                let versions = side.entry(fork).or_default();
+                *versions = versions.newest(&Bases::all(forked));
+            }
+        }
+        let mut reader = Reader { view, fork, sides, versions: BTreeMap::new() };
+        let (mut ranges, mut next) = (BTreeMap::new(), Some(range.start.clone()));
+        while let Some(start) = next.filter(|start| range.contains(start)) {
+            let Some(ancestors) = reader.ancestors(&start)? else { return Ok(None) };
+            next = reader.next_boundary(&start);
+            ranges.insert(start, ancestors);
+        }
+        let [source, _] = reader.sides;
+        Ok(Some(Self { source, ranges }))
+    }
+
+    /// Returns the ancestors of `key`, unless it is below the range.
+    pub(super) fn at(&self, key: &str) -> Option<&Ancestors> {
+        self.ranges.range(..=key.to_owned()).next_back().map(|(_, ancestors)| ancestors)
+    }
+
+    /// Returns the ancestors of all keys.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Ancestors> {
+        self.ranges.values()
+    }
+}
+
+impl Reader<'_> {
+    /// Returns the versions that both sides contain of `key`, without those that a newer one of them contains.
+    fn ancestors(&mut self, key: &str) -> meta::Result<Option<Ancestors>> {
+        let [source, target] = &self.sides;
+        let shared = source.iter().map(|(bucket, versions)| (versions.at(key).min(at(target, *bucket, key)), *bucket));
+        let mut shared: Vec<_> = shared.filter(|(version, _)| *version != FORKED).collect();
+        shared.sort();
+        let has_merged = at(target, self.fork, key) != FORKED;
+        let mut snapshots = Vec::new();
+        while let Some((version, bucket)) = shared.pop() {
+            let Some((snapshot, contained)) = self.version(bucket, version)? else {
+                let older = forked(self.view, self.fork)?.filter(|_| has_merged);
+                return Ok(older.map(|older| Ancestors { snapshots: vec![older], is_incomplete: true }));
+            };
+            shared.retain(|(version, bucket)| at(contained, *bucket, key) < *version);
+            snapshots.push(*snapshot);
+        }
+        Ok((!snapshots.is_empty()).then_some(Ancestors { snapshots, is_incomplete: false }))
+    }
+
+    /// Returns the smallest key above `key` that may have other ancestors.
+    fn next_boundary(&self, key: &str) -> Option<String> {
+        let vectors = self.sides.iter().chain(self.versions.values().flatten().map(|(_, vector)| vector));
+        vectors.flat_map(VersionVector::values).filter_map(|versions| versions.next_start(key)).min().cloned()
+    }
+
+    fn version(&mut self, bucket: BucketId, version: BucketId) -> meta::Result<Option<&(BucketId, VersionVector)>> {
+        let found = match self.versions.entry([bucket, version]) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) if version == UNKNOWN && bucket != FIRST_BUCKET => unknown.insert(None),
+            Entry::Vacant(unknown) => unknown.insert(find_snapshot(self.view, &self.sides, version)?),
+        };
+        Ok(found.as_ref())
+    }
+}
+
+/// Returns the snapshot `id` and its version vector. If it is deleted, the first snapshot of a fork of it stands in.
+fn find_snapshot(
+    view: &dyn View,
+    sides: &[VersionVector; 2],
+    id: BucketId,
+) -> meta::Result<Option<(BucketId, VersionVector)>> {
+    if let Some(owner) = query::bucket_by_id(view, id)?.and_then(|snapshot| snapshot.snapshot_of) {
+        return Ok(Some((id, vector(view, owner, id)?)));
+    }
+    for &fork in sides.iter().flat_map(VersionVector::keys) {
+        if let Some(copy) = forked(view, fork)?
+            && State::read(view, fork, 0)?.journal.fork_point(fork) == Some(id)
+        {
+            return Ok(Some((copy, vector(view, fork, copy)?)));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the versions that the snapshot `state` of `bucket` contains, or its [`PRESENT`] state.
+fn vector(view: &dyn View, bucket: BucketId, state: BucketId) -> meta::Result<VersionVector> {
+    let journal = State::read(view, bucket, 0)?.journal;
+    let mut vector: VersionVector =
+        journal.forks.iter().map(|(id, history)| (*id, history.in_snapshot(state).clone())).collect();
+    // The first snapshot of a fork has nothing of its own.
+    let own = if forked(view, bucket)? == Some(state) { Bases::default() } else { Bases::all(state) };
+    vector.insert(bucket, own);
+    Ok(vector)
+}
+
+fn at(vector: &VersionVector, bucket: BucketId, key: &str) -> BucketId {
+    vector.get(&bucket).map_or(FORKED, |versions| versions.at(key))
+}
+
+/// Returns the first snapshot of `fork`, unless it is deleted.
+pub(super) fn forked(view: &dyn View, fork: BucketId) -> meta::Result<Option<BucketId>> {
+    let found = query::snapshot_by_name(view, fork, FORK_BASE)?.map(|forked| forked.record);
+    Ok(found.filter(|forked| forked.kind == SnapshotKind::ForkBase).map(|forked| forked.id))
+}
