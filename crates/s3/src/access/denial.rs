@@ -7,7 +7,7 @@ use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
 use encryption::Method;
 use iam::condition::{ConditionKey, Context, Value, Values};
 use iam::{AccessRequest, Action, Decision, Denied, Resource, evaluate, may_exclude_objects};
-use store::past::{Effect, EffectKind};
+use store::past::{Attribute, Effect, EffectKind};
 
 use super::relative::UNLIKE_KEYS;
 use super::{BucketAccess, ConditionContext, header_of, resource_name};
@@ -18,6 +18,22 @@ use crate::request::Request;
 /// The actions that the effects of a restore or a merge are equivalent to.
 const CHANGING: [Action; 4] =
     [Action::PutObject, Action::PutObjectTagging, Action::DeleteObject, Action::DeleteObjectVersion];
+
+/// The actions that set an ACL. PutObject does so with a header.
+const SETTING_ACL: &[Action] = &[Action::PutObject, Action::PutObjectAcl, Action::PutObjectVersionAcl];
+const SETTING_TAGS: &[Action] = &[
+    Action::PutObjectTagging,
+    Action::PutObjectVersionTagging,
+    Action::DeleteObjectTagging,
+    Action::DeleteObjectVersionTagging,
+];
+const SETTING_ANNOTATIONS: &[Action] = &[
+    Action::PutObjectAnnotation,
+    Action::PutObjectVersionAnnotation,
+    Action::DeleteObjectAnnotation,
+    Action::DeleteObjectVersionAnnotation,
+];
+const SETTING_ENCRYPTION: &[Action] = &[Action::UpdateObjectEncryption];
 
 /// The conditions of a request, as if it were the S3 operation that `effect` is equivalent to.
 struct EffectContext<'a> {
@@ -77,14 +93,39 @@ pub(crate) fn check_effects(frontend: &Frontend, request: &Request, effects: &[E
     Ok(())
 }
 
-/// Whether [`check_effects`] may refuse any effect in the bucket of `request`. In doubt it says yes.
+/// Whether a policy or the public access block may forbid an attribute that an atomic restore would set.
+pub(crate) fn may_deny_attributes(frontend: &Frontend, request: &Request, effects: &[Effect]) -> bool {
+    let [acl, tags, annotations, encryption] = [SETTING_ACL, SETTING_TAGS, SETTING_ANNOTATIONS, SETTING_ENCRYPTION]
+        .map(|actions| may_deny(frontend, request, actions));
+    let is_public = |text: &str| bucket_config::acl::of_object(text).ok().is_none_or(|acl| acl.is_public());
+    effects.iter().filter_map(Effect::new_object).flat_map(|object| &object.sets).any(|attribute| match attribute {
+        Attribute::Acl(text) => acl || blocks_effective_acls(request) && is_public(text),
+        Attribute::Tags => tags,
+        Attribute::Annotations => annotations,
+        Attribute::Encryption => encryption,
+    })
+}
+
+/// Whether [`check_effects`] or [`may_deny_attributes`] may object to any effect in the bucket of `request`.
 pub(crate) fn may_deny_effects(frontend: &Frontend, request: &Request) -> bool {
+    let all = [&CHANGING[..], SETTING_ACL, SETTING_TAGS, SETTING_ANNOTATIONS, SETTING_ENCRYPTION];
+    blocks_effective_acls(request) || all.into_iter().any(|actions| may_deny(frontend, request, actions))
+}
+
+/// Whether a policy may deny one of `actions` on any object. In doubt it says yes.
+fn may_deny(frontend: &Frontend, request: &Request, actions: &[Action]) -> bool {
     let policy = request.access().policies().policy;
-    CHANGING.into_iter().any(|action| {
+    actions.iter().any(|&action| {
         may_exclude(frontend, request, action)
             || request.caller.policies().needs(action, describes_object)
             || policy.is_some_and(|policy| policy.needs(action, describes_object))
     })
+}
+
+/// Whether the bucket refuses new public ACLs, but would obey one.
+fn blocks_effective_acls(request: &Request) -> bool {
+    let policies = request.access().policies();
+    policies.ownership.has_acls() && policies.block.block_public_acls && !policies.block.ignore_public_acls
 }
 
 /// Refuses to remove a bucket with its objects if a policy denies deleting it, or may deny deleting an object.

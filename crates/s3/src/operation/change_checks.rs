@@ -5,10 +5,12 @@
 
 use std::time::Duration;
 
+use bucket_config::BucketEncryption;
+use encryption::Method;
 use store::bucket::Bucket;
 use store::past::{Effect, Growth, MissingKeys, Plan};
 
-use crate::access::denial::{check_effects, may_deny_effects};
+use crate::access::denial::{check_effects, may_deny_attributes, may_deny_effects};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
@@ -20,8 +22,13 @@ const READABILITY_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The method by which a whole bucket is restored.
 pub(super) enum Whole {
-    /// In one step. The cursor, if any, is where a dry run continues its check.
-    Atomic(Option<String>),
+    /// In one step.
+    Atomic {
+        /// Where a dry run continues its check.
+        checked: Option<String>,
+        /// The [`encryption_warning`] of the checked versions.
+        warning: Option<String>,
+    },
     /// Key by key, because a policy denies or may deny what the atomic restore would do.
     ByKey,
 }
@@ -29,6 +36,7 @@ pub(super) enum Whole {
 /// Checks one page of keys. Returns `checked` for the next page, if the bucket has a quota.
 pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan: &Plan) -> Result<Option<String>> {
     check_effects(frontend, request, plan.effects())?;
+    refuse_blocked_encryption(request, plan.effects())?;
     let earlier = request.query.get("checked").map(parse_growth).transpose()?.unwrap_or_default();
     let excess = plan.excess(earlier);
     if excess.is_positive() {
@@ -50,16 +58,20 @@ pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
 pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snapshot: &Bucket) -> Result<Whole> {
     let (mut checks_reading, may_deny) = (!request.flag("allow-unreadable")?, may_deny_effects(frontend, request));
     if !checks_reading && !may_deny {
-        return Ok(Whole::Atomic(None));
+        return Ok(Whole::Atomic { checked: None, warning: None });
     }
     let (past, bucket, mut missing) = (frontend.store.past(), request.found().clone(), MissingKeys::default());
     let (mut cursor, mut unchecked) = (request.query.get("checked").map(str::to_owned), None);
     let deadline = frontend.env.clock.monotonic() + READABILITY_TIME_MAX;
+    let mut warning = None;
     for _ in 0..PAGE_COUNT_MAX {
         let (effects, next) = past.whole_effects(&bucket, snapshot, cursor).await?;
-        if may_deny && check_effects(frontend, request, &effects).is_err() {
+        if may_deny
+            && (check_effects(frontend, request, &effects).is_err() || may_deny_attributes(frontend, request, &effects))
+        {
             return Ok(Whole::ByKey);
         }
+        warning = warning.or_else(|| encryption_warning(request, &effects));
         if checks_reading {
             check_readable(frontend, &bucket, &effects, &mut missing).await?;
             unchecked.clone_from(&next);
@@ -75,7 +87,37 @@ pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
         return Ok(Whole::ByKey);
     }
     refuse_missing(missing)?;
-    Ok(Whole::Atomic(unchecked))
+    Ok(Whole::Atomic { checked: unchecked, warning })
+}
+
+/// Returns a warning if `effects` put an object that the bucket's encryption settings would not admit as it is.
+pub(super) fn encryption_warning(request: &Request, effects: &[Effect]) -> Option<String> {
+    if let Some(key) = blocked_key(request, effects) {
+        return Some(format!("objects such as {key} are encrypted with SSE-C, which the bucket blocks"));
+    }
+    request.settings().encryption.as_ref()?.protection()?;
+    let key = first_with(effects, None)?;
+    Some(format!(
+        "objects such as {key} stay unencrypted, because default encryption does not apply to restores and merges. \
+         Upload or copy them again to encrypt them"
+    ))
+}
+
+fn refuse_blocked_encryption(request: &Request, effects: &[Effect]) -> Result<()> {
+    let Some(key) = blocked_key(request, effects) else { return Ok(()) };
+    let message = format!("This would put {key} into the bucket, which blocks encryption with customers' keys (SSE-C)");
+    Err(Error::with_message(ErrorCode::AccessDenied, message))
+}
+
+fn blocked_key<'a>(request: &Request, effects: &'a [Effect]) -> Option<&'a str> {
+    let blocks = request.settings().encryption.as_ref().is_some_and(BucketEncryption::blocks_customer_keys);
+    first_with(effects, Some(&Method::Customer)).filter(|_| blocks)
+}
+
+/// Returns the first key that is put with this encryption method.
+fn first_with<'a>(effects: &'a [Effect], method: Option<&Method>) -> Option<&'a str> {
+    let has_method = |effect: &&Effect| effect.new_object().is_some_and(|object| object.encryption.as_ref() == method);
+    effects.iter().find(has_method).map(|effect| effect.key.as_str())
 }
 
 /// Refuses an object with too few shards, and adds the keys that the server cannot use to `missing`.

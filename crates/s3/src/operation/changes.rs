@@ -10,7 +10,7 @@ use store::past::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, ObjectBase
 use crate::access::denial::is_denied;
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
-use crate::operation::change_checks::{Whole, check_page, check_whole};
+use crate::operation::change_checks::{Whole, check_page, check_whole, encryption_warning};
 use crate::operation::snapshot::{chosen_name, taken};
 use crate::request::Request;
 use crate::response::{self, Response};
@@ -49,17 +49,18 @@ pub(super) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     // Key by key no version is removed, so no locked one is. Objects get new dates, so no rule has to be disabled.
     let is_whole = bucket.lock.is_none() && !keeps_rules && !SELECTING.iter().any(|name| request.query.has(name));
     let whole = if is_whole { check_whole(frontend, &mut request, &snapshot).await? } else { Whole::ByKey };
-    let Whole::Atomic(checked) = whole else {
+    let Whole::Atomic { checked, warning: of_encryption } = whole else {
         let attempt = undo.map(|undo| Attempt::new(&snapshot, &selection, undo));
         let plan = past.plan_restore(&bucket, &snapshot, selection).await?;
         return carry_out(frontend, request, plan, attempt).await;
     };
     // A dry run asks the partner only in its last request.
-    let warning = if keeps_lifecycle || undo.is_none() && checked.is_some() {
+    let of_partner = if keeps_lifecycle || undo.is_none() && checked.is_some() {
         None
     } else {
         frontend.sites.check_restore(&bucket).await?
     };
+    let warning = joined([of_partner, of_encryption]);
     let Some(undo) = undo else {
         let mut page = ChangePage { atomic: true, checked, warning, ..ChangePage::default() };
         if bucket.versioning.is_some() && !request.query.has("checked") {
@@ -116,13 +117,18 @@ async fn carry_out(
     attempt: Option<Attempt>,
 ) -> Result<Response> {
     let checked = check_page(frontend, &mut request, &plan).await?;
+    let of_encryption = encryption_warning(&request, plan.effects());
     let (undo, checked) = match attempt {
         Some(attempt) => (frontend.store.past().apply(&mut plan, &attempt).await?, None),
         None => (None, checked),
     };
     let changes = plan.keys.into_iter().map(|(change, fate)| encode(change, Some(fate))).collect();
-    let warning = plan.lacks_base.then(|| LOST_BASE.to_owned());
+    let warning = joined([plan.lacks_base.then(|| LOST_BASE.to_owned()), of_encryption]);
     Ok(response::json(&ChangePage { changes, next: plan.next, undo, checked, warning, ..ChangePage::default() }))
+}
+
+fn joined(warnings: [Option<String>; 2]) -> Option<String> {
+    warnings.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
 }
 
 /// Returns the name for the snapshot before the first change, or `None` for a dry run.

@@ -50,9 +50,24 @@ pub struct NewObject {
     pub encryption: Option<Method>,
     /// The entity tag of the object that it replaces.
     pub replaces: Option<String>,
+    /// The attributes that an atomic restore sets besides. A copy of a key sets none.
+    pub sets: Vec<Attribute>,
     pub(super) envelopes: Vec<Envelope>,
     /// The bucket and the version that it is copied from, unless it can have no shards.
     pub(super) striped: Option<(BucketId, VersionName)>,
+}
+
+/// An attribute of a version that S3 changes with an operation of its own.
+#[derive(Clone, Debug)]
+pub enum Attribute {
+    /// An ACL that the version does not have now, as it is stored.
+    Acl(String),
+    /// The tags of an existing version.
+    Tags,
+    /// The annotations of an existing version.
+    Annotations,
+    /// The encryption of an existing version.
+    Encryption,
 }
 
 /// An amount that is added to a bucket, or removed from it if negative.
@@ -110,9 +125,18 @@ impl Past<'_> {
             let mut effects = Vec::new();
             for ((key, name), found) in page.changes {
                 let [before, after] = found.map(|version| version.map(|version| version.record));
+                if is_versioned && before.as_ref().zip(after.as_ref()).is_some_and(|(old, new)| !is_same(old, new)) {
+                    let kind = EffectKind::DeleteVersion(name);
+                    effects.push(Effect { key: key.clone(), kind, growth: Growth::default() });
+                }
                 let kind = match after {
                     Some(VersionRecord::Object(object)) => {
-                        put(view, sides[1], &key, object, before.and_then(VersionRecord::object).as_ref())?
+                        let before = before.and_then(VersionRecord::object);
+                        let sets = set_attributes(before.as_ref(), &object);
+                        EffectKind::Put(NewObject {
+                            sets,
+                            ..new_object(view, sides[1], &key, object, before.as_ref())?
+                        })
                     }
                     None if is_versioned => EffectKind::DeleteVersion(name),
                     Some(VersionRecord::Marker(_)) | None => EffectKind::Delete,
@@ -126,6 +150,14 @@ impl Past<'_> {
 }
 
 impl Effect {
+    /// The object that is put, unless this is a deletion.
+    pub fn new_object(&self) -> Option<&NewObject> {
+        match &self.kind {
+            EffectKind::Put(object) => Some(object),
+            EffectKind::Delete | EffectKind::DeleteVersion(_) => None,
+        }
+    }
+
     /// Returns the effect of copying `key` from `source` to `target`, where it differs.
     pub(super) fn of_copy(view: &dyn View, source: BucketId, target: &Bucket, key: &str) -> meta::Result<Self> {
         let after = query::object_without_body(view, source, key)?;
@@ -147,7 +179,7 @@ impl Effect {
             }
         }
         let kind = match after {
-            Some(object) => put(view, source, key, object, before.as_ref())?,
+            Some(object) => EffectKind::Put(new_object(view, source, key, object, before.as_ref())?),
             None => EffectKind::Delete,
         };
         Ok(Self { key: key.to_owned(), kind, growth })
@@ -197,21 +229,45 @@ pub(super) fn signed(amount: u64) -> i64 {
     i64::try_from(amount).unwrap_or(i64::MAX)
 }
 
-fn put(
+/// Whether two records with one name stem from the same write. A null version may have replaced another.
+fn is_same(one: &VersionRecord, other: &VersionRecord) -> bool {
+    match (one, other) {
+        (VersionRecord::Object(one), VersionRecord::Object(other)) => one.modified == other.modified,
+        (VersionRecord::Marker(_), VersionRecord::Marker(_)) => true,
+        _ => false,
+    }
+}
+
+/// Returns the attributes that are set when `after` takes the place of `before`. Annotations count in doubt.
+fn set_attributes(before: Option<&ObjectRecord>, after: &ObjectRecord) -> Vec<Attribute> {
+    let kept = before.filter(|before| before.modified == after.modified);
+    let acl = after.acl.clone().filter(|_| kept.is_none_or(|kept| kept.acl != after.acl));
+    let in_place = kept.into_iter().flat_map(|kept| {
+        [
+            (kept.tags != after.tags).then_some(Attribute::Tags),
+            (0 < kept.annotations || 0 < after.annotations).then_some(Attribute::Annotations),
+            (kept.encryption != after.encryption).then_some(Attribute::Encryption),
+        ]
+    });
+    in_place.flatten().chain(acl.map(Attribute::Acl)).collect()
+}
+
+fn new_object(
     view: &dyn View,
     source: BucketId,
     key: &str,
     object: ObjectRecord,
     replaced: Option<&ObjectRecord>,
-) -> meta::Result<EffectKind> {
-    Ok(EffectKind::Put(NewObject {
+) -> meta::Result<NewObject> {
+    Ok(NewObject {
+        sets: Vec::new(),
         envelopes: envelopes(view, source, key, &object)?,
         striped: (!object.segments().is_empty() || 0 < object.annotations).then(|| (source, object.version.into())),
         encryption: envelope_of(&object).map(|envelope| envelope.method),
         replaces: replaced.map(|replaced| replaced.etag.to_string()),
         tags: object.tags,
         storage_class: object.storage_class,
-    }))
+    })
 }
 
 fn envelope_of(record: &ObjectRecord) -> Option<Envelope> {

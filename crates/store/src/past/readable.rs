@@ -10,7 +10,7 @@ use meta::query::{self, Manifests};
 use meta::record::{ObjectRecord, VersionName, VersionRecord};
 
 use super::effect::annotations;
-use super::{Effect, EffectKind, NewObject, Past};
+use super::{Effect, NewObject, Past};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::Result;
 use crate::shards::Stripe;
@@ -55,7 +55,14 @@ impl Past<'_> {
     /// Only ours.
     pub async fn find_missing_shards(self, effects: &[Effect]) -> Result<Option<(String, Cause)>> {
         let striped = new_objects(effects).into_iter().filter_map(|(key, it)| Some((key.to_owned(), it.striped?)));
-        let striped: Vec<_> = striped.collect();
+        self.first_without_shards(&Vec::from_iter(striped)).await
+    }
+
+    /// As [`Past::find_missing_shards`], for keys with their buckets and versions.
+    pub(crate) async fn first_without_shards(
+        self,
+        striped: &[(String, (BucketId, VersionName))],
+    ) -> Result<Option<(String, Cause)>> {
         for batch in striped.chunks(SAMPLED_VERSIONS_MAX) {
             // The shards of a version that is deleted meanwhile must not look lost.
             let _reading = self.metadata.begin_read();
@@ -85,11 +92,7 @@ impl Past<'_> {
 }
 
 fn new_objects(effects: &[Effect]) -> Vec<(&str, &NewObject)> {
-    let objects = effects.iter().filter_map(|Effect { key, kind, .. }| match kind {
-        EffectKind::Put(object) => Some((key.as_str(), object)),
-        EffectKind::Delete | EffectKind::DeleteVersion(_) => None,
-    });
-    objects.collect()
+    effects.iter().filter_map(|effect| Some((effect.key.as_str(), effect.new_object()?))).collect()
 }
 
 /// Returns the stripes that represent `versions`, each with its key.

@@ -116,7 +116,7 @@ pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
         skipped += page.changes.iter().filter(|change| change.outcome != Some(Outcome::Applied)).count() as u64;
         is_changed |= page.atomic || !page.changes.is_empty();
         is_lifecycle_disabled |= page.lifecycle_disabled;
-        warning.extend(page.warning.map(|text| format!(" {text}")));
+        warning.extend(page.warning.filter(|_| warning.is_empty()).map(|text| format!(" {text}")));
         (after, first_undo) = (page.next, page.undo);
     }
     let undo = first_undo.unwrap_or(undo);
