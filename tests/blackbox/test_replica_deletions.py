@@ -80,6 +80,16 @@ def test_the_good_copy_of_a_lost_object_survives_any_renames_until_it_is_deleted
         assert objects(sound, bucket) == objects(damaged, bucket)
 
 
+def test_a_lost_object_is_not_copied_where_its_good_copy_would_be_unprotected(make_server):
+    damaged = Side(make_server(disks=6).start())
+    bucket, other = damaged.bucket({"lost": body(100_000)}), damaged.bucket()
+    lose_disks(damaged.server)
+    assert code(damaged.s3.copy_object, Bucket=other, Key="moved", CopySource=f"{bucket}/lost") == "ServiceUnavailable"
+    upload = {"Bucket": bucket, "Key": "joined"}
+    upload["UploadId"] = damaged.s3.create_multipart_upload(**upload, ChecksumAlgorithm="CRC32")["UploadId"]
+    assert code(damaged.s3.upload_part_copy, **upload, PartNumber=1, CopySource=f"{bucket}/lost") == "ServiceUnavailable"
+
+
 def test_versions_that_fail_for_other_reasons_hold_no_deletion_back(here, there):
     bucket = here.bucket({"old": body(100_000), "gone": b"1"})
     here.run("replicate", bucket, "tokyo")

@@ -35,6 +35,10 @@ impl Store {
         if !is_stored_alike(&found.record, request) || source.conditions.check(&Object::of(&found)?).is_err() {
             return Ok(None);
         }
+        // A move to another bucket would end with the deletion of a replica's good copy (decision 0036).
+        if source.bucket.id != bucket.id && self.lacks_shards(source, &found.record).await? {
+            return Ok(None);
+        }
         let source_version = found.version();
         let command = CopyObject {
             from: source.bucket.id,
@@ -53,6 +57,12 @@ impl Store {
             Err(ProposeError::Refused(Refusal::BaseChanged { .. } | Refusal::Preparing)) => Ok(None),
             Err(error) => Err(error.under(&request.condition)),
         }
+    }
+
+    /// Whether the disks' indexes list too few shards to read the source of a copy.
+    async fn lacks_shards(&self, source: &CopySource, record: &ObjectRecord) -> Result<bool> {
+        let version = (source.key.clone(), (source.bucket.id, record.version.into()));
+        Ok(self.past().first_without_shards(&[version]).await?.is_some())
     }
 }
 
@@ -76,7 +86,10 @@ impl Uploads<'_> {
         let (id, of_upload) = self.find(bucket, upload).await?;
         let algorithm = of_upload.checksum.map_or(CHECKSUM_DEFAULT, |(algorithm, _)| algorithm);
         let checksum = found.record.checksum.clone().filter(|checksum| checksum.algorithm() == algorithm);
-        if checksum.is_none() || of_upload.encryption.is_some() {
+        if checksum.is_none()
+            || of_upload.encryption.is_some()
+            || self.store.lacks_shards(source, &found.record).await?
+        {
             return Ok(None);
         }
         let command = CopyPart {
