@@ -12,6 +12,7 @@ import pytest
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
 from test_client import Commands, keys, read, write
+from test_identities import Identity, allow
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 
@@ -125,7 +126,8 @@ def test_mv_keeps_an_object_that_was_overwritten_during_the_transfer(tmp_path):
 def test_a_key_that_is_no_file_name_prevents_deletions(run, s3, bucket, tmp_path):
     fill(s3, bucket, {"/a.jpg": b"1", "b.jpg": b"2"})
     write(tmp_path / "copy", {"a.jpg": b"1"})
-    run("sync", "--delete", f"s3://{bucket}", "copy", code=1, said="nothing is deleted")
+    for flags in (["--dry-run"], []):
+        run("sync", "--delete", *flags, f"s3://{bucket}", "copy", code=1, said="nothing is deleted")
     assert read(tmp_path / "copy") == {"a.jpg": b"1", "b.jpg": b"2"}
 
 
@@ -204,3 +206,34 @@ def test_an_exclude_protects_a_folder_and_a_single_object(run, s3, bucket, tmp_p
     run("rm", "--versions", "--exclude", "b", f"s3://{bucket}/keep/a/b", code=2, said="--recursive")
     run("mv", "--exclude", "b", f"s3://{bucket}/keep/a/b", "file")
     assert keys(s3, bucket) == {"keep/a/b"}
+
+
+def test_a_file_that_became_a_folder_does_not_block_sync(run, s3, bucket, tmp_path):
+    fill(s3, bucket, {"a/b/c": b"1"})
+    write(tmp_path / "copy", {"a": b"old", "renamed": b"1"})
+    run("sync", "--delete", f"s3://{bucket}", "./copy/", code=1, said="run the command again")
+    assert read(tmp_path / "copy") == {"renamed": b"1"}
+    run("sync", "--delete", f"s3://{bucket}", "copy")
+    assert read(tmp_path / "copy") == {"a/b/c": b"1"}
+
+
+def test_markers_of_folders_are_merged_and_selected_without_their_content(run, s3, bucket, tmp_path):
+    files = {"a/s/f": b"1", "b/s/g": b"2"}
+    fill(s3, bucket, files | {"a/s/": b"", "b/s/": b""})
+    run("sync", "--exclude", "*/", f"s3://{bucket}", "copy")
+    assert read(tmp_path / "copy") == files
+    words = ["mc", "cp", "-r", *(f"twin/{bucket}/{name}/" for name in "abc")]
+    subprocess.run(words, executable=binary(), env=run.environment, check=True)
+    run("rm", "-r", "--force", "--include", "*/", f"s3://{bucket}")
+    assert keys(s3, bucket) == {*files, "c/s/f", "c/s/g"}
+
+
+def test_a_copy_does_not_override_a_default_encryption_that_the_user_cannot_read(run, server, s3, bucket):
+    fill(s3, bucket, {"key": b"secret"}, ServerSideEncryption="AES256")
+    other = f"{bucket}-other"
+    s3.create_bucket(Bucket=other)
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms"}}
+    s3.put_bucket_encryption(Bucket=other, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    user = Identity(server, ACCESS_KEY, SECRET_KEY).user("copier", allow(["s3:GetObject", "s3:PutObject"]))
+    run("cp", f"s3://{bucket}/key", f"s3://{other}", AWS_ACCESS_KEY_ID=user.access_key, AWS_SECRET_ACCESS_KEY=user.secret_key)
+    assert s3.head_object(Bucket=other, Key="key")["ServerSideEncryption"] == "aws:kms"

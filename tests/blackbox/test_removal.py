@@ -35,6 +35,15 @@ def test_mc_needs_force_to_delete_in_bulk_and_includes_the_named_object(server, 
     assert list(versions(s3, bucket)) == ["dir2"]
 
 
+def test_mc_deletes_a_folder_for_a_user_who_may_list_only_that_folder(server, s3, bucket, tmp_path):
+    s3.put_object(Bucket=bucket, Key="home/alice/a")
+    listing = allow(["s3:ListBucket"]) | {"Condition": {"StringLike": {"s3:prefix": "home/alice/*"}}}
+    user = Identity(server, ACCESS_KEY, SECRET_KEY).user("alice", listing, allow(["s3:DeleteObject"]))
+    alias = server.endpoint.replace("://", f"://{user.access_key}:{user.secret_key}@")
+    assert mc(tmp_path, server, "rm", "-r", "--force", f"store/{bucket}/home/alice", MC_HOST_store=alias) == 0
+    assert not versions(s3, bucket)
+
+
 @pytest.mark.parametrize("seed", range(2))
 def test_rm_versions_never_brings_a_deleted_object_back(run, s3, seed):
     bucket, choice = f"markers-{seed}", random.Random(seed)

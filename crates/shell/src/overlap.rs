@@ -83,7 +83,10 @@ impl Reserved {
         {
             return refuse("belongs to a source of this command");
         }
+        // The marker of a folder has no content to lose, and merged folders may share it.
+        let is_marker = job.leaf.size == 0 && job.leaf.name.ends_with('/');
         if let Some(targets) = &mut self.targets
+            && !is_marker
             && !targets.insert(Md5::digest(job.target.shown().as_bytes()).into())
         {
             return refuse("is also the target of another source");

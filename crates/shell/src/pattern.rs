@@ -1,8 +1,8 @@
 //! [`Filter`]: which names are meant.
 
 /// Names that count: those that a pattern includes, or all if there is none, without those that one excludes. `*`
-/// stands for anything, slashes too, and `?` for one character. A pattern that ends with a slash matches everything
-/// below that folder.
+/// stands for anything, slashes too, and `?` for one character. An excluding pattern that ends with a slash matches
+/// everything below that folder, except `*/`, which matches the markers of folders.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     /// Patterns of names that count.
@@ -31,11 +31,12 @@ impl Filter {
 
     pub(crate) fn has(&self, name: &str) -> bool {
         let is_match = if self.scope == PatternScope::WholePath { matches_whole } else { is_match };
-        let applies = |pattern: &String| {
-            if pattern.ends_with('/') { matches_whole(&format!("{pattern}*"), name) } else { is_match(pattern, name) }
+        let excludes = |pattern: &String| {
+            let is_folder = pattern.ends_with('/') && pattern != "*/";
+            if is_folder { matches_whole(&format!("{pattern}*"), name) } else { is_match(pattern, name) }
         };
-        let is_one_of = |patterns: &[String]| patterns.iter().any(applies);
-        (self.include.is_empty() || is_one_of(&self.include)) && !is_one_of(&self.exclude)
+        let is_included = self.include.is_empty() || self.include.iter().any(|pattern| is_match(pattern, name));
+        is_included && !self.exclude.iter().any(excludes)
     }
 }
 

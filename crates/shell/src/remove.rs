@@ -31,6 +31,11 @@ pub struct RemoveOptions {
 }
 
 impl RemoveOptions {
+    /// Returns whether the listing of `start` has nothing to delete from `key` on. A key sorts before its extensions.
+    fn ends_before(&self, start: &Remote, key: &str) -> bool {
+        !self.is_recursive && key != start.key
+    }
+
     /// Returns whether a key in the listing of `start` is to be deleted.
     fn selects(&self, start: &Remote, key: &str) -> bool {
         let name = key.strip_prefix(&start.key).unwrap_or(key);
@@ -137,7 +142,7 @@ impl Shell {
         let mut deleted = 0;
         for target in targets {
             if options.is_recursive && options.includes_named_object && !target.is_folder() {
-                deleted += self.remove_all(&target, &RemoveOptions { is_recursive: false, ..options.clone() }).await?;
+                deleted += self.remove_named(&target, options).await?;
             }
             deleted += match (options.is_recursive, options.with_versions) {
                 (false, false) => self.remove_one(target, options.mode).await?,
@@ -160,6 +165,14 @@ impl Shell {
         let mut deleter = Deleter::new(self, target.clone(), mode);
         deleter.delete(target.key, None).await?;
         deleter.finish().await
+    }
+
+    /// Deletes the object that has the name of the folder `target`, if there is one.
+    async fn remove_named(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
+        let deleted = self.remove_all(target, &RemoveOptions { is_recursive: false, ..options.clone() }).await;
+        // A policy for `home/alice/*` permits no listing of `home/alice`.
+        let is_denied = matches!(&deleted, Err(Error::Service { source, .. }) if source.has_code(&["AccessDenied"]));
+        if is_denied && target.service.head(target.name()).await.is_err() { Ok(0) } else { deleted }
     }
 
     /// Deletes all versions, and warns if their data remains elsewhere.
@@ -195,6 +208,7 @@ impl Shell {
                 start.service.list(&start.bucket, scope, next.as_ref()).await
             };
             let page = page.map_err(start.error())?;
+            let is_past = page.objects.last().is_some_and(|object| options.ends_before(&start, &object.key));
             for object in page.objects.into_iter().filter(|object| options.selects(&start, &object.key)) {
                 if object.is_marker() && options.mode == Mode::Act {
                     has_markers = true;
@@ -203,7 +217,7 @@ impl Shell {
                 }
             }
             next = page.next;
-            if next.is_none() {
+            if next.is_none() || is_past {
                 break;
             }
         }
@@ -250,6 +264,9 @@ async fn delete_lone_markers(deleter: &mut Deleter<'_>, start: &Remote, options:
     let range = KeyRange { prefix: start.key.clone(), with_versions: true, ..KeyRange::default() };
     let mut histories = Histories::new(&start.service, &start.bucket, range);
     while let Some(history) = histories.next().await.map_err(start.error())? {
+        if options.ends_before(start, &history.key) {
+            break;
+        }
         if options.selects(start, &history.key) && history.versions.iter().all(Object::is_marker) {
             for marker in history.versions {
                 deleter.delete(marker.key, marker.version.map(|version| version.id)).await?;

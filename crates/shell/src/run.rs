@@ -1,5 +1,6 @@
 //! [`Run`]: many files and objects copied or deleted by one command, and what came of it.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::crew::Crew;
+use crate::file_name::relative;
 use crate::freshness::{compare_and_unmark, is_current};
 use crate::place::{Place, Remote};
 use crate::progress::Progress;
@@ -98,6 +100,17 @@ struct Tally {
     same: AtomicU64,
     /// Copies that failed.
     uncopied: AtomicU64,
+    /// The folders of the downloads that were refused for their names. A file with such a path is in the way.
+    needed_folders: Mutex<BTreeSet<PathBuf>>,
+}
+
+impl Tally {
+    fn count_failure(&self, job: &Job, error: &Error) {
+        self.uncopied.fetch_add(1, Relaxed);
+        if matches!(error, Error::Unnameable { key, .. } if relative(key).is_ok()) {
+            self.needed_folders.lock().extend(Path::new(&job.target.shown()).ancestors().skip(1).map(Path::to_owned));
+        }
+    }
 }
 
 /// One result for programs.
@@ -162,6 +175,12 @@ impl Run {
     /// Makes a copy as soon as there is a place for it.
     pub(crate) async fn copy(&self, job: Job) {
         if self.mode == Mode::DryRun {
+            if let Target::InFolder(_, key) = &job.target
+                && let Err(error) = relative(key)
+            {
+                self.tally.count_failure(&job, &error);
+                return self.shell.output.fail(&error);
+            }
             self.tally.copied.fetch_add(1, Relaxed);
             return self.shell.tell_copy("would", &job);
         }
@@ -179,7 +198,7 @@ impl Run {
                     }
                 }
                 Err(error) => {
-                    tally.uncopied.fetch_add(1, Relaxed);
+                    tally.count_failure(&job, &error);
                     shell.output.fail(&error);
                 }
             }
@@ -222,8 +241,14 @@ impl Run {
         let mut unwanted = std::mem::take(&mut *self.unwanted.lock());
         if 0 < self.tally.uncopied.load(Relaxed) && !unwanted.is_empty() {
             // A file may have been renamed, so its old name holds the only copy in the target.
-            self.shell.output.notice("nothing is deleted, as not all files could be copied");
-            unwanted.clear();
+            // A file that is in the way of a folder must go, or no later run could succeed.
+            let needed = self.tally.needed_folders.lock();
+            unwanted.retain(|place| matches!(place, Place::Local(path) if needed.contains(path)));
+            self.shell.output.notice(if unwanted.is_empty() {
+                "nothing is deleted, as not all files could be copied"
+            } else {
+                "only files in the place of folders are deleted: run the command again"
+            });
         }
         let deleted = self.shell.delete_places(unwanted, self.mode).await?;
         self.tally.deleted.fetch_add(deleted, Relaxed);

@@ -51,7 +51,7 @@ pub(crate) struct Mover {
     records: PathBuf,
     /// The folders whose own names are known to be durable.
     durable_folders: Arc<Mutex<BTreeSet<PathBuf>>>,
-    /// Whether a target bucket has a default encryption, by its name.
+    /// Whether a target bucket may have a default encryption, by its name.
     encrypting_buckets: Arc<Mutex<BTreeMap<String, bool>>>,
 }
 

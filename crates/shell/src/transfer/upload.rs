@@ -158,13 +158,13 @@ impl Mover {
     }
 
     /// Has the service copy an object of its own, with its metadata. The copy is encrypted like its source, unless it
-    /// goes to another bucket that has a default encryption.
+    /// goes to another bucket that may have a default encryption.
     pub(crate) async fn copy_within(&self, source: ObjectName<'_>, target: &Remote) -> Result<()> {
         let service = &target.service;
         let description =
             service.head(source).await.map_err(target.with_bucket(source.bucket).at(source.key).error())?;
         let mut headers = description.encryption();
-        if !headers.is_empty() && source.bucket != target.bucket && self.encrypts_by_default(target).await {
+        if !headers.is_empty() && source.bucket != target.bucket && self.may_encrypt_by_default(target).await {
             headers.clear();
         }
         if description.size <= COPY_SIZE_MAX {
@@ -187,13 +187,17 @@ impl Mover {
         completed.map_err(target.error())
     }
 
-    /// Returns whether the bucket of `target` is known to have a default encryption.
-    async fn encrypts_by_default(&self, target: &Remote) -> bool {
+    /// Returns whether the bucket of `target` has a default encryption, or does not tell this user. The headers of
+    /// the source would override that default, possibly with a weaker method.
+    async fn may_encrypt_by_default(&self, target: &Remote) -> bool {
         let known = self.encrypting_buckets.lock().get(&target.bucket).copied();
         if let Some(encrypts) = known {
             return encrypts;
         }
-        let encrypts = matches!(target.service.bucket_document(&target.bucket, "encryption").await, Ok(Some(_)));
+        let encrypts = match target.service.bucket_document(&target.bucket, "encryption").await {
+            Ok(default) => default.is_some(),
+            Err(error) => error.has_code(&["AccessDenied"]),
+        };
         self.encrypting_buckets.lock().insert(target.bucket.clone(), encrypts);
         encrypts
     }

@@ -29,7 +29,7 @@ pub(crate) struct CopyArguments {
 }
 
 /// Which files of a folder are meant. `*` stands for anything and `?` for one character; a pattern without a slash is
-/// about the last part of a name. A pattern that ends with a slash matches everything below that folder.
+/// about the last part of a name. `--exclude NAME/` leaves out everything below that folder.
 #[derive(Debug, Args)]
 pub(crate) struct FilterArguments {
     /// Leave out what is called so.
