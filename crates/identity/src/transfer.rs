@@ -138,16 +138,11 @@ impl Identities {
         }
     }
 
-    /// Removes and returns the receipt that the same cluster has under another source: it has added this site again.
-    /// That is also how the operator accepts a source that was rolled back.
-    fn take_former_receipt(&self, transaction: &mut Transaction<'_>) -> Result<Receipt> {
-        let Some(origin) = &self.origin else { return Ok(Receipt::default()) };
-        let mut all = receipts(transaction)?.into_iter();
-        let Some((source, former)) = all.find(|(_, receipt)| receipt.cluster.as_ref() == Some(&origin.cluster)) else {
-            return Ok(Receipt::default());
-        };
-        transaction.erase(format!("{RECEIPT_PREFIX}{source}"));
-        Ok(Receipt { stamp: if former.is_rolled_back { 0 } else { former.stamp }, is_rolled_back: false, ..former })
+    /// The receipts of the sending cluster, which has a source for each time that it has added this site.
+    fn receipts_of_cluster(&self, transaction: &Transaction<'_>) -> Result<BTreeMap<String, Receipt>> {
+        let Some(origin) = &self.origin else { return Ok(BTreeMap::new()) };
+        let all = receipts(transaction)?.into_iter();
+        Ok(all.filter(|(_, receipt)| receipt.cluster.as_ref() == Some(&origin.cluster)).collect())
     }
 
     /// Replaces what `source` sent before, and returns the receipt that is stored now.
@@ -159,7 +154,12 @@ impl Identities {
         source: u128,
     ) -> Result<Receipt> {
         let stored: Option<Receipt> = transaction.read(&receipt_name(source))?;
-        let last = stored.clone().map_or_else(|| self.take_former_receipt(transaction), Ok)?;
+        let mut of_cluster = self.receipts_of_cluster(transaction)?;
+        let last = stored.clone().unwrap_or_else(|| {
+            // A new source continues from the former ones. That is also how the operator accepts a rollback.
+            let former = of_cluster.values().next().cloned().unwrap_or_default();
+            Receipt { stamp: if former.is_rolled_back { 0 } else { former.stamp }, is_rolled_back: false, ..former }
+        });
         let mut receipt = self.receipt();
         if receipt.hashes == last.hashes || !last.is_rolled_back && last.stamp < self.stamp || last.stamp == 0 {
             self.write(transaction, seals, entropy, &last)?;
@@ -170,6 +170,11 @@ impl Identities {
                 return Err(Error::Validation(OLDER.to_owned()));
             }
             receipt = Receipt { is_rolled_back: true, cluster: receipt.cluster.or(last.cluster.clone()), ..last };
+        }
+        // A former source keeps its receipt: it may be another name of this site, and must not count as new again.
+        of_cluster.remove(&id_text(source));
+        for (other, _) in of_cluster.into_iter().filter(|(_, other)| *other != receipt) {
+            transaction.write(format!("{RECEIPT_PREFIX}{other}"), &receipt);
         }
         if stored.as_ref() != Some(&receipt) {
             transaction.write(receipt_name(source), &receipt);
