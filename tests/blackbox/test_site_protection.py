@@ -79,9 +79,11 @@ def test_after_any_history_the_site_has_its_own_keys_and_the_valid_ones_of_its_s
     assert {name for name, user in users.items() if works(there, user)} == valid and works(there, own)
 
 
-def test_a_source_on_old_disks_is_refused_until_the_site_is_added_again(here, there):
+@pytest.mark.parametrize("names", [["tokyo"], ["tokyo", "alias"]], ids=["one-name", "two-names"])
+def test_a_source_on_old_disks_is_refused_until_the_site_is_added_again(here, there, names):
     ann = here.root.user("ann")
-    send_identities(here, there)
+    for name in names:
+        send_identities(here, there, name)
     disk = here.server.disks[0].name
     copy_disk(here.server, disk, "old")
     revoke(here, "ann", ann)
@@ -95,6 +97,7 @@ def test_a_source_on_old_disks_is_refused_until_the_site_is_added_again(here, th
     here.run("site", "remove", "tokyo")
     assert "has all identities" in send_identities(here, there)
     assert works(there, ann)
+    here.run("site", "list")
 
 
 def test_denials_reach_the_replica_or_the_status_says_so(here, there):
@@ -108,6 +111,35 @@ def test_denials_reach_the_replica_or_the_status_says_so(here, there):
     assert [code(there.s3.get_object, Bucket="copy", Key=key) for key in ("open", "a/secret")] == [None, "AccessDenied"]
     there.s3.put_bucket_policy(Bucket="copy", Policy=policy(deny("s3:GetObject", "arn:aws:s3:::copy/other", Principal="*")))
     assert "lacks Deny statements of the source" in here.run("replicate", "status", "payroll", code=1)
+    same = deny(["s3:GetObject"], ["arn:aws:s3:::copy/secret", "arn:aws:s3:::copy/*/secret"], Principal="*", Sid="Own")
+    there.s3.put_bucket_policy(Bucket="copy", Policy=policy(same))
+    here.wait("payroll")
+
+
+def test_the_status_names_denials_that_wait_for_the_promotion(here, there):
+    user = there.root.user("site", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))
+    add_site(here.run, "limited", there.server.endpoint, keys=(user.access_key, user.secret_key))
+    here.bucket({"secret": b"1"}, "payroll")
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(deny("s3:GetObject", "arn:aws:s3:::payroll/secret", Principal="*")))
+    here.run("replicate", "payroll", "limited")
+    here.wait("payroll")
+    assert "take effect only with the promotion" in here.run("replicate", "status", "payroll")
+
+
+@pytest.mark.parametrize("network", ["127.0.0.0/8", "192.0.2.0/24"], ids=["admitted", "refused"])
+def test_a_takeover_applies_no_denial_that_refuses_its_own_key(here, there, network):
+    user = there.root.user("site", allow("*"))
+    add_site(here.run, "limited", there.server.endpoint, keys=(user.access_key, user.secret_key))
+    publish(there, there.bucket({"old": b"1"}, "payroll"))
+    here.bucket({"open": b"1"}, "payroll")
+    resources, condition = ["arn:aws:s3:::payroll", "arn:aws:s3:::payroll/*"], {"NotIpAddress": {"aws:SourceIp": network}}
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(deny("s3:*", resources, Principal="*", Condition=condition)))
+    here.run("replicate", "payroll", "limited", "--overwrite", "--yes")
+    is_deferred = any("only with the promotion" in note for note in here.wait("payroll")["notes"])
+    assert is_deferred == (network == "192.0.2.0/24") and visit(there, "payroll/open") == 403
+    assert code(there.s3.get_bucket_policy, Bucket="payroll") == ("NoSuchBucketPolicy" if is_deferred else None)
+    promote(there, "payroll")
+    assert network in there.s3.get_bucket_policy(Bucket="payroll")["Policy"]
 
 
 def test_a_replica_forwards_the_settings_of_its_source(here, there):

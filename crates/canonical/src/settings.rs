@@ -44,6 +44,8 @@ pub const KINDS: [(u8, &str); 17] = [
 
 /// Ends the note of a [`Difference`] if the replica lacks a Deny statement of its source's policy.
 pub const DENIALS_MISSING: &str = "Deny statements of the source are not in force";
+/// Ends the note of a pending [`Difference`] instead, because the promotion applies the statement.
+pub const DENIALS_DEFERRED: &str = "Deny statements of the source take effect only with the promotion";
 
 /// The value of one setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! How the replication of a bucket stands. Both sides are asked now: nothing is called proven from memory.
 
 use canonical::protocol::{Hold, Pairing};
-use canonical::settings::DENIALS_MISSING;
+use canonical::settings::{DENIALS_DEFERRED, DENIALS_MISSING};
 use canonical::{Change, Digest, Record, Span, Sum};
 use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
@@ -127,6 +127,9 @@ impl Sites {
             Ok(Some(found)) if found.stamp == stamp => {
                 if found.differences.iter().any(|difference| difference.note.ends_with(DENIALS_MISSING)) {
                     status.state = TargetState::Incomplete;
+                }
+                if found.differences.iter().any(|difference| difference.note.ends_with(DENIALS_DEFERRED)) {
+                    status.notes.push(format!("at the target, {DENIALS_DEFERRED}"));
                 }
                 let lasting = found.differences.into_iter().filter(|difference| !difference.is_pending);
                 status.notes.extend(lasting.map(|it| format!("at the target, {}: {}", it.setting, it.note)));

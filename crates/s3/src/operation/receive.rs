@@ -18,7 +18,7 @@ use crate::request::Request;
 use crate::response::Response;
 use crate::settings::backup;
 use crate::settings::inherited::{Heir, Trust};
-use crate::settings::rights::{check_replaces_all, settable_kinds};
+use crate::settings::rights::{check_replaces_all, is_shut_out_by, settable_kinds};
 
 /// The record of 10,000 parts and 1000 annotations fits.
 const HEAD_SIZE_MAX: u64 = 2 << 20;
@@ -67,7 +67,8 @@ pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -
         }
         Receive::Offer(binding, offer) => {
             let settable = settable_kinds(frontend, &request);
-            Heir::load(frontend, bucket).await?.receive(binding, offer, trust, settable).boxed().await?;
+            let shuts_out = is_shut_out_by(frontend, &request, &offer);
+            Heir::load(frontend, bucket).await?.receive(binding, offer, trust, settable, shuts_out).boxed().await?;
         }
         Receive::ClaimForRestore(claim, offer, rules) => {
             request.caller.require_operator()?;

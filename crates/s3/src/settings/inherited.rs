@@ -11,7 +11,8 @@ use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
 use canonical::message;
 use canonical::protocol::{Binding, Claim, LifecycleRules, Settings};
 use canonical::settings::{
-    Comparison, DENIALS_MISSING, Difference, INHERITANCE, Inheritance, KINDS, Offer, QUOTA, RETENTION, Value, Values,
+    Comparison, DENIALS_DEFERRED, DENIALS_MISSING, Difference, INHERITANCE, Inheritance, KINDS, Offer, QUOTA,
+    RETENTION, Value, Values,
 };
 use iam::PublicAccessBlock;
 use iam::acl::Acl;
@@ -73,12 +74,14 @@ impl<'a> Heir<'a> {
     }
 
     /// Takes the offer of the source with this binding, and applies what a replica may have of the `settable` kinds.
+    /// A policy that `shuts_out` the source waits for the promotion.
     pub(crate) async fn receive(
         mut self,
         binding: Binding,
         offer: Offer,
         trust: Trust,
         mut settable: Vec<u8>,
+        shuts_out: bool,
     ) -> Result<()> {
         self.require_binding(binding).await?;
         let store = &self.frontend.store;
@@ -97,6 +100,12 @@ impl<'a> Heir<'a> {
         } else if trust == Trust::Limited {
             // A new Deny statement could shut this key out, and nobody has asked for it.
             settable.retain(|kind| self.current.contains_key(kind));
+        }
+        if shuts_out && settable.contains(&BucketPolicy::KIND) {
+            settable.retain(|kind| *kind != BucketPolicy::KIND);
+            if self.state.is_takeover {
+                self.apply(vec![(BucketPolicy::KIND, None)]).await?;
+            }
         }
         self.take_over(&settable).await;
         self.restrict(&settable).await?;
@@ -205,7 +214,10 @@ impl<'a> Heir<'a> {
                 let note = if lacks_denials { format!("{note}; {DENIALS_MISSING}") } else { note };
                 differences.push(differing(name, &note));
             } else if value.as_ref() != self.current.get(&kind) {
+                let defers =
+                    kind == BucketPolicy::KIND && !translation::has_denials(self.current.get(&kind), value.as_ref());
                 let note = value.map(|value| translation::consequence(kind, &value, &self.bucket.name));
+                let note = note.map(|note| if defers { format!("{note}; {DENIALS_DEFERRED}") } else { note });
                 differences.push(Difference { is_pending: true, ..differing(name, note.as_deref().unwrap_or("none")) });
             }
         }

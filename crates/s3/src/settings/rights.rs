@@ -1,15 +1,19 @@
 //! The rights that a source needs to take a bucket over, and to replace each of its settings.
 
+use std::sync::Arc;
+
 use bucket_config::{
     Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, LoggingStatus,
     Payer, Tags, Website,
 };
-use canonical::settings::RETENTION;
+use canonical::settings::{Offer, RETENTION, Value};
 use iam::acl::Acl;
 use iam::{Action, ObjectOwnership, PublicAccessBlock};
 use store::past::Schedule;
 
 use super::inherited::all_kinds;
+use super::{Settings, translation};
+use crate::access::BucketAccess;
 use crate::error::Result;
 use crate::frontend::Frontend;
 use crate::request::Request;
@@ -51,6 +55,21 @@ pub(crate) fn replaceable_kinds(frontend: &Frontend, request: &Request) -> Vec<u
     let mut kinds = settable_kinds(frontend, request);
     kinds.retain(|kind| *kind != PublicAccessBlock::KIND || request.settings().public_access.is_none());
     kinds
+}
+
+/// Whether the Deny statements of `offer` would refuse the requests by which the caller replicates to the bucket.
+pub(crate) fn is_shut_out_by(frontend: &Frontend, request: &Request, offer: &Offer) -> bool {
+    let BucketAccess { bucket, settings } = request.access();
+    let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| !request.caller.is_operator());
+    let renamed = offered.map(|value| translation::renamed(BucketPolicy::KIND, &value, offer, bucket));
+    let Some(Value::Document(text)) = renamed.and_then(|value| translation::valid_denials(&value, &bucket.name)) else {
+        return false;
+    };
+    let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name).ok();
+    let settings = Settings { policy, tags: settings.tags.clone(), abac: settings.abac, ..Settings::default() };
+    let access = BucketAccess { bucket: bucket.clone(), settings: Arc::new(settings) };
+    let is_refused = |action| frontend.check_bucket(request, &access, action).is_err();
+    [Action::ExportBucket, Action::ReceiveReplica].into_iter().any(is_refused)
 }
 
 /// Who takes a bucket over, or pairs it, can replace all that it holds, and lift what locks can be lifted.

@@ -128,9 +128,24 @@ pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> boo
     let [present, wanted] = [policy, source].map(|value| {
         let Some(Value::Document(text)) = value else { return Vec::new() };
         let mut policy: Json = serde_json::from_str(text).unwrap_or_default();
-        policy.get_mut("Statement").map(wildcards::take_list).unwrap_or_default()
+        let mut statements = policy.get_mut("Statement").map(wildcards::take_list).unwrap_or_default();
+        statements.iter_mut().for_each(normalize);
+        statements
     });
     wanted.iter().all(|statement| statement["Effect"] != "Deny" || present.contains(statement))
+}
+
+/// Removes from a statement what has no effect: its `Sid`, the order of lists, and the brackets around one value.
+fn normalize(json: &mut Json) {
+    match json {
+        Json::Object(members) => {
+            members.remove("Sid");
+            members.values_mut().for_each(normalize);
+        }
+        Json::Array(values) if values.len() == 1 => *json = values.remove(0),
+        Json::Array(values) => values.sort_by_cached_key(Json::to_string),
+        _ => {}
+    }
 }
 
 /// The policy with its Deny statements alone, if it has any.
