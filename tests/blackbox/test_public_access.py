@@ -71,7 +71,7 @@ def test_excluded_actions_and_a_block_are_shown(run, s3, bucket):
 
 def test_a_plan_that_becomes_narrower_is_applied_or_logged(make_server, tmp_path):
     file = tmp_path / "plan.json"
-    server = make_server(flags=["--provision", str(file)])
+    server = make_server(flags=["--provision", str(file), "--create-bucket", "reverted"])
 
     def start(action, *buckets):
         file.write_text(json.dumps({"policies": [{"name": "own", "policy": json.loads(policy(allow(action)))}], "buckets": buckets}))

@@ -43,11 +43,12 @@ impl Plan {
                 let reason = give(&place, &me, &entry, &entry.value()).await?;
                 left.extend(reason.map(|reason| format!("{} was not set: {reason}", entry.title())));
             }
+            // The flags and the files of a plan may each name the bucket.
+            let mut planned = self.buckets.iter().filter(|it| it.name == bucket.name).flat_map(|it| &it.settings);
+            let has_policy = planned.any(|setting| setting.name() == "policy");
             if bucket.is_private {
                 place.withdraw_policy(&bucket.name).await?;
-            } else if bucket.settings.iter().all(|setting| setting.name() != "policy")
-                && place.planned_opening(&bucket.name).await?.is_some()
-            {
+            } else if !has_policy && place.planned_opening(&bucket.name).await?.is_some() {
                 let name = &bucket.name;
                 left.push(format!("the bucket {name} keeps the public access of an earlier plan: `private` ends it"));
             }
