@@ -71,6 +71,13 @@ def test_an_imported_user_cannot_publish_by_an_acl(new, old_bucket, take):
     assert not is_allowed(new.client(signature_version=UNSIGNED).get_object, **name)
 
 
+def test_a_denial_with_a_wildcard_is_translated_as_earlier_releases_did(admin, take):
+    take({"barred": [statement("Deny", "s3:Put*")]}, code=0)
+    (arn,) = (one["PolicyArn"] for one in admin.list_attached_user_policies(UserName="barred")["AttachedPolicies"])
+    (denial,) = admin.get_policy_version(PolicyArn=arn, VersionId="v1")["PolicyVersion"]["Document"]["Statement"]
+    assert denial["Action"] == ["s3:Put*", "s3:PutBucketAcl", "s3:PutObjectAcl", "s3:PutObjectVersionAcl", "s3:PutObjectVersionTagging"]
+
+
 def test_conditions_and_actions_keep_their_meaning_or_are_reported(new, old_bucket, take):
     name = {"Bucket": old_bucket, "Key": "secret/key"}
     differences = take({
@@ -79,8 +86,11 @@ def test_conditions_and_actions_keep_their_meaning_or_are_reported(new, old_buck
         "linked": [statement("Allow", "s3:GetObject", **when("StringNotEquals", "aws:Referer", ""))],
         "current": [EVERYTHING, statement("Deny", "s3:DeleteObject", **when("StringEquals", "s3:versionid", ""))],
         "purger": [statement("Allow", "s3:DeleteObjectVersion s3:GetObject")],
+        "cleaner": [statement("Allow", "s3:DeleteObjectVersion"), statement("Allow", "s3:DeleteObject")],
+        "sweeper": [statement("Allow", "s3:DeleteObjectVersion"), statement("Allow", "s3:DeleteObject", "other/*")],
     })  # fmt: skip
-    assert set(differences) == {"policy current", "user current", "key current", "policy purger"}
+    assert set(differences) == {"policy current", "user current", "key current", "policy purger", "policy sweeper"}
+    assert is_allowed(client_of(new, "cleaner").delete_object, Bucket=old_bucket, Key="none", VersionId="null")
     copier = client_of(new, "copier")
     assert is_allowed(copier.put_object, Bucket=old_bucket, Key="copy")
     assert not is_allowed(copier.copy_object, Bucket=old_bucket, Key="copy", CopySource=name)
@@ -118,6 +128,17 @@ def test_keys_that_were_removed_between_two_imports_are_reported(admin, take):
     for user, key in (("leaver", "leaver"), ("stayer", "leaked")):
         admin.update_access_key(UserName=user, AccessKeyId=key, Status="Inactive")
     take({"stayer": [EVERYTHING]}, code=0)
+
+
+def test_a_bucket_that_was_removed_between_two_imports_is_named(make_server):
+    old, new = make_server().start(), make_server().start()
+    for bucket in ("stays", "leaves"):
+        old.client().create_bucket(Bucket=bucket)
+    imported(new, old, "--exact")
+    old.client().delete_bucket(Bucket="leaves")
+    assert "s3://leaves is not in the old store" in run(new, "import", old.endpoint)
+    assert imported(new, old, "--exact", code=1)[0] == {"s3://leaves": "extra: the bucket: it stays here"}
+    imported(new, old, "--exact", "--bucket", "stays")
 
 
 def test_an_exact_import_of_an_empty_bucket_deletes_only_on_request(old, new, old_bucket):

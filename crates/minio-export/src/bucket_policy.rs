@@ -7,7 +7,7 @@ use iam::condition::ConditionKey;
 use serde_json::{Map, Value, json};
 
 use crate::condition;
-use crate::policy::{allows, also_denied, list, translate_requests};
+use crate::policy::{actions_beside, allows, also_denied, list, translate_requests};
 
 /// A bucket policy of MinIO in the terms of this store.
 pub struct BucketPolicy {
@@ -27,10 +27,11 @@ impl BucketPolicy {
     pub fn translate(document: &[u8]) -> Option<Self> {
         let mut policy: Value = serde_json::from_slice(document).ok()?;
         let (mut statements, mut left_out, mut keeps_allows) = (Vec::new(), BTreeSet::new(), true);
-        for original in list(policy.get("Statement")?) {
+        let all = list(policy.get("Statement")?);
+        for original in all {
             let original = original.as_object()?;
             let (mut statement, mut unknown) = (original.clone(), dependence_on_caller(original));
-            if translate_requests(&mut statement, &mut unknown).is_some() {
+            if translate_requests(&mut statement, &actions_beside(original, all), &mut unknown).is_some() {
                 statements.push(statement);
             } else if !allows(original) {
                 statements.push(original.clone());

@@ -12,14 +12,12 @@ use crate::condition;
 
 /// Denying the first action in MinIO also denies requests that need the second action here. MinIO has no separate
 /// actions for versions and ACLs, and its `s3:GetObjectVersion` implies `s3:GetObject`.
-const ALSO_DENIED: [(&str, &str); 15] = [
+const ALSO_DENIED: [(&str, &str); 13] = [
     ("s3:GetObjectVersion", "s3:GetObject"),
     ("s3:GetBucketPolicy", "s3:GetBucketAcl"),
     ("s3:GetBucketPolicy", "s3:GetObjectAcl"),
     ("s3:GetBucketPolicy", "s3:GetObjectVersionAcl"),
     ("s3:PutBucketPolicy", "s3:PutBucketAcl"),
-    ("s3:PutBucketPolicy", "s3:PutBucketOwnershipControls"),
-    ("s3:PutBucketPolicy", "s3:PutBucketPublicAccessBlock"),
     ("s3:PutBucketPolicy", "s3:PutObjectAcl"),
     ("s3:PutBucketPolicy", "s3:PutObjectVersionAcl"),
     ("s3:GetObject", "s3:GetObjectVersion"),
@@ -29,6 +27,10 @@ const ALSO_DENIED: [(&str, &str); 15] = [
     ("s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"),
     ("s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"),
 ];
+
+/// The actions that can put ACLs into effect. A `Deny` of `s3:PutBucketPolicy` gets those that it does not cover yet.
+/// Adding covered ones would make the document differ from the one that an earlier release has imported.
+const ENABLING_ACLS: [&str; 2] = ["s3:PutBucketOwnershipControls", "s3:PutBucketPublicAccessBlock"];
 
 /// The first action is sufficient for a request here. In MinIO it allows nothing without the second one.
 const PREREQUISITES: [(&str, &str); 4] = [
@@ -50,10 +52,11 @@ pub(crate) struct Translated {
 /// The error says what keeps the policy from being taken over.
 pub(crate) fn translate(policy: &Value) -> Result<Translated, String> {
     let (mut statements, mut left_out) = (Vec::new(), BTreeSet::new());
-    for statement in list(&policy["Statement"]) {
+    let all = list(&policy["Statement"]);
+    for statement in all {
         let statement = statement.as_object().ok_or("a statement is no object")?;
         let mut unknown = BTreeSet::new();
-        statements.extend(translate_statement(statement.clone(), &mut unknown));
+        statements.extend(translate_statement(statement.clone(), &actions_beside(statement, all), &mut unknown));
         if let Some(first) = unknown.first().filter(|_| !allows(statement)) {
             return Err(format!("it denies by {first}, which is unknown here"));
         }
@@ -72,11 +75,26 @@ pub(crate) fn allows(statement: &Map<String, Value>) -> bool {
     statement.get("Effect").is_some_and(|effect| effect == "Allow")
 }
 
+/// Returns the actions of the statements in `all` that differ from `statement` only in their actions and names.
+pub(crate) fn actions_beside(statement: &Map<String, Value>, all: &[Value]) -> Vec<&'static str> {
+    let scope = |statement: &Map<String, Value>| {
+        let elements = statement.clone().into_iter().filter(|(name, _)| name != "Sid" && name != "Action");
+        sorted(elements.collect())
+    };
+    let own = scope(statement);
+    let alike = all.iter().filter(|other| other.as_object().is_some_and(|other| scope(other) == own));
+    covered_by(alike.flat_map(|other| list(&other["Action"])).filter_map(Value::as_str))
+}
+
 /// What is left of a statement.
-fn translate_statement(mut statement: Map<String, Value>, unknown: &mut BTreeSet<String>) -> Option<Value> {
+fn translate_statement(
+    mut statement: Map<String, Value>,
+    beside: &[&str],
+    unknown: &mut BTreeSet<String>,
+) -> Option<Value> {
     // Names of statements need not be unique there.
     statement.retain(|name, value| name != "Sid" && !list(value).is_empty());
-    translate_requests(&mut statement, unknown)?;
+    translate_requests(&mut statement, beside, unknown)?;
     if allows(&statement) && statement.contains_key("Resource") {
         let resources = list(&statement["Resource"]).iter().filter_map(Value::as_str);
         let (wider, kept): (Vec<_>, Vec<_>) = resources.partition(|resource| matches_buckets_only_here(resource));
@@ -97,8 +115,13 @@ fn translate_statement(mut statement: Map<String, Value>, unknown: &mut BTreeSet
     Some(statement.into())
 }
 
-/// Translates the conditions and actions of a statement. Returns `None` if nothing is left of it.
-pub(crate) fn translate_requests(statement: &mut Map<String, Value>, unknown: &mut BTreeSet<String>) -> Option<()> {
+/// Translates the conditions and actions of a statement. Returns `None` if nothing is left of it. `beside` is the
+/// result of [`actions_beside`].
+pub(crate) fn translate_requests(
+    statement: &mut Map<String, Value>,
+    beside: &[&str],
+    unknown: &mut BTreeSet<String>,
+) -> Option<()> {
     unknown.extend(condition::translate(statement));
     if statement.contains_key("NotAction") && allows(statement) {
         // It would allow the actions that only this store has.
@@ -110,7 +133,7 @@ pub(crate) fn translate_requests(statement: &mut Map<String, Value>, unknown: &m
     if let Some(named) = statement.remove("Action") {
         let mut actions = actions(&named, unknown);
         if allows(statement) {
-            remove_ineffective(&mut actions, unknown);
+            remove_ineffective(&mut actions, beside, unknown);
         } else {
             actions.extend(also_denied(&actions));
         }
@@ -126,14 +149,16 @@ fn covered_by<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Vec<&'static s
 /// Returns the actions that a `Deny` of `patterns` must add in order to deny what it denies in MinIO.
 pub(crate) fn also_denied(patterns: &BTreeSet<&str>) -> BTreeSet<&'static str> {
     let denied = covered_by(patterns.iter().copied());
-    ALSO_DENIED.iter().filter(|(action, _)| denied.contains(action)).map(|(_, also)| *also).collect()
+    let is_lacking = |action: &&str| denied.contains(&"s3:PutBucketPolicy") && !denied.contains(action);
+    let implied = ALSO_DENIED.iter().filter(|(action, _)| denied.contains(action)).map(|(_, also)| *also);
+    implied.chain(ENABLING_ACLS.into_iter().filter(is_lacking)).collect()
 }
 
-/// Removes the patterns of an `Allow` that cover an action whose prerequisite the statement lacks.
-fn remove_ineffective(patterns: &mut BTreeSet<&str>, unknown: &mut BTreeSet<String>) {
+/// Removes the patterns of an `Allow` that cover an action whose prerequisite is not allowed `beside` it.
+fn remove_ineffective(patterns: &mut BTreeSet<&str>, beside: &[&str], unknown: &mut BTreeSet<String>) {
     let allowed = covered_by(patterns.iter().copied());
     for (action, needed) in PREREQUISITES {
-        if allowed.contains(&action) && !allowed.contains(&needed) {
+        if allowed.contains(&action) && !beside.contains(&needed) {
             patterns.retain(|pattern| !covered_by([*pattern]).contains(&action));
             unknown.insert(format!("{action} without {needed}"));
         }

@@ -96,6 +96,7 @@ impl Import {
     async fn run(self: &Arc<Self>, asker: Option<&str>) -> Result<()> {
         let exports = Exports::gather(self, asker).await?;
         let pairs = self.prepare(&exports).await?;
+        self.tell_extra_buckets(&pairs).await?;
         self.import_identities(&exports).await?;
         self.tell_extra_keys(&exports).await?;
         if let Some(interval) = self.options.follow {

@@ -1,5 +1,8 @@
 //! Buckets and their configurations. Each is read back, so that what the new store passes over is a difference, too.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use http::HeaderMap;
 use minio_export::{BucketPolicy, complete_denials};
@@ -80,6 +83,31 @@ impl Import {
             }
         }
         Ok(pair)
+    }
+
+    /// Names the buckets that only this store has, in an import of all buckets. They may have been removed from the
+    /// old store or created here, so they are differences only in an exact import.
+    pub(super) async fn tell_extra_buckets(&self, pairs: &[Arc<Pair>]) -> Result<()> {
+        if !self.options.buckets.is_empty() {
+            return Ok(());
+        }
+        let imported = BTreeSet::from_iter(pairs.iter().map(|pair| &pair.target.bucket));
+        let buckets = match self.target.service.buckets().await {
+            Err(client::Error::Refused { status, .. }) => {
+                self.shell.output.notice(&format!("extra buckets are unknown: ListBuckets is answered with {status}"));
+                return Ok(());
+            }
+            buckets => buckets.map_err(self.target.error())?,
+        };
+        for bucket in buckets.iter().filter(|bucket| !imported.contains(&bucket.name)) {
+            let subject = self.target.with_bucket(&bucket.name).shown();
+            if self.options.is_exact {
+                self.report.row(Kind::Extra, &subject, "the bucket: it stays here")?;
+            } else {
+                self.shell.output.notice(&format!("{subject} is not in the old store, and stays here"));
+            }
+        }
+        Ok(())
     }
 
     /// Sets what the bucket lacks. What differs all the same is reported at the later stage.
