@@ -88,7 +88,7 @@ impl Documents {
     }
 
     /// What seals secrets, if anything was sealed yet.
-    pub(crate) async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
+    async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
         let reading = self.consensus.read().await?;
         self.seals_of(reading.view).await
     }

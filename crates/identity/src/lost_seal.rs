@@ -15,6 +15,7 @@ use crate::error::{Error, Result};
 use crate::record::{AccountRecord, KeyRecord, Record, SEAL, UserRecord};
 use crate::seal::{SealRecord, Seals};
 use crate::transaction::Transaction;
+use crate::transfer;
 
 /// What the replacement of the seal has changed.
 #[derive(Default)]
@@ -54,13 +55,14 @@ impl Directory {
         documents.change(move |transaction| replace(&own, transaction, &fingerprint)).await
     }
 
-    /// Checks that the root secret of this node opens the seal, which another node may have created since the start.
+    /// Checks that the root secret of this node opens the seal, which another node may have changed since the start.
     ///
     /// # Errors
     ///
     /// [`Error::OtherRootSecret`], [`Error::Meta`].
     pub async fn check_seal(&self) -> Result<()> {
-        self.documents.load_seals().await.map(drop)
+        let seal = self.documents.view(|transaction| transaction.read::<SealRecord>(SEAL)).await?;
+        seal.map_or(Ok(()), |seal| Seals::unwrap(&seal, &self.documents.root().credential.secret_key).map(drop))
     }
 }
 
@@ -80,7 +82,9 @@ fn replace(documents: &Documents, transaction: &mut Transaction<'_>, fingerprint
         users.extend((!user.keys.is_empty()).then(|| (format!("{prefix}{name}"), user)));
         true
     })?;
+    let mut changed = Vec::new();
     for (name, mut user) in users {
+        changed.push(name.clone());
         replaced.delete(transaction, &user.name, &mut user.keys);
         transaction.write(name, &user);
     }
@@ -91,6 +95,7 @@ fn replace(documents: &Documents, transaction: &mut Transaction<'_>, fingerprint
         true
     })?;
     for (id, mut account) in accounts {
+        changed.push(AccountRecord::document_name(&id));
         replaced.delete(transaction, &account.name, &mut account.keys);
         transaction.write(AccountRecord::document_name(&id), &account);
         if account.canonical_id != Account::root().canonical_id() {
@@ -100,6 +105,7 @@ fn replace(documents: &Documents, transaction: &mut Transaction<'_>, fingerprint
             replaced.account_keys.push((account.name, key, secret));
         }
     }
+    transfer::allow_overwriting(transaction, &seals, &changed)?;
     Ok(replaced)
 }
 

@@ -278,6 +278,22 @@ impl Directory {
     }
 }
 
+/// Lets each source overwrite those of `names` that it has sent, although `transaction` has changed them.
+pub(crate) fn allow_overwriting(transaction: &mut Transaction<'_>, seals: &Seals, names: &[String]) -> Result<()> {
+    for (source, mut receipt) in receipts(transaction)? {
+        for name in names {
+            if let Some((sent, mut document)) = receipt.hashes.get_mut(name).zip(transaction.read::<Value>(name)?) {
+                convert_secrets(name, &mut document, |key| Some(access_key::open(seals, key)?.to_string()))?;
+                *sent = hash(&document);
+            }
+        }
+        // The state that the source has sent last counts as new again. Older ones are still refused.
+        receipt.stamp = receipt.stamp.saturating_sub(1);
+        transaction.write(format!("{RECEIPT_PREFIX}{source}"), &receipt);
+    }
+    Ok(())
+}
+
 /// All receipts, each with its source as [`id_text`] writes it.
 fn receipts(transaction: &Transaction<'_>) -> Result<Vec<(String, Receipt)>> {
     let mut all = Vec::new();
