@@ -31,14 +31,12 @@ pub(crate) struct Warnings {
 impl Warnings {
     /// Returns one phrase for each failure. A source that cannot be read is a warning too.
     pub(crate) async fn find(self) -> Vec<String> {
-        let (replication, targets, backups) = tokio::join!(self.replication(), self.targets(), self.backups());
+        let (keys, replication, targets, backups) =
+            tokio::join!(self.keys(), self.replication(), self.targets(), self.backups());
         let mut all = Vec::new();
-        for (kind, found) in [
-            ("keys", self.keys().await),
-            ("replication", replication),
-            ("notifications", targets),
-            ("backups", backups),
-        ] {
+        for (kind, found) in
+            [("keys", keys), ("replication", replication), ("notifications", targets), ("backups", backups)]
+        {
             let mut found = found.unwrap_or_else(|error| vec![format!("the state of {kind} is unknown ({error})")]);
             let omitted = found.len().saturating_sub(WARNINGS_MAX);
             found.truncate(WARNINGS_MAX);

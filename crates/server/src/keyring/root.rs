@@ -67,7 +67,7 @@ impl Keyring {
             ),
             (None, None) => self.generate().await?,
         };
-        let directory = self.open_directory(config, &pair).await?;
+        let directory = self.open_directory(config, &pair, &stored.copies).await?;
         if origin == Origin::Configured {
             // Without a current copy, a rotation was interrupted, or the operator returns to the stored credentials.
             let candidates = stored.current(&ROOT).map_or(&stored.copies[..], std::slice::from_ref);
@@ -83,24 +83,37 @@ impl Keyring {
         Ok((pair, origin, directory))
     }
 
-    /// Replaces the seal only if no given secret opens it, and the operator has named its fingerprint.
-    async fn open_directory(&self, config: &Config, pair: &KeyPair) -> anyhow::Result<Directory> {
-        let KeyPair { access_key, secret_key } = pair.clone();
-        let root = Credential { access_key, secret_key, account: Account::root() };
+    /// Replaces the seal only if the operator has named its fingerprint, and nothing shows that its secret is known.
+    async fn open_directory(&self, config: &Config, pair: &KeyPair, copies: &[KeyPair]) -> anyhow::Result<Directory> {
         let (consensus, previous) = (self.cluster.consensus(), config.root.previous_secret.as_ref());
-        let open = || Directory::open(self.env.clone(), consensus.clone(), root.clone(), previous);
-        let error = match open().await {
+        let open =
+            |pair: &KeyPair, previous| Directory::open(self.env.clone(), consensus.clone(), root(pair), previous);
+        let error = match open(pair, previous).await {
             Err(error @ identity::Error::OtherRootSecret) => error,
             opened => return Ok(opened?),
         };
-        match Directory::seal_fingerprint(&self.env, consensus.as_ref()).await? {
-            Some(seal) if config.keys.lost_keys.contains(&seal) => {
-                report(&Directory::replace_seal(self.env.clone(), consensus.clone(), root.clone(), seal).await?);
-                Ok(open().await?)
+        let mut is_stored = false;
+        for copy in copies {
+            match open(copy, None).await {
+                Err(identity::Error::OtherRootSecret) => {}
+                opened => is_stored = opened.map(|_| true)?,
             }
-            // Another node may have replaced the seal since the first attempt.
-            seal => open().await.map_err(|_| anyhow!("{error}. {}", explain_loss(seal.as_deref()))),
         }
+        let advice = if is_stored {
+            format!("The current secret key is not lost: this store keeps it in {}", ROOT.file_name)
+        } else if let Some(node) = self.node_with_root_secret().await {
+            format!("Node {node} runs with the current secret key. If that is lost, stop all nodes first")
+        } else {
+            match Directory::seal_fingerprint(&self.env, consensus.as_ref()).await? {
+                Some(seal) if config.keys.lost_keys.contains(&seal) => {
+                    report(&Directory::replace_seal(self.env.clone(), consensus.clone(), root(pair), seal).await?);
+                    return Ok(open(pair, previous).await?);
+                }
+                seal => explain_loss(seal.as_deref()),
+            }
+        };
+        // Another node may have replaced the seal since the first attempt.
+        open(pair, previous).await.map_err(|_| anyhow!("{error}. {advice}"))
     }
 
     /// Stores `pair` in place of the stored root credentials, if those are in force. Configured ones are never stored.
@@ -145,6 +158,11 @@ fn configured(config: &Config, stored: &Stored<KeyPair>) -> Result<Option<KeyPai
     Ok(Some(KeyPair { access_key: stored.access_key.clone(), secret_key }))
 }
 
+fn root(pair: &KeyPair) -> Credential {
+    let KeyPair { access_key, secret_key } = pair.clone();
+    Credential { access_key, secret_key, account: Account::root() }
+}
+
 fn is_same(one: &KeyPair, other: &KeyPair) -> bool {
     fingerprint_of(&ROOT, one) == fingerprint_of(&ROOT, other)
 }
@@ -179,6 +197,7 @@ fn report(ReplacedSeal { deleted_keys, account_keys }: &ReplacedSeal) {
         tracing::warn!(holder, access_key, "an access key was deleted, because its secret cannot be decrypted");
     }
     for (account, access_key, secret_key) in account_keys {
+        tracing::warn!(account, access_key, "the account has a new root key, whose secret is on standard output");
         let account = terminal::plain(account);
         terminal::print(&format!("New root key of the account {account}, shown only now: {access_key} {secret_key}\n"));
     }
