@@ -22,12 +22,12 @@ def rotate(server, keys, file, *flags, code=0):
     return run(server, "admin", "rotate-root-secret", file, *flags, code=code, **signing)
 
 
-def start_nodes(make_server, count):
+def start_nodes(make_server, count, environment=GENERATED):
     address = f"127.0.0.1:{free_port()}"
-    first = make_server(flags=["--node-address", address, "--init"], environment=GENERATED).start()
+    first = make_server(flags=["--node-address", address, "--init"], environment=environment).start()
     first.flags.remove("--init")
     joining = ["--join", address, "--token", join_token(first.output_path)]
-    others = [make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", *joining], environment=GENERATED) for _ in range(count - 1)]
+    others = [make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", *joining], environment=environment) for _ in range(count - 1)]
     return [first, *(other.start() for other in others)]
 
 
