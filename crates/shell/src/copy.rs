@@ -36,8 +36,8 @@ pub struct CopyOptions {
 pub enum FolderNames {
     /// All, if there are several sources.
     OfSeveral,
-    /// Those that are written without a slash at the end, as `mc` has it. As there, a target without a slash is a folder
-    /// if objects exist below it.
+    /// Those that are written without a slash at the end, as `mc` has it. As there, a target without a slash is a
+    /// folder if objects exist below it.
     WithoutSlash,
 }
 

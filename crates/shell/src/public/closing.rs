@@ -5,71 +5,67 @@ use s3_wire::xml::{Element, Writer};
 use serde_json::Value;
 
 use super::{is_for_anybody, literal, statements, texts};
+use crate::output::Output;
 use crate::place::Remote;
 use crate::text::printable;
-use crate::{Error, Result, Shell};
+use crate::{Error, Result};
 
 const BLOCK: &str = "PublicAccessBlockConfiguration";
 const IGNORE_ACLS: &str = "IgnorePublicAcls";
 const RESTRICT: &str = "RestrictPublicBuckets";
 const SWITCHES: [&str; 4] = ["BlockPublicAcls", IGNORE_ACLS, "BlockPublicPolicy", RESTRICT];
 
-impl Shell {
-    /// Removes the anonymous grants of `policy` that lie entirely within `target`. Returns them.
-    pub(super) fn remove_grants(target: &Remote, policy: &mut Value) -> Vec<Value> {
-        let Some(statements) = policy["Statement"].as_array_mut() else { return Vec::new() };
-        let is_removed = |it: &mut Value| is_for_anybody(it) && is_unconditional(it) && lies_within(it, target);
-        statements.extract_if(.., is_removed).collect()
-    }
+/// Removes the anonymous grants of `policy` that lie entirely within `target`. Returns them.
+pub(super) fn remove_grants(target: &Remote, policy: &mut Value) -> Vec<Value> {
+    let Some(statements) = policy["Statement"].as_array_mut() else { return Vec::new() };
+    let is_removed = |it: &mut Value| is_for_anybody(it) && is_unconditional(it) && lies_within(it, target);
+    statements.extract_if(.., is_removed).collect()
+}
 
-    /// Makes the service ignore public ACLs, on the bucket and on its objects. No listing shows those of objects.
-    pub(super) async fn ignore_public_acls(&self, target: &Remote) -> Result<()> {
-        let Remote { service, bucket, .. } = target;
-        let set = async {
-            let block = service.bucket_document(bucket, "publicAccessBlock").await?;
-            let block = block.and_then(|block| Element::parse(&block, BLOCK).ok());
-            let is_on = |switch| block.as_ref().is_some_and(|block| is_true(block, switch));
-            if is_on(IGNORE_ACLS) {
-                return Ok(false);
-            }
-            let mut document = Writer::new(BLOCK);
-            for switch in SWITCHES {
-                document.value(switch, switch == IGNORE_ACLS || is_on(switch));
-            }
-            service.set_bucket_document(bucket, "publicAccessBlock", Some(Bytes::from(document.finish()))).await?;
-            Ok::<_, client::Error>(true)
-        };
-        match set.await {
-            Ok(true) => {
-                self.output.notice("public ACLs of the bucket and its objects are ignored now (IgnorePublicAcls)")
-            }
-            Ok(false) => {}
-            Err(error) if error.has_code(&["AccessDenied"]) => {
-                if !has_no_acls(target).await? {
-                    let message =
-                        "its ACLs or those of its objects may be public: this user may not set IgnorePublicAcls";
-                    return Err(Error::Refused { place: target.shown(), message: message.to_owned() });
-                }
-            }
-            // MinIO has neither this setting nor ACLs.
-            Err(error) if is_unsupported(&error) => {}
-            Err(error) => return Err(target.error()(error)),
+/// Makes the service ignore public ACLs, on the bucket and on its objects. No listing shows those of objects.
+pub(super) async fn ignore_public_acls(output: &Output, target: &Remote) -> Result<()> {
+    let Remote { service, bucket, .. } = target;
+    let set = async {
+        let block = service.bucket_document(bucket, "publicAccessBlock").await?;
+        let block = block.and_then(|block| Element::parse(&block, BLOCK).ok());
+        let is_on = |switch| block.as_ref().is_some_and(|block| is_true(block, switch));
+        if is_on(IGNORE_ACLS) {
+            return Ok(false);
         }
-        Ok(())
+        let mut document = Writer::new(BLOCK);
+        for switch in SWITCHES {
+            document.value(switch, switch == IGNORE_ACLS || is_on(switch));
+        }
+        service.set_bucket_document(bucket, "publicAccessBlock", Some(Bytes::from(document.finish()))).await?;
+        Ok::<_, client::Error>(true)
+    };
+    match set.await {
+        Ok(true) => output.notice("public ACLs of the bucket and its objects are ignored now (IgnorePublicAcls)"),
+        Ok(false) => {}
+        Err(error) if error.has_code(&["AccessDenied"]) => {
+            if !has_no_acls(target).await? {
+                let message = "its ACLs or those of its objects may be public: this user may not set IgnorePublicAcls";
+                return Err(Error::Refused { place: target.shown(), message: message.to_owned() });
+            }
+        }
+        // MinIO has neither this setting nor ACLs.
+        Err(error) if is_unsupported(&error) => {}
+        Err(error) => return Err(target.error()(error)),
     }
+    Ok(())
+}
 
-    /// Fails if anonymous users still have access to `target`.
-    pub(super) async fn check_closed(target: &Remote, policy: &Value) -> Result<()> {
-        let is_public = is_public(target).await? == Some(true);
-        let opens = |it: &&Value| is_for_anybody(it) && overlaps(it, target) && !needs_identity(it);
-        let reason = match statements(policy).find(opens) {
-            Some(statement) => format!("this statement of the bucket policy: {}", printable(&statement.to_string())),
-            None if is_public && !public_permissions(target).await?.is_empty() => "the bucket's ACL".to_owned(),
-            None if is_public && target.key.is_empty() => "the bucket policy".to_owned(),
-            None => return Ok(()),
-        };
-        Err(Error::StillPublic { name: target.shown(), reason })
-    }
+/// Fails if anonymous users still have access to `target`.
+pub(super) async fn check_closed(target: &Remote, policy: &Value) -> Result<()> {
+    let is_public = is_public(target).await? == Some(true);
+    let opens = |it: &&Value| is_for_anybody(it) && overlaps(it, target) && !needs_identity(it);
+    let reason = match statements(policy).find(opens) {
+        Some(statement) => format!("this statement of the bucket policy: {}", printable(&statement.to_string())),
+        None if is_public && !public_permissions(target).await?.is_empty() => "the bucket's ACL".to_owned(),
+        None if is_public && target.key.is_empty() => "the bucket policy".to_owned(),
+        None => return Ok(()),
+    };
+    Err(Error::StillPublic { name: target.shown(), reason })
 }
 
 /// What a bucket's public access block does to the grants that are shown.

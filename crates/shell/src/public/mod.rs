@@ -55,7 +55,7 @@ impl Shell {
         let mut policy = policy_of(&target).await?;
         change(&mut policy, &target.bucket, &target.key, openness);
         let is_closed = openness == Openness::Private;
-        let removed = if is_closed { Self::remove_grants(&target, &mut policy) } else { Vec::new() };
+        let removed = if is_closed { closing::remove_grants(&target, &mut policy) } else { Vec::new() };
         let is_empty = statements(&policy).next().is_none();
         let document = (!is_empty).then(|| Bytes::from(policy.to_string()));
         target.service.set_bucket_document(&target.bucket, "policy", document).await.map_err(target.error())?;
@@ -63,10 +63,10 @@ impl Shell {
             self.output.notice(&format!("removed from the bucket policy: {}", printable(&statement.to_string())));
         }
         if is_closed && target.key.is_empty() {
-            self.ignore_public_acls(&target).await?;
+            closing::ignore_public_acls(&self.output, &target).await?;
         }
         if is_closed {
-            Self::check_closed(&target, &policy).await?;
+            closing::check_closed(&target, &policy).await?;
         }
         self.tell_public(&target, &policy).await
     }
