@@ -94,10 +94,8 @@ impl Past<'_> {
             });
             let page = page.await?;
             after = page.rest.and(page.changes.keys().next_back().cloned());
-            for found in page.changes.into_values() {
-                // Another null version can take the place of the null version.
-                let [now, then] = found.map(|version| version.map(|it| it.record.object().map(|it| it.modified)));
-                count += u64::from(now.is_some() && now != then);
+            for [now, then] in page.changes.into_values() {
+                count += u64::from(now.is_some_and(|now| then.is_none_or(|then| !is_same(&now.record, &then.record))));
             }
             if after.is_none() {
                 break;
