@@ -110,6 +110,26 @@ def test_a_merge_waits_for_the_page_of_a_concurrent_one(with_vault):
 
 
 @pytest.mark.nightly
+def test_a_slow_merge_from_a_deleted_fork_keeps_its_lease(with_vault):
+    own, vault = with_vault
+    s3 = own.client()
+    assert call(own, "POST", "docs?stonecrop-fork=&to=staging")[0] == 204
+    ask(own, "POST", "docs", "merge", {"from": "staging", "undo": "first"})
+    write(s3, "staging", {"key": b"1"}, **KMS)
+    s3.create_bucket(Bucket="staging--at-last")
+    assert call(own, "POST", "staging?stonecrop-remove=")[0] == 204
+    [deleted] = s3.list_buckets(Prefix="deleted_staging_")["Buckets"]
+    vault.pauses = True
+    with ThreadPoolExecutor() as pool:
+        merge = pool.submit(ask, own, "POST", "docs", "merge", {"from": f"{deleted['Name']}--at-last", "undo": "second"})
+        assert vault.paused.wait(60)
+        wait([merge], timeout=3)  # longer than the period of renewals
+        vault.resume.set()
+        merge.result()
+    assert contents(s3, "docs") == {"key": b"1"}
+
+
+@pytest.mark.nightly
 def test_the_lease_of_a_killed_merge_expires(with_vault):
     own, vault = with_vault
     with ThreadPoolExecutor() as pool:

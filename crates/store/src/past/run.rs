@@ -38,9 +38,10 @@ impl State {
         let mut deleted_count = 0;
         for fork in journal.forks.keys().rev().copied().filter(|fork| *fork != bucket).collect::<Vec<_>>() {
             if query::bucket_by_id(view, fork)?.is_none() {
-                journal.set_lease(fork, None);
+                // The lease stays with the entry, because a snapshot of a deleted fork can be merged.
                 deleted_count += 1;
                 if DELETED_COUNT_MAX < deleted_count {
+                    journal.set_lease(fork, None);
                     journal.forks.remove(&fork);
                 }
             }
