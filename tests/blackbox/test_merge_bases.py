@@ -5,6 +5,7 @@ import random
 
 import pytest
 
+from kept_store import RELEASES, KeptStore
 from stonecrop import wait_until
 from test_client import Commands
 from test_replica_settings import sites  # noqa: F401
@@ -96,6 +97,51 @@ def test_a_base_stays_while_a_fork_of_the_target_uses_it(server, run, s3, bucket
     assert contents(s3, copy) == {}
     s3.delete_bucket(Bucket=f"{fork}--at-{snapshot_names(server, fork)[-1]}")
     run("merge", fork, copy, said="a merge base is deleted")
+
+
+def test_a_fork_is_merged_into_its_parent_after_a_shared_branch_is_deleted(run, s3, bucket):
+    first, second = f"{bucket}-first", f"{bucket}-second"
+    for fork in first, second:
+        run("fork", bucket, fork)
+        write(s3, fork, {fork: b"1"})
+    for target in second, bucket:
+        run("merge", first, target)
+    run("rb", f"s3://{first}", "--with-objects", "--yes")
+    run("merge", second, bucket, code=1, said="a merge base is deleted")
+    run("merge", second, bucket, "--conflicts", "source")
+    assert contents(s3, bucket) == {first: b"1", second: b"1"}
+
+
+@pytest.fixture
+def earlier_forks(tmp_path):
+    """A store of commit d981cd6f in which `merged-fork` and `unmerged-fork` have added `customer` to their parents' `config`.
+
+    `merged` has merged its fork and deleted `customer`. Release 0.6 has then restored its `config`, bypassing the journal.
+    """
+    store = KeptStore(tmp_path, "one").unpack(RELEASES / "forks.tar.xz")
+    try:
+        [node] = store.start().nodes
+        yield Commands(tmp_path, node.endpoint), node.client()
+    finally:
+        store.kill()
+
+
+def test_an_unknown_base_of_an_earlier_fork_revives_nothing(earlier_forks):
+    run, s3 = earlier_forks
+    run("merge", "merged-fork", "merged", code=1, said="a merge base is deleted")
+    assert contents(s3, "merged") == {"config": b"0"}
+
+
+def test_new_forks_of_an_earlier_fork_are_merged_into_its_parent(earlier_forks):
+    run, s3 = earlier_forks
+    run("fork", "unmerged-fork", "staging")
+    run("fork", "staging", "dev")
+    write(s3, "dev", {"config": b"1"})
+    run("merge", "dev", "unmerged")
+    assert contents(s3, "unmerged") == {"config": b"1", "customer": b"1"}
+    write(s3, "unmerged", {"customer": None})
+    run("merge", "unmerged-fork", "unmerged")
+    assert contents(s3, "unmerged") == {"config": b"1"}
 
 
 def test_an_undo_takes_the_last_restore_of_its_own_keys(run, s3, bucket):

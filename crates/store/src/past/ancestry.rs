@@ -55,12 +55,10 @@ impl Ancestry {
         let mut sides =
             [vector(view, fork, if source == fork { PRESENT } else { source })?, vector(view, target, PRESENT)?];
         // Release 0.6 did not record the parent of a fork. Its first snapshot counts as common.
-        if State::read(view, fork, 0)?.journal.fork_point(fork).is_none()
-            && let Some(forked) = forked(view, fork)?
-        {
+        if let Some([parentless, forked]) = parentless_ancestor(view, fork)? {
             for side in &mut sides {
-                let versions = side.entry(fork).or_default();
-                *versions = versions.newest(&Bases::all(forked));
+                let versions = side.entry(parentless).or_default();
+                *versions = versions.or(forked);
             }
         }
         let mut reader = Reader { view, fork, sides, versions: BTreeMap::new() };
@@ -92,17 +90,24 @@ impl Reader<'_> {
         let shared = source.iter().map(|(bucket, versions)| (versions.at(key).min(at(target, *bucket, key)), *bucket));
         let mut shared: Vec<_> = shared.filter(|(version, _)| *version != FORKED).collect();
         shared.sort();
-        let has_merged = at(target, self.fork, key) != FORKED;
         let mut snapshots = Vec::new();
         while let Some((version, bucket)) = shared.pop() {
-            let Some((snapshot, contained)) = self.version(bucket, version)? else {
-                let older = forked(self.view, self.fork)?.filter(|_| has_merged);
-                return Ok(older.map(|older| Ancestors { snapshots: vec![older], is_incomplete: true }));
-            };
+            let Some((snapshot, contained)) = self.version(bucket, version)? else { return self.stand_in(key) };
             shared.retain(|(version, bucket)| at(contained, *bucket, key) < *version);
             snapshots.push(*snapshot);
         }
         Ok((!snapshots.is_empty()).then_some(Ancestors { snapshots, is_incomplete: false }))
+    }
+
+    /// Returns the fork's first snapshot in place of a lost base of `key`, if the target contains that snapshot.
+    fn stand_in(&mut self, key: &str) -> meta::Result<Option<Ancestors>> {
+        let Some(older) = forked(self.view, self.fork)? else { return Ok(None) };
+        let Some((_, inherited)) = self.version(self.fork, older)? else { return Ok(None) };
+        let inherited: Vec<_> = inherited.iter().map(|(bucket, versions)| (*bucket, versions.at(key))).collect();
+        let [_, target] = &self.sides;
+        let is_common = at(target, self.fork, key) != FORKED
+            || inherited.into_iter().all(|(bucket, version)| version <= at(target, bucket, key));
+        Ok(is_common.then(|| Ancestors { snapshots: vec![older], is_incomplete: true }))
     }
 
     /// Returns the smallest key above `key` that may have other ancestors.
@@ -119,6 +124,18 @@ impl Reader<'_> {
         };
         Ok(found.as_ref())
     }
+}
+
+/// Returns the fork without a recorded parent that `fork` is or descends from, and its first snapshot.
+fn parentless_ancestor(view: &dyn View, mut fork: BucketId) -> meta::Result<Option<[BucketId; 2]>> {
+    while let Some(first) = forked(view, fork)? {
+        let journal = State::read(view, fork, 0)?.journal;
+        let Some(fork_point) = journal.fork_point(fork) else { return Ok(Some([fork, first])) };
+        let parent = journal.forks.range(..fork).rfind(|(_, history)| history.in_snapshot(first).at("") == fork_point);
+        let Some((&parent, _)) = parent else { break };
+        fork = parent;
+    }
+    Ok(None)
 }
 
 /// Returns the snapshot `id` and its version vector. If it is deleted, the first snapshot of a fork of it stands in.

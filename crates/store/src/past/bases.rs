@@ -54,9 +54,19 @@ impl Bases {
     }
 
     /// Returns for each key the newer of its two bases.
-    pub(super) fn newest(&self, other: &Self) -> Self {
+    fn newest(&self, other: &Self) -> Self {
         let starts = self.0.keys().chain(other.0.keys());
         Self(starts.map(|start| (start.clone(), self.at(start).max(other.at(start)))).collect())
+    }
+
+    /// Returns these bases with `base` for the keys that have none. An unknown base stays unknown.
+    pub(super) fn or(&self, base: BucketId) -> Self {
+        let starts = self.0.keys().map(String::as_str).chain([""]);
+        Self(
+            starts
+                .map(|start| (start.to_owned(), if self.at(start) == FORKED { base } else { self.at(start) }))
+                .collect(),
+        )
     }
 
     /// Returns these bases with those of `other` for the settled keys.
