@@ -417,14 +417,7 @@ impl MetaEngine {
     ///
     /// [`Error::Trees`] when the pack cannot be read at all; the next call goes on behind it.
     pub fn scrub_next(&self) -> Result<Option<MetaScrub>> {
-        let mut last = self.scrubbed.lock();
-        let found = scrub_after(*last, &self.core.current(), &self.core.mirrors);
-        *last = match &found {
-            Ok(Some((id, _))) => *id,
-            Ok(None) => PackId(0),
-            Err(_) => PackId(last.0.saturating_add(1)),
-        };
-        Ok(found?.map(|(_, found)| found))
+        scrub_after(&mut self.scrubbed.lock(), &self.core.current(), &self.core.mirrors)
     }
 
     /// Rereads the log in all its copies and repairs what one copy has intact; how many segments of mirrors were

@@ -21,13 +21,17 @@ pub struct MetaScrub {
     pub lost: u64,
 }
 
-/// Verifies the pack after `last`, from the first again behind the last one; its number and what was found. `None` when
-/// there is nothing to verify, or a mirror is being filled and lacks packs for that reason.
-pub(super) fn scrub_after(last: PackId, layers: &Layers, mirrors: &Mirrors) -> Result<Option<(PackId, MetaScrub)>> {
+/// Verifies the pack after `last`, or the first one after the last, and advances `last` even if that fails. Returns
+/// `None` when there is nothing to verify, or a mirror is being filled and lacks packs for that reason.
+pub(super) fn scrub_after(last: &mut PackId, layers: &Layers, mirrors: &Mirrors) -> Result<Option<MetaScrub>> {
     let packs = layers.base.packs();
-    let next = packs.range((Bound::Excluded(last), Bound::Unbounded)).next().or_else(|| packs.iter().next());
+    let next = packs.range((Bound::Excluded(*last), Bound::Unbounded)).next().or_else(|| packs.iter().next());
     let is_filling = mirrors.in_service().iter().any(|mirror| !mirror.has_packs());
-    let (Some((id, pack)), false) = (next, is_filling) else { return Ok(None) };
+    let (Some((id, pack)), false) = (next, is_filling) else {
+        *last = PackId(0);
+        return Ok(None);
+    };
+    *last = *id;
     let sealed = SealedPack { id: *id, length: pack.length };
     let report = layers.base.ground().packs.scrub(&sealed)?;
     let lost = report.lost.len() as u64;
@@ -35,5 +39,5 @@ pub(super) fn scrub_after(last: PackId, layers: &Layers, mirrors: &Mirrors) -> R
     if 0 < found.lost {
         tracing::error!(pack = %id, lost, "pages of the metadata are damaged in every copy");
     }
-    Ok(Some((*id, found)))
+    Ok(Some(found))
 }

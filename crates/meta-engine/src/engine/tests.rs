@@ -458,6 +458,20 @@ fn scrubbing_finds_and_heals_rot_before_anything_reads_it() {
 }
 
 #[test]
+fn scrubbing_passes_an_unreadable_first_pack_after_it_wraps_around() {
+    let (files, all) = (filled(1, 1), directories(1));
+    let opened = open(&files, &all, 2).unwrap();
+    assert!(1 < opened.engine.scrub_next().unwrap().unwrap().pack_count);
+    let packs = all[0].join("packs");
+    files.fail_path(&packs, Failure::Io);
+    *opened.engine.scrubbed.lock() = prolly::PackId(1000);
+    assert!(opened.engine.scrub_next().is_err());
+    let first = *opened.engine.core.current().base.packs().keys().next().unwrap();
+    assert_eq!(*opened.engine.scrubbed.lock(), first);
+    block_on(opened.engine.close());
+}
+
+#[test]
 fn a_mirror_joins_while_entries_are_appended() {
     for seed in 0..10 {
         let files = new_files(2, seed);

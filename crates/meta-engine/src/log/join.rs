@@ -44,7 +44,7 @@ impl MetaLog {
     /// Gives `mirror` the stream from a new segment on; its place, the segments before, and who has them.
     fn begin_joining(&self, mirror: &Arc<Mirror>) -> (MemberId, Vec<SegmentName>, Vec<Arc<Mirror>>) {
         let mut state = self.shared.state.lock();
-        let finished = state.stream.remove_retired();
+        let finished = state.stream.remove_retired(mirror.directory());
         let older = state.tail.segments.clone();
         let sources: Vec<Arc<Mirror>> = state.stream.counted_mirrors().cloned().collect();
         let id = state.stream.add_joining(mirror.clone());

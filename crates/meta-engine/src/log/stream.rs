@@ -4,6 +4,7 @@
 //! report what is durable. A slow mirror therefore delays acknowledgements only where two copies need it.
 
 use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,6 +57,8 @@ struct Member {
     durable: Sequence,
     /// When it began the work it has not reported on.
     busy_since: Option<Duration>,
+    /// Whether it was removed by somebody other than its writer, which must still mark the mirror.
+    is_dismissed: bool,
 }
 
 /// Identifies a member; never used twice.
@@ -110,7 +113,14 @@ impl Stream {
 
     fn add(&mut self, mirror: Arc<Mirror>, standing: Standing) -> MemberId {
         let next = self.base + self.operations.len() as u64;
-        self.members.push(Member { mirror, standing, next, durable: self.acknowledged, busy_since: None });
+        self.members.push(Member {
+            mirror,
+            standing,
+            next,
+            durable: self.acknowledged,
+            busy_since: None,
+            is_dismissed: false,
+        });
         MemberId(self.members.len() - 1)
     }
 
@@ -213,12 +223,25 @@ impl Stream {
         self.settle()
     }
 
-    /// Goes on without the mirrors that were retired elsewhere.
-    pub(super) fn remove_retired(&mut self) -> Finished {
+    /// Goes on without `id`, whose writer does not respond.
+    pub(super) fn dismiss(&mut self, id: MemberId) -> Finished {
+        self.members[id.0].is_dismissed = true;
+        self.remove(id)
+    }
+
+    /// Goes on without the mirrors that were retired elsewhere. A new mirror is about to begin in `joining`.
+    pub(super) fn remove_retired(&mut self, joining: &Path) -> Finished {
         for member in self.members.iter_mut().filter(|member| !member.mirror.in_service()) {
+            let is_pending = member.is_dismissed || member.standing != Standing::Gone;
+            member.is_dismissed = is_pending && member.mirror.directory() != joining;
             member.standing = Standing::Gone;
         }
         self.settle()
+    }
+
+    /// Returns whether the stream has gone on without `id` before its writer noticed.
+    pub(super) fn is_dismissed(&self, id: MemberId) -> bool {
+        self.members[id.0].is_dismissed
     }
 
     /// Members that have been at one piece of work since before `since`.

@@ -274,6 +274,20 @@ fn a_retired_mirror_alone_is_refused() {
 }
 
 #[test]
+fn a_mirror_that_was_dropped_without_a_failed_write_is_refused_alone() {
+    let files = new_files(2, 1);
+    let all = directories(3);
+    let (log, mirrors) = open(&files, &all[..2], 1).unwrap();
+    let (states, _) = run(&log, Model::default(), 0..4);
+    mirrors.all()[0].retire(&Error::Unavailable);
+    let finished = log.shared.state.lock().stream.remove_retired(&all[2]);
+    finished.announce();
+    assert_eq!(run(&log, states.last().unwrap().clone(), 4..10).1, 6);
+    block_on(log.close());
+    assert!(matches!(open(&files, &all[..1], 2), Err(Error::StaleMirrors { .. })));
+}
+
+#[test]
 fn when_every_mirror_fails_the_log_refuses() {
     let files = new_files(2, 1);
     let (log, _) = open(&files, &directories(2), 1).unwrap();

@@ -68,6 +68,11 @@ impl Writer {
             // Those who wait for space, and idle writers that should see who is gone.
             self.shared.space.notify_waiters();
         }
+        // A stalled write may succeed in the end. The mirror still lacks what the others have written since.
+        let is_dismissed = self.shared.state.lock().stream.is_dismissed(self.id);
+        if is_dismissed {
+            self.mirror.mark_retired();
+        }
     }
 
     /// Leaves the stream to the others.
@@ -114,7 +119,7 @@ impl Writer {
         drop(state);
         for (id, mirror) in stalled {
             mirror.retire(&Error::Stalled { directory: mirror.directory().to_path_buf() });
-            let finished = self.shared.state.lock().stream.remove(id);
+            let finished = self.shared.state.lock().stream.dismiss(id);
             finished.announce();
         }
     }
