@@ -46,14 +46,14 @@ impl<K: Clone> KeyCache<K> {
     /// The key under this name, unless it is too old at `now`.
     pub(crate) fn find(&self, name: &[u8; 32], now: Duration) -> Option<K> {
         let entries = self.entries.lock();
-        entries.get(name).filter(|entry| now - entry.since < AGE_MAX).map(|entry| entry.key.clone())
+        entries.get(name).filter(|entry| now.saturating_sub(entry.since) < AGE_MAX).map(|entry| entry.key.clone())
     }
 
     /// Keeps a key, in place of those that are too old, or of the oldest.
     pub(crate) fn keep(&self, name: [u8; 32], key: K, now: Duration) {
         let mut entries = self.entries.lock();
         if KEYS_MAX <= entries.len() {
-            entries.retain(|_, entry| now - entry.since < AGE_MAX);
+            entries.retain(|_, entry| now.saturating_sub(entry.since) < AGE_MAX);
         }
         if KEYS_MAX <= entries.len() {
             let oldest = entries.iter().min_by_key(|(_, entry)| entry.since).map(|(name, _)| *name);
@@ -82,6 +82,9 @@ mod tests {
             cache.keep(name, key.clone(), now + Duration::from_millis(number));
         }
         assert_eq!(cache.entries.lock().len(), KEYS_MAX);
+        // A request that has waited for the key service has an older time than the newest entries.
+        cache.keep([2; 32], key, now + Duration::from_secs(1));
+        assert!(cache.find(&[2; 32], now).is_some());
     }
 
     #[test]
