@@ -49,13 +49,13 @@ fn is_public(address: IpAddr) -> bool {
         IpAddr::V4(address) => {
             let [first, second, third, _] = address.octets();
             let shared = first == 100 && (64..128).contains(&second);
-            let special =
-                first == 0 || 240 <= first || (first, second, third) == (192, 0, 0) || (first, second) == (198, 18);
+            let special = matches!((first, second, third), (0 | 240.., _, _) | (192, 0, 0) | (198, 18 | 19, _));
             !(address.is_private()
                 || address.is_loopback()
                 || address.is_link_local()
                 || address.is_multicast()
                 || address.is_documentation()
+                || METADATA_V4.contains(&address.octets())
                 || shared
                 || special)
         }
@@ -114,6 +114,8 @@ mod tests {
             "224.0.0.1",
             "255.255.255.255",
             "198.18.0.1",
+            "198.19.0.1",
+            "168.63.129.16",
             "::1",
             "::",
             "fe80::1",
