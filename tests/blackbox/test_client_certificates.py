@@ -57,12 +57,12 @@ def make(tmp_path, clients):
         server.stop()
 
 
-def assume(server, certificate, seconds=3600):
+def assume(server, certificate, seconds=3600, more=""):
     """What the server answers to the holder of `certificate`: credentials, or an error code."""
     context = ssl._create_unverified_context()
     if certificate:
         context.load_cert_chain(*certificate)
-    url = f"{server.endpoint}/?Action=AssumeRoleWithCertificate&Version=2011-06-15&DurationSeconds={seconds}"
+    url = f"{server.endpoint}/?Action=AssumeRoleWithCertificate&Version=2011-06-15&DurationSeconds={seconds}{more}"
     try:
         with urllib.request.urlopen(urllib.request.Request(url, method="POST"), context=context, timeout=30) as answer:
             credentials = xml.etree.ElementTree.parse(answer).find(f".//{STS}Credentials")
@@ -90,6 +90,7 @@ def test_a_certificate_stands_for_the_policy_that_it_names(make, clients):
     root.put_object(Bucket="bucket", Key="key", Body=b"1")
     arn = iam.create_policy(PolicyName="Backup", PolicyDocument=policy(allow("s3:GetObject", "arn:aws:s3:::bucket/*")))["Policy"]["Arn"]
     certificate = clients.issue("backup")
+    assert assume(server, certificate, more=f"&PolicyArns.member.1.arn={arn}") == "ValidationError"
     credentials = assume(server, certificate, 604_800)
     assert datetime.datetime.fromisoformat(credentials["Expiration"]) == expiry(certificate)
     s3 = sign_in(server, credentials)

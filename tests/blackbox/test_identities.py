@@ -403,6 +403,14 @@ def test_roles_are_taken_by_whom_they_trust(root, name, bucket):
     assert code(session.s3.get_object, Bucket=bucket, Key="key") == "InvalidToken"
 
 
+def test_a_denial_by_the_tags_of_a_role_applies(root, name):
+    user = root.user(name, deny("sts:AssumeRole", Condition={"StringEquals": {"aws:ResourceTag/stage": "production"}}))
+    trusting = trust({"AWS": user.sts.get_caller_identity()["Arn"]})
+    for stage, expected in [("test", None), ("production", "AccessDenied")]:
+        role = root.iam.create_role(RoleName=f"{name}-{stage}", AssumeRolePolicyDocument=trusting, Tags=[{"Key": "stage", "Value": stage}])
+        assert code(user.sts.assume_role, RoleArn=role["Role"]["Arn"], RoleSessionName="session") == expected
+
+
 def test_session_policies_are_intersected(root, name, bucket):
     user = root.user(name)
     own = user.sts.get_caller_identity()["Arn"]

@@ -24,6 +24,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         return Err(CallError::denied("The certificate of the client has expired."));
     }
     let parameters = &call.parameters;
+    parameters.refuse(&["PolicyArns"])?;
     let seconds = check_duration(parameters.number("DurationSeconds")?.unwrap_or(SECONDS), SECONDS_MAX)?;
     let account = call.directory().root().credential.account.account_id().to_owned();
     let order = SessionOrder {

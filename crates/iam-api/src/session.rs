@@ -1,6 +1,5 @@
 //! STS: who one is, and temporary credentials.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use iam::{AccessRequest, Action, Decision, Policy, Resource, ResourcePolicies, evaluate};
@@ -141,8 +140,7 @@ fn check_trust(call: &Call<'_>, action: Action, account: &str, role: &Role, attr
     let own = &call.caller.account;
     // Between accounts the ids differ, and all that matters is that they do.
     let owner = if own.account_id() == account { own.canonical_id() } else { account };
-    let no_tags = BTreeMap::new();
-    let context = SessionContext { call: call.context(&no_tags), attributes };
+    let context = SessionContext { call: call.context(&role.tags), attributes };
     let principal = &call.caller.principal;
     let asked = AccessRequest { principal, action, resource: Resource::Arn(&role.arn), context: &context };
     match evaluate(&asked, &call.caller.policies(), Some(&ResourcePolicies::of_role(owner, &trust))) {
