@@ -117,6 +117,7 @@ def test_each_request_has_a_line_with_all_fields(server, s3, source, target):
     assert put["bucket_owner"] == owner and put["bucket"] == source and put["requester"] == owner
     assert put["key"] == "a%20folder/%C3%A4"
     assert put["request_uri"] == f"PUT /{source}/a%20folder/%C3%A4 HTTP/1.1"
+    assert by_key["REST.GET.OBJECT", "copy", "200"]["request_uri"].endswith("&X-Amz-Signature=XXXX HTTP/1.1")
     assert put["remote_ip"] == "127.0.0.1" and put["host"] == server.host
     assert (put["error_code"], put["object_size"]) == ("-", "7")
     assert int(put["total_time"]) >= int(put["turn_around_time"]) >= 0

@@ -137,6 +137,20 @@ def test_version_2_signs_nothing_unless_the_server_is_told_so(server, bucket):
     assert error.value.response["Error"]["Code"] == "InvalidRequest"
 
 
+@pytest.mark.parametrize("condition", [{"s3:signatureversion": "AWS"}, {"s3:authType": ["REST-QUERY-STRING", "POST"]}])
+def test_a_policy_sees_how_a_request_is_signed(make_server, condition):
+    own = make_server(flags=["--signature-v2"]).start()
+    s3, named = own.client(signature_version="s3v4"), {"Bucket": BUCKET, "Key": "key"}
+    s3.create_bucket(Bucket=BUCKET)
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:*Object", "Resource": f"arn:aws:s3:::{BUCKET}/*"}
+    s3.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps({"Statement": [denial | {"Condition": {"StringEquals": condition}}]}))
+    s3.put_object(**named, Body=b"content")
+    assert HTTP.request("GET", version_2(own.endpoint, "s3-query").generate_presigned_url("get_object", named)).status == 403
+    assert send(f"{own.endpoint}/{BUCKET}", signed_by_version_2("form")).status == 403
+    form = s3.generate_presigned_post(**named)
+    assert send(form["url"], form["fields"]).status == (403 if "s3:authType" in condition else 204)
+
+
 def test_version_2_signs_requests_links_and_forms_where_it_is_allowed(tmp_path):
     old = Server(tmp_path, disks=1, flags=["--signature-v2"]).start()
     try:

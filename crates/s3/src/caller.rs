@@ -32,12 +32,16 @@ pub(crate) enum Proof {
     Header,
     /// In the query, at this time.
     Query(UnixMillis),
+    /// In a POST form.
+    Form,
+    /// By Signature Version 2, which has no signing time. The value is that of `s3:authType`.
+    Version2(&'static str),
 }
 
 impl Caller {
     /// The sender of a request with this signature.
     pub(crate) fn of(signature: Option<&Signature>) -> Self {
-        let Some(Signature { known, presigned, signed_at }) = signature else {
+        let Some(Signature { known, proof, .. }) = signature else {
             let (account, principal) = (Account::anonymous(), Principal::anonymous());
             return Self { account, principal, access_key: None, proof: Proof::None, known: None };
         };
@@ -45,7 +49,7 @@ impl Caller {
             account: known.credential.account.clone(),
             principal: known.principal.clone(),
             access_key: Some(known.credential.access_key.clone()),
-            proof: if *presigned { Proof::Query(*signed_at) } else { Proof::Header },
+            proof: *proof,
             known: Some(known.clone()),
         }
     }

@@ -93,6 +93,9 @@ impl ConditionContext<'_> {
             (_, Proof::None) => Values::Missing,
             (ConditionKey::AuthType, Proof::Header) => Values::of_text(Some("REST-HEADER")),
             (ConditionKey::AuthType, Proof::Query(_)) => Values::of_text(Some("REST-QUERY-STRING")),
+            (ConditionKey::AuthType, Proof::Form) => Values::of_text(Some("POST")),
+            (ConditionKey::AuthType, Proof::Version2(place)) => Values::of_text(Some(place)),
+            (ConditionKey::SignatureVersion, Proof::Version2(_)) => Values::of_text(Some("AWS")),
             (ConditionKey::SignatureVersion, _) => Values::of_text(Some("AWS4-HMAC-SHA256")),
             (ConditionKey::SignatureAge, Proof::Query(signed_at)) => {
                 Values::One(Value::Number(millis(self.now) - millis(signed_at)))

@@ -198,7 +198,8 @@ pub(super) fn write(
     line.value(totals.map(|totals| totals.total.as_millis()));
     line.value(totals.and_then(|totals| totals.turn_around).map(|span| span.as_millis()));
     let header = |value: &'static str| log.head.header(value).map(HeaderValue::as_bytes);
-    line.quoted(header("referer"));
+    let referer = header("referer").map(|referer| without_signature(&String::from_utf8_lossy(referer)));
+    line.quoted(referer.as_deref().map(str::as_bytes));
     line.quoted(header("user-agent"));
     line.text(entry.version);
     line.text(Some(host_id));
@@ -218,7 +219,18 @@ pub(super) fn write(
 
 fn request_line(method: &Method, uri: &Uri, version: Version) -> String {
     let path = uri.path_and_query().map_or("/", |path| path.as_str());
-    format!("{method} {path} {version:?}")
+    format!("{method} {} {version:?}", without_signature(path))
+}
+
+/// Masks the signature and the session token of a presigned URL, which a reader of the log could otherwise use.
+fn without_signature(url: &str) -> String {
+    const SECRETS: [&str; 3] = ["X-Amz-Signature", "X-Amz-Security-Token", "Signature"];
+    let Some((path, query)) = url.split_once('?') else { return url.to_owned() };
+    let mask = |pair: &str| match pair.split_once('=') {
+        Some((name, _)) if SECRETS.iter().any(|secret| secret.eq_ignore_ascii_case(name)) => format!("{name}=XXXX"),
+        _ => pair.to_owned(),
+    };
+    format!("{path}?{}", query.split('&').map(mask).collect::<Vec<_>>().join("&"))
 }
 
 /// Fields with spaces between them.

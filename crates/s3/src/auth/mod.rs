@@ -40,6 +40,7 @@ pub(crate) use form::FormClaim;
 pub(crate) use payload::{ChunkSigner, Payload};
 pub(crate) use scope::Service;
 
+use crate::caller::Proof;
 use crate::config::{Config, Version2};
 use crate::error::{Error, ErrorCode, Result};
 use crate::target::{Target, bucket_of_host};
@@ -129,10 +130,16 @@ pub(crate) struct Authenticated {
 pub(crate) struct Signature {
     /// Whose request it is.
     pub(crate) known: Arc<Known>,
-    /// Whether it came in the query.
+    /// Whether it came in a query that it covers as a whole.
     pub(crate) presigned: bool,
-    /// When it was made.
-    pub(crate) signed_at: UnixMillis,
+    /// The kind of signature, as policies see it.
+    pub(crate) proof: Proof,
+}
+
+impl Signature {
+    fn version_4(known: Arc<Known>, presigned: bool, signed_at: UnixMillis) -> Self {
+        Self { known, presigned, proof: if presigned { Proof::Query(signed_at) } else { Proof::Header } }
+    }
 }
 
 /// Verifies signatures.
@@ -213,7 +220,7 @@ impl Authenticator {
         let signer = ChunkSigner::new(signing_key, claim.signed_at, &claim.scope, claim.signature);
         let payload = Payload::from_declared(&payload_hash, Some(signer), head)?;
         let presigned = claim.location != Location::Header;
-        Ok(Authenticated { signature: Some(Signature { known, presigned, signed_at: claim.signed_at }), payload })
+        Ok(Authenticated { signature: Some(Signature::version_4(known, presigned, claim.signed_at)), payload })
     }
 
     /// Checks the claim of a request whose body is here already, with this hash.
@@ -232,7 +239,7 @@ impl Authenticator {
         let ClaimedSignature::Version4(claim) = claim.signature else { return Err(unsupported_version()) };
         self.check_signature(&claim, head, query, body_hash, &known.credential)?;
         let presigned = claim.location != Location::Header;
-        Ok(Signature { known, presigned, signed_at: claim.signed_at })
+        Ok(Signature::version_4(known, presigned, claim.signed_at))
     }
 
     fn check_signature(
@@ -274,7 +281,9 @@ impl Authenticator {
                 .detail("StringToSign", String::from_utf8_lossy(&text)));
         }
         // The query is not covered as a whole: nothing in it may count as a header.
-        let signature = Signature { known, presigned: false, signed_at: self.clock.now() };
+        let place =
+            if head.headers.contains_key(http::header::AUTHORIZATION) { "REST-HEADER" } else { "REST-QUERY-STRING" };
+        let signature = Signature { known, presigned: false, proof: Proof::Version2(place) };
         Ok(Authenticated { signature: Some(signature), payload: Payload::Unsigned })
     }
 

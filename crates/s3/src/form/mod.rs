@@ -28,6 +28,7 @@ use self::file::{Fault, File};
 use self::policy::Policy;
 use crate::auth::{Authenticator, FormClaim, Signature};
 use crate::body::RequestBody;
+use crate::caller::Proof;
 use crate::error::{Error, ErrorCode, Result};
 use crate::remote::Remote;
 use crate::response::{self, Response};
@@ -137,10 +138,11 @@ impl Form {
         let encoded = self.sent.fields.require("policy")?;
         let claim = self.claim()?.ok_or(ErrorCode::AccessDenied)?;
         authenticator.verify_form(encoded, &claim, &known.credential)?;
+        let proof = if matches!(claim, FormClaim::Version2 { .. }) { Proof::Version2("POST") } else { Proof::Form };
         let policy = Policy::decode(encoded)?;
         policy.check(&self.sent.fields, now)?;
         self.sizes = policy.sizes();
-        Ok(Signature { known, presigned: false, signed_at: now })
+        Ok(Signature { known, presigned: false, proof })
     }
 
     /// The PutObject that the form stands for, and what turns its answer into that of the form.
