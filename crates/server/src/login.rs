@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
+use client::{Keys, printable};
 use env::Env;
 use http::{Request, StatusCode};
 use https::{Client, Limits, Reach, Roots};
-use shell::{Keys, printable};
 use web::{Grant, TerminalLogin};
 
 use crate::cli::{LoginArguments, ServiceArguments};

@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
+use client::Keys;
 use env::Env;
 use shell::{
     Access, Afterwards, BucketOptions, Compared, Consent, CopyOptions, DeletionLimits, Existing, Filter, FindOptions,
-    FolderNames, Form, Keys, ListOptions, MergeOptions, Mode, NewAlias, Output, Past, PatternScope, Remains,
-    RemoveOptions, RestoreOptions, Shell, Surroundings, SyncOptions, UndoOptions,
+    FolderNames, Form, ListOptions, MergeOptions, Mode, NewAlias, Output, Past, PatternScope, Remains, RemoveOptions,
+    RestoreOptions, Shell, Surroundings, SyncOptions, UndoOptions,
 };
 
 use crate::cli::{

@@ -2,13 +2,12 @@
 
 use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
 
-use client::Service;
+use client::{Keys, Service, printable};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde::Serialize;
 
 use crate::services::{Alias, is_alias};
-use crate::text::printable;
-use crate::{Error, Keys, Result, Shell};
+use crate::{Error, Result, Shell};
 
 /// A name for a service.
 #[derive(Clone, Debug)]

@@ -8,6 +8,7 @@ use backup::{
 };
 use canonical::protocol::{LifecycleRules, Settings};
 use canonical::settings::LIFECYCLE;
+use client::{count, printable, size};
 use env::{UnixMillis, UserFiles};
 use peer::{Failures, Peer};
 use s3_wire::timestamp::iso_8601;
@@ -17,7 +18,7 @@ use crate::past::read_time;
 use crate::place::{Place, Remote};
 use crate::public::closing::is_public;
 use crate::sites::contents;
-use crate::text::{count, moment, printable, size};
+use crate::text::moment;
 use crate::{Error, Mode, Result, Shell};
 
 /// The maximum number of identities that a refusal names.

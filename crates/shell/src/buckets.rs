@@ -1,7 +1,7 @@
 //! `mb` and `rb`.
 
 use bytes::Bytes;
-use client::Scope;
+use client::{Scope, count};
 use http::{HeaderMap, HeaderValue};
 use s3_wire::xml::Writer;
 use serde::Serialize;
@@ -10,7 +10,6 @@ use crate::pattern::Filter;
 use crate::place::Remote;
 use crate::run::Mode;
 use crate::sites::warn_of_pinned;
-use crate::text::count;
 use crate::{Consent, Error, RemoveOptions, Result, Shell};
 
 /// What a new bucket can do.

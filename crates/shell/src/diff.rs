@@ -1,5 +1,6 @@
 //! `diff`: how two trees differ.
 
+use client::printable;
 use serde::Serialize;
 
 use crate::compare::{Comparison, Pair};
@@ -7,7 +8,6 @@ use crate::content::is_same_content;
 use crate::copy::inside;
 use crate::place::Place;
 use crate::sync::{bucket_or_folder, check_readable};
-use crate::text::printable;
 use crate::tree::Leaves;
 use crate::{Error, Result, Shell};
 

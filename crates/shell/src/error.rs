@@ -3,9 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use client::Refusal;
-
-use crate::text::{count, printable};
+use client::{Refusal, count, printable};
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Object;
+use client::{Object, printable};
 use env::UnixMillis;
 
 use crate::copy::inside;
@@ -10,7 +10,6 @@ use crate::list::Entry;
 use crate::pattern::is_match;
 use crate::place::Place;
 use crate::sync::bucket_or_folder;
-use crate::text::printable;
 use crate::tree::{Leaf, Leaves};
 use crate::{Result, Shell};
 

@@ -1,10 +1,10 @@
 //! `ls` and `versions`.
 
-use client::{Object, Scope, Version};
+use client::{Object, Scope, Version, printable, size};
 use serde::Serialize;
 
 use crate::place::Remote;
-use crate::text::{moment, printable, size};
+use crate::text::moment;
 use crate::{Error, Result, Shell};
 
 /// What to list.

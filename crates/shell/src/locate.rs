@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use canonical::protocol::Hold;
-use client::Scope;
+use client::{Scope, count, printable};
 use futures_util::{Stream, StreamExt, stream};
 use http::Method;
 use s3_wire::past::SnapshotList;
@@ -16,7 +16,6 @@ use serde_json::json;
 use crate::past::ask;
 use crate::pattern::Filter;
 use crate::place::Remote;
-use crate::text::{count, printable};
 use crate::{Error, Output, Result, Shell};
 
 /// The number of concurrent listing requests.

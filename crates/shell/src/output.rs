@@ -3,11 +3,11 @@
 use std::io::{IsTerminal, Write, stderr, stdout};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use client::printable_json;
 use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
 
-use crate::text::printable_json;
 use crate::{Error, Result};
 
 /// Results go to standard output, a line each; what went wrong and how far the work is to standard error.

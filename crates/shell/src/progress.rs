@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use client::{count, number, size};
 use env::{Env, Task};
 
 use crate::output::Output;
-use crate::text::{count, number, size};
 
 /// How often a person sees something new.
 const INTERVAL: Duration = Duration::from_millis(200);

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Connection, Keep};
+use client::{Connection, Keep, printable};
 use http::Method;
 use serde_json::json;
 
 use crate::services::Alias;
-use crate::text::printable;
 use crate::{Error, Result, Shell};
 
 /// The alias that `mc` has from the start.

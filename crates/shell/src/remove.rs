@@ -1,13 +1,12 @@
 //! `rm`, and all other deletions.
 
-use client::{Histories, KeyRange, Object, Scope, Undeleted};
+use client::{Histories, KeyRange, Object, Scope, Undeleted, count};
 use s3_wire::xml::is_writable;
 
 use crate::locate::Selection;
 use crate::pattern::Filter;
 use crate::place::{Place, Remote};
 use crate::run::Mode;
-use crate::text::count;
 use crate::{Error, Result, Shell};
 
 /// What one request deletes at most.

@@ -1,13 +1,13 @@
 //! The warnings about its objects that precede the promotion of a replica.
 
 use canonical::protocol::{Binding, Hold};
+use client::count;
 use http::Method;
 use peer::{Peer, Verdict};
 use s3_wire::past::{Snapshot, SnapshotList};
 
 use crate::past::{ask, shown_time};
 use crate::place::Remote;
-use crate::text::count;
 
 const NO_ROUND: &str = "the bucket has no snapshot of a complete round, so it may lack objects of its source";
 

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
+use client::{count, number, printable, size};
 use env::{Task, UserFiles};
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -17,7 +18,6 @@ use crate::file_name::relative;
 use crate::freshness::{compare_and_unmark, is_current};
 use crate::place::{Place, Remote};
 use crate::progress::Progress;
-use crate::text::{count, number, printable, size};
 use crate::transfer::{Folder, Mover, needs_service};
 use crate::tree::Leaf;
 use crate::{Error, Result, Shell};

@@ -2,11 +2,11 @@
 
 use canonical::Digest;
 use canonical::settings::{DENIALS_MISSING, Difference};
+use client::{count, printable, size};
 use s3_wire::sites::{Arrived, ConflictList, LostVersion, ReplicationStatus, TargetState, TargetStatus};
 
 use crate::past::shown_time;
 use crate::sites::contents;
-use crate::text::{count, printable, size};
 
 const DIVERGED_SHOWN_MAX: usize = 10;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use canonical::protocol::{Hold, Pairing, Receive};
 use canonical::settings::Difference;
 use canonical::{Digest, Span};
+use client::{count, printable, size};
 use http::Method;
 use peer::Peer;
 use s3_wire::sites::{ConflictList, NewSite, ReplicationStatus, SiteEntry, SiteOptions, TargetState};
@@ -16,7 +17,6 @@ use crate::past::ask;
 use crate::place::Remote;
 use crate::replica_warnings::before_promotion;
 use crate::site_texts::{conflicts_text, difference_line, status_text};
-use crate::text::{count, printable, size};
 use crate::{Consent, Error, Output, Result, Shell, alias};
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use client::ObjectName;
+use client::{ObjectName, printable, size};
 use s3_wire::xml::Element;
 use serde::Serialize;
 
 use crate::place::Remote;
-use crate::text::{moment, printable, size};
+use crate::text::moment;
 use crate::{Result, Shell};
 
 #[derive(Serialize)]

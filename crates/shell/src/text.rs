@@ -1,87 +1,7 @@
-//! How names, sizes and moments are written for people.
-
-use std::borrow::Cow;
-use std::fmt::Write;
+//! Formats timestamps for display.
 
 use env::UnixMillis;
 use s3_wire::timestamp;
-
-/// Whether a terminal, a table or a reader could take `character` for something else than text: it moves the cursor,
-/// turns the direction of what follows, or is not seen at all.
-fn is_deceptive(character: char) -> bool {
-    character.is_control()
-        || matches!(
-            character,
-            '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}'
-                | '\u{feff}' | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}'
-        )
-}
-
-/// `text` as it can be shown: characters that deceive are written as `\u{202e}`.
-pub fn printable(text: &str) -> Cow<'_, str> {
-    if !text.contains(is_deceptive) {
-        return Cow::Borrowed(text);
-    }
-    let mut shown = String::with_capacity(text.len() + 8);
-    for character in text.chars() {
-        if is_deceptive(character) {
-            shown.extend(character.escape_default());
-        } else {
-            shown.push(character);
-        }
-    }
-    Cow::Owned(shown)
-}
-
-/// A JSON document in which such characters are escaped as JSON has it: it may be read on a terminal, too. Line breaks
-/// between its members stay.
-pub fn printable_json(document: &str) -> Cow<'_, str> {
-    let is_escaped = |character: char| is_deceptive(character) && character != '\n';
-    if !document.contains(is_escaped) {
-        return Cow::Borrowed(document);
-    }
-    let mut shown = String::with_capacity(document.len() + 8);
-    for character in document.chars() {
-        if is_escaped(character) {
-            for unit in character.encode_utf16(&mut [0; 2]) {
-                write!(shown, "\\u{unit:04x}").expect("writing to a string cannot fail");
-            }
-        } else {
-            shown.push(character);
-        }
-    }
-    Cow::Owned(shown)
-}
-
-/// A number of bytes in the largest unit that leaves something before the point.
-pub fn size(bytes: u64) -> String {
-    const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    let power = (bytes.max(1).ilog2() / 10) as usize;
-    if power == 0 {
-        return format!("{bytes} B");
-    }
-    #[expect(clippy::cast_precision_loss, reason = "for people to read")]
-    let number = bytes as f64 / (1_u64 << (10 * power)) as f64;
-    format!("{number:.1} {}", UNITS[power])
-}
-
-/// A count of things: `1 object`, `2,500 objects`.
-pub fn count(things: u64, thing: &str) -> String {
-    format!("{} {thing}{}", number(things), if things == 1 { "" } else { "s" })
-}
-
-/// A number whose thousands are told apart.
-pub fn number(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (position, digit) in digits.chars().enumerate() {
-        if 0 < position && (digits.len() - position).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
 
 /// Date and time to the second, in UTC.
 pub(crate) fn moment(moment: UnixMillis) -> String {
@@ -94,28 +14,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_deceives_is_written_out() {
-        assert_eq!(printable("invoice\u{202e}gpj.exe"), "invoice\\u{202e}gpj.exe");
-        assert_eq!(printable("a\u{1b}[2Jb\r\n"), "a\\u{1b}[2Jb\\r\\n");
-        assert_eq!(printable("=1+1 --help 🌱 ü"), "=1+1 --help 🌱 ü");
-        let name = "a\u{9b}\u{202e}\u{e0041}b\u{7f}";
-        let document = serde_json::to_string(name).unwrap();
-        let shown = printable_json(&document);
-        assert!(!shown.contains(is_deceptive), "{shown:?}");
-        assert_eq!(serde_json::from_str::<String>(&shown).unwrap(), name);
-    }
-
-    #[test]
-    fn numbers_are_for_people() {
-        for (bytes, expected) in
-            [(0, "0 B"), (1023, "1023 B"), (1024, "1.0 KiB"), (5 << 30, "5.0 GiB"), (u64::MAX, "16.0 EiB")]
-        {
-            assert_eq!(size(bytes), expected);
-        }
-        assert_eq!(
-            [count(1, "object"), count(12_345, "object"), count(100, "file")],
-            ["1 object", "12,345 objects", "100 files"]
-        );
+    fn a_timestamp_has_whole_seconds() {
         assert_eq!(moment(UnixMillis(1_369_353_600_000)), "2013-05-24 00:00:00");
     }
 }

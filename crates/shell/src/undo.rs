@@ -1,13 +1,13 @@
 //! `undo`: objects as they were before their last changes. Nothing is lost by it: all versions stay.
 
-use client::{Object, ObjectName, Scope, Version};
+use client::{Object, ObjectName, Scope, Version, printable};
 use s3_wire::xml::Element;
 use serde::Serialize;
 
 use crate::place::Remote;
 use crate::progress::Progress;
 use crate::run::Mode;
-use crate::text::{moment, printable};
+use crate::text::moment;
 use crate::transfer::Mover;
 use crate::{Error, Result, Shell};
 

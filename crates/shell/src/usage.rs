@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use client::{count, printable, size};
 use serde::Serialize;
 
 use crate::copy::inside;
 use crate::place::Place;
 use crate::sync::bucket_or_folder;
-use crate::text::{count, printable, size};
 use crate::tree::Leaves;
 use crate::{Output, Result, Shell};
 

@@ -1,9 +1,9 @@
 //! [`Failure`]: why a page is not shown or a form not carried out, and how the browser is told.
 
 use axum::response::{IntoResponse, Response};
+use client::printable;
 use http::{Method, StatusCode};
 use maud::html;
-use shell::printable;
 
 use crate::view::text::short;
 use crate::view::{Page, url};

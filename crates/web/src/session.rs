@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::Keys;
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
-use shell::Keys;
 
 const IDLE_MAX: Duration = Duration::from_secs(30 * 60);
 const AGE_MAX: Duration = Duration::from_secs(8 * 3600);

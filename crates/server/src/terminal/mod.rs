@@ -9,9 +9,9 @@ mod table;
 use std::io::{IsTerminal, Write};
 
 use anstyle::{AnsiColor, Style};
+use client::{printable, printable_json};
 use serde::Serialize;
 use serde_json::Value;
-use shell::{printable, printable_json};
 
 pub(crate) use status_line::StatusLine;
 pub(crate) use table::{Column, Table};

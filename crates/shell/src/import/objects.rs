@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use client::{Histories, History, KeyRange, Object};
+use client::{Histories, History, KeyRange, Object, count};
 
 use super::Import;
 use super::plan::Plan;
 use super::report::Kind;
 use crate::crew::Crew;
 use crate::place::Remote;
-use crate::text::{count, moment};
+use crate::text::moment;
 use crate::{Error, Result};
 
 /// A bucket in both stores.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use client::{count, number, printable, size};
 use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::progress::Progress;
-use crate::text::{count, number, printable, size};
 use crate::{ImportOptions, Mode, Result, Shell};
 
 /// How something differs.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use client::{number, printable};
 use env::UserFiles;
 use http::Method;
 use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
@@ -9,7 +10,6 @@ use serde::Serialize;
 
 use super::{Parameters, Past, ask};
 use crate::place::{Place, Remote};
-use crate::text::{number, printable};
 use crate::{Error, Result};
 
 /// A request that is repeated until its last page.

@@ -1,8 +1,9 @@
 //! `snapshot list --deleted` and `fork --deleted`: the snapshots that deleted buckets have left.
 
+use client::printable;
+
 use super::{Past, snapshots_of};
 use crate::place::Remote;
-use crate::text::printable;
 use crate::{Error, Result};
 
 impl Past {

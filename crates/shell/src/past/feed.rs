@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use client::printable;
 use http::Method;
 use s3_wire::events::{FeedChange, FeedPage};
 
 use super::{Past, ask, shown_time};
 use crate::place::Remote;
-use crate::text::printable;
 use crate::{Error, Result};
 
 /// How often somebody who follows asks; and while the service is away.

@@ -1,5 +1,6 @@
 //! `fork`, `merge`, `du --own` and `rb --with-objects`.
 
+use client::{count, number, printable};
 use http::Method;
 use serde_json::json;
 
@@ -7,7 +8,6 @@ use super::changes::{Pages, is_left};
 use super::restore::undo_advice;
 use super::{Consent, Past, ask};
 use crate::place::Place;
-use crate::text::{count, number, printable};
 use crate::usage::FolderSizes;
 use crate::{Error, Mode, Result};
 

@@ -1,12 +1,12 @@
 //! `key usage`: the buckets, forks and snapshots that need an encryption key.
 
+use client::{count, number, printable};
 use http::Method;
 use s3_wire::past::{KeyUsage, KeyUsagePage};
 use s3_wire::uri::encode;
 
 use super::{Past, refused};
 use crate::place::Remote;
-use crate::text::{count, number, printable};
 use crate::{Error, Result};
 
 impl Past {

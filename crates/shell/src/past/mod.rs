@@ -13,6 +13,7 @@ mod snapshot;
 use std::io::{IsTerminal, Write, stderr, stdin};
 use std::sync::Arc;
 
+use client::printable;
 use env::Env;
 use http::Method;
 use s3_wire::past::SnapshotList;
@@ -24,7 +25,7 @@ pub use self::restore::RestoreOptions;
 pub(crate) use self::restore::read_time;
 use crate::place::{Place, Remote};
 use crate::services::Services;
-use crate::text::{moment, printable};
+use crate::text::moment;
 use crate::{Error, Output, Result, Shell};
 
 /// The query of a request.

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use client::printable;
 use s3_wire::past::Change;
 use serde_json::json;
 
 use super::Past;
 use super::changes::Pages;
 use crate::Result;
-use crate::text::printable;
 
 /// Changes among which both keys of a rename must be.
 const WINDOW_SIZE: usize = 100_000;

@@ -1,6 +1,6 @@
 //! `diff --inventory`: the changes as a report of S3 Inventory.
 
-use client::{Checksum, ChecksumKind};
+use client::{Checksum, ChecksumKind, printable};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue};
 use inventory::{File, Layout, Report};
@@ -11,7 +11,6 @@ use super::Past;
 use super::changes::{Pages, word};
 use crate::Result;
 use crate::place::Remote;
-use crate::text::printable;
 
 const COLUMNS: [&str; 4] = ["Size", "LastModifiedDate", "ETag", "Change"];
 

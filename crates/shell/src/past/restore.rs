@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use client::{count, printable};
 use env::UnixMillis;
 use http::Method;
 use s3_wire::past::{ChangePage, RemovedVersions, Snapshot, SnapshotList, UNDO};
@@ -11,7 +12,7 @@ use serde_json::json;
 use super::changes::{Pages, is_left, selection};
 use super::{Consent, Parameters, Past, ask, decode, shown_time, snapshots_of};
 use crate::place::Remote;
-use crate::text::{count, moment, printable};
+use crate::text::moment;
 use crate::{Error, Mode, Result};
 
 /// How long changes are counted for the question.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use client::{count, number, printable, size};
 use http::Method;
 use s3_wire::past::{Snapshot, SnapshotList};
 use s3_wire::timestamp;
@@ -10,7 +11,6 @@ use serde_json::json;
 use super::{Consent, Parameters, Past, ask, refused, shown_time, snapshots_of};
 use crate::place::Remote;
 use crate::sites::warn_of_pinned;
-use crate::text::{count, number, printable, size};
 use crate::{Error, Mode, Result};
 
 const LOCK_QUESTION: &str = "Nobody can delete a locked snapshot or free its space before the lock ends. Lock?";

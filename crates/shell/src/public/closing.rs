@@ -1,13 +1,13 @@
 //! `public none`: withdraws anonymous access, whoever granted it, and checks the result.
 
 use bytes::Bytes;
+use client::printable;
 use s3_wire::xml::{Element, Writer};
 use serde_json::Value;
 
 use super::{is_for_anybody, literal, statements, texts};
 use crate::output::Output;
 use crate::place::Remote;
-use crate::text::printable;
 use crate::{Error, Result};
 
 const BLOCK: &str = "PublicAccessBlockConfiguration";

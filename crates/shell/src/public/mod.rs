@@ -3,12 +3,11 @@
 pub(crate) mod closing;
 
 use bytes::Bytes;
-use client::hex_md5;
+use client::{hex_md5, printable};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::place::Remote;
-use crate::text::printable;
 use crate::{Error, Result, Shell};
 
 /// How the statements that we write are called, so that we change no others.

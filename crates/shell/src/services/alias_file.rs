@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use client::Keys;
 use env::{Env, OpenMode};
 use serde::{Deserialize, Serialize};
 
-use super::{Alias, Keys, read_text, settings_error};
+use super::{Alias, read_text, settings_error};
 use crate::{Error, Result};
 
 /// `aliases.toml`: a table for each alias.

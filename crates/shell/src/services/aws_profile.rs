@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{Keys, Surroundings, read_text, settings_error};
+use client::Keys;
+
+use super::{Surroundings, read_text, settings_error};
 use crate::Result;
 
 /// What a profile says.

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use client::Endpoint;
+use client::{Endpoint, Keys};
 use env::UserFiles;
 use serde::Deserialize;
 
-use super::{Alias, Keys, Surroundings, read_text, settings_error};
+use super::{Alias, Surroundings, read_text, settings_error};
 use crate::Result;
 
 #[derive(Deserialize)]

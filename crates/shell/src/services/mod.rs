@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use client::{Endpoint, Service};
+use client::{Endpoint, Keys, Service};
 use env::{Env, UserFiles};
 use parking_lot::Mutex;
 
@@ -28,37 +28,6 @@ const REGION: &str = "us-east-1";
 
 /// No sensible file of settings is larger, in bytes.
 const FILE_SIZE_MAX: u64 = 4 << 20;
-
-/// A pair of keys, perhaps with the token that temporary ones have.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Keys {
-    /// Who asks.
-    pub access_key: String,
-    /// What proves it.
-    pub secret_key: String,
-    /// What temporary keys come with.
-    pub session_token: Option<String>,
-}
-
-impl Keys {
-    /// Both keys, or `None` if neither is there; what is empty is not. One alone is a mistake, and not a wish to ask
-    /// without.
-    fn pair(
-        access_key: Option<String>,
-        secret_key: Option<String>,
-        session_token: Option<String>,
-    ) -> std::result::Result<Option<Self>, &'static str> {
-        let given = |text: Option<String>| text.filter(|text| !text.is_empty());
-        match (given(access_key), given(secret_key)) {
-            (Some(access_key), Some(secret_key)) => {
-                Ok(Some(Self { access_key, secret_key, session_token: given(session_token) }))
-            }
-            (None, None) => Ok(None),
-            (Some(_), None) => Err("has an access key without a secret key"),
-            (None, Some(_)) => Err("has a secret key without an access key"),
-        }
-    }
-}
 
 /// What the command line says of the service behind `s3://`, and what it can be known from.
 #[derive(Clone, Default)]

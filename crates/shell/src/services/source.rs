@@ -1,6 +1,8 @@
 //! [`OldStore`]: the service that is moved away from, and as whom it is asked.
 
-use super::{Alias, Keys, Services};
+use client::Keys;
+
+use super::{Alias, Services};
 use crate::{Error, Result, Shell};
 
 /// The service that is moved away from.

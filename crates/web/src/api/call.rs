@@ -7,7 +7,7 @@ use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use client::{Cover, Endpoint};
+use client::{Cover, Endpoint, Keys};
 use futures_util::future::BoxFuture;
 use http::header::CONTENT_LENGTH;
 use http::request::Builder;
@@ -16,7 +16,6 @@ use md5::{Digest, Md5};
 use s3_wire::uri::encode;
 use s3_wire::xml::Element;
 use serde::de::DeserializeOwned;
-use shell::Keys;
 use tower::ServiceExt;
 
 use super::{Api, Parameters, Xml};

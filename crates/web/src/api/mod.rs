@@ -5,12 +5,11 @@ mod call;
 pub(crate) mod listing;
 mod xml;
 
-use client::Cover;
+use client::{Cover, Keys};
 use http::Method;
 use s3_wire::uri::{encode, encode_path};
 use s3_wire::xml::Element;
 use serde::de::DeserializeOwned;
-use shell::Keys;
 
 use crate::failure::Result;
 use crate::visit::Visit;

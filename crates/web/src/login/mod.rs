@@ -6,10 +6,10 @@ pub(crate) mod terminal;
 use std::sync::Arc;
 
 use axum::response::Response;
+use client::Keys;
 use http::{Method, StatusCode};
 use maud::{Markup, html};
 use s3_wire::xml::Element;
-use shell::Keys;
 
 use crate::api::{Api, Parameters, Xml};
 use crate::failure::{Failure, Result, permitted};

@@ -3,8 +3,8 @@
 use admin_api::activity::{Activity, Growth, Requests};
 use admin_api::cluster::{Capacity, Overview};
 use axum::response::Response;
+use client::{number, size};
 use maud::{Markup, html};
-use shell::{number, size};
 
 use super::bucket::list;
 use super::cluster::{grid, verdict};

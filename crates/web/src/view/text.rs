@@ -1,9 +1,9 @@
 //! Names, times and durations for people.
 
+use client::{count, printable};
 use env::UnixMillis;
 use maud::{Markup, html};
 use s3_wire::timestamp;
-use shell::{count, printable};
 
 /// What a user has named something. Invisible characters are spelled out, and its direction affects nothing around it.
 pub(crate) fn name(text: &str) -> Markup {

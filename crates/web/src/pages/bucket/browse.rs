@@ -1,10 +1,10 @@
 //! What is in a folder, a page at a time.
 
 use axum::response::Response;
+use client::size;
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::uri::encode;
-use shell::size;
 
 use crate::api::listing::{Entry, Kind, Listing};
 use crate::assets;

@@ -2,10 +2,10 @@
 //! tools have set is lost.
 
 use axum::response::Response;
+use client::printable;
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::xml::{Element, Writer};
-use shell::printable;
 
 use crate::failure::{Result, optional, permitted};
 use crate::pages::missing;

@@ -2,10 +2,10 @@
 
 use admin_api::buckets::{Buckets, ListedBucket};
 use axum::response::Response;
+use client::{count, number, size};
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::xml::Element;
-use shell::{count, number, size};
 
 use super::{AT, settings, time};
 use crate::api::Xml;

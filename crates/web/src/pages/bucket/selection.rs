@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use axum::response::Response;
+use client::count;
 use futures_util::future::join_all;
 use http::Method;
 use s3_wire::uri::decode;
-use shell::count;
 
 use crate::api::listing::{Kind, Listing};
 use crate::failure::{Failure, Result};

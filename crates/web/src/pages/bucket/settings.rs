@@ -2,11 +2,11 @@
 
 use admin_api::buckets::{BucketQuota, NewQuota};
 use axum::response::Response;
+use client::{count, size};
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::xml::{Element, Writer};
 use serde_json::json;
-use shell::{count, size};
 
 use super::document;
 use crate::api::{Parameters, Xml};

@@ -1,10 +1,10 @@
 //! The snapshots of a bucket on a line, from now backwards.
 
 use axum::response::Response;
+use canonical::protocol::Hold;
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::past::{Snapshot, SnapshotList};
-use shell::Hold;
 
 use crate::failure::Result;
 use crate::view::table::{ROWS_SIZE_MAX, paged};

@@ -2,8 +2,8 @@
 
 use admin_api::cluster::{Disk, DiskState, Node, NodeState, Overview};
 use admin_api::work::Progress;
+use client::{count, size};
 use maud::{Markup, html};
-use shell::{count, size};
 
 use super::{disk, nodes};
 use crate::view::hint;

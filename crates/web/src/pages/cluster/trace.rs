@@ -2,11 +2,11 @@
 
 use admin_api::trace::{Trace, TracedRequest};
 use axum::response::Response;
+use client::{count, size};
 use env::UnixMillis;
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::timestamp;
-use shell::{count, size};
 
 use crate::failure::Result;
 use crate::view::table::{Column, ROWS_SIZE_MAX, after, fitting, head};

@@ -2,9 +2,9 @@
 
 use admin_api::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
 use axum::response::Response;
+use client::{count, number, size};
 use http::Method;
 use maud::{Markup, html};
-use shell::{count, number, size};
 
 use super::{disk, grid};
 use crate::failure::{Failure, Result};

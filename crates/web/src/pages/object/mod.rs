@@ -9,9 +9,9 @@ pub(crate) mod upload;
 pub(super) mod versions;
 
 use axum::response::Response;
+use client::{count, printable, size};
 use http::{HeaderMap, Method};
 use maud::{Markup, html};
-use shell::{count, printable, size};
 
 use super::{bucket, tags};
 use crate::api::Call;

@@ -1,9 +1,9 @@
 //! The versions of an object: deleting, undeleting, and going back to one.
 
 use axum::response::Response;
+use client::size;
 use http::Method;
 use maud::{Markup, html};
-use shell::size;
 
 use super::{file_name, metadata};
 use crate::api::listing::{Entry, Kind, Listing};

@@ -3,10 +3,10 @@
 mod sentence;
 pub(super) mod template;
 
+use client::printable_json;
 use iam::{Policy, PolicyError};
 use maud::{Markup, html};
 use serde_json::Value;
-use shell::printable_json;
 
 use crate::view::table::fitting;
 use crate::view::text::short;
