@@ -13,6 +13,7 @@ mod error_code;
 pub mod events;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+pub mod inventory;
 pub mod past;
 pub mod replica;
 pub mod sites;

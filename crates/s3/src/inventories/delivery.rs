@@ -8,7 +8,7 @@ use env::UnixMillis;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName};
 use iam::Account;
-use inventory::{File, Layout, Report};
+use s3_wire::inventory::{File, Layout, Report};
 use store::PutRequest;
 use store::bucket::Bucket;
 use store::past::TakeSnapshot;

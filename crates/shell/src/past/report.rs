@@ -3,7 +3,7 @@
 use client::{Checksum, ChecksumKind, printable};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue};
-use inventory::{File, Layout, Report};
+use s3_wire::inventory::{File, Layout, Report};
 use s3_wire::past::Change;
 use serde_json::json;
 

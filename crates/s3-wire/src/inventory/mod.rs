@@ -4,7 +4,7 @@
 //! S3 user guide, "Locating your inventory list".
 //!
 //! Invariants: `manifest.checksum` comes last, so a report that has it is complete. One list is in memory at a time.
-//! This crate knows neither where rows come from nor how files are stored.
+//! This module knows neither where rows come from nor how files are stored.
 
 mod report;
 

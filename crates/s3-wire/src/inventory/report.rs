@@ -6,8 +6,9 @@ use env::UnixMillis;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use md5::{Digest, Md5};
-use s3_wire::{timestamp, uri};
 use serde_json::json;
+
+use crate::{timestamp, uri};
 
 /// A list is closed once it has this many compressed bytes.
 const LIST_SIZE: usize = 8 << 20;
