@@ -24,6 +24,7 @@ mod import;
 mod links;
 mod list;
 mod locate;
+mod minio_export;
 mod output;
 mod overlap;
 mod past;

@@ -11,10 +11,10 @@ use admin_api::imports::{Identity, IdentityImport, Imported, Presence};
 use client::Service;
 use env::UserFiles;
 use http::{Method, StatusCode};
-use minio_export::{Archive, Identities, Remark};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::minio_export::{Archive, Identities, Remark, self};
 use super::Import;
 use super::objects::Pair;
 use super::report::Kind;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::HeaderMap;
-use minio_export::{BucketPolicy, complete_denials};
 use s3_wire::xml::Element;
 use serde_json::Value;
 
+use crate::minio_export::{BucketPolicy, complete_denials, self};
 use super::Import;
 use super::minio::Exports;
 use super::objects::Pair;

@@ -5,7 +5,7 @@
 //! else here. A [`BucketPolicy`] is translated by the same rules.
 //!
 //! Invariants: nobody may do more here than there; what is left out for that is said. No secret is part of any message.
-//! This crate does no I/O.
+//! This module does no I/O.
 
 mod archive;
 mod bucket_policy;
@@ -14,8 +14,8 @@ mod error;
 mod identities;
 mod policy;
 
-pub use archive::Archive;
-pub use bucket_policy::{BucketPolicy, complete_denials};
-pub use error::{Error, Result};
-pub use identities::{Identities, Remark};
-pub use policy::sorted;
+pub(crate) use archive::Archive;
+pub(crate) use bucket_policy::{BucketPolicy, complete_denials};
+pub(crate) use error::{Error, Result};
+pub(crate) use identities::{Identities, Remark};
+pub(crate) use policy::sorted;

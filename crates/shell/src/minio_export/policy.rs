@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use iam::Action;
 use serde_json::{Map, Value, json};
 
-use crate::condition;
+use super::condition;
 
 /// Denying the first action in MinIO also denies requests that need the second action here. MinIO has no separate
 /// actions for versions and ACLs, and its `s3:GetObjectVersion` implies `s3:GetObject`.
@@ -42,15 +42,15 @@ const PREREQUISITES: [(&str, &str); 4] = [
 
 /// A policy in the words of this store.
 #[derive(Clone, Debug)]
-pub(crate) struct Translated {
+pub(super) struct Translated {
     /// The same text for the same policy, though MinIO writes its sets in any order.
-    pub(crate) document: String,
+    pub(super) document: String,
     /// What is unknown here, and is not allowed therefore.
-    pub(crate) left_out: BTreeSet<String>,
+    pub(super) left_out: BTreeSet<String>,
 }
 
 /// The error says what keeps the policy from being taken over.
-pub(crate) fn translate(policy: &Value) -> Result<Translated, String> {
+pub(super) fn translate(policy: &Value) -> Result<Translated, String> {
     let (mut statements, mut left_out) = (Vec::new(), BTreeSet::new());
     let all = list(&policy["Statement"]);
     for statement in all {
@@ -71,12 +71,12 @@ pub(crate) fn translate(policy: &Value) -> Result<Translated, String> {
     Ok(Translated { document, left_out })
 }
 
-pub(crate) fn allows(statement: &Map<String, Value>) -> bool {
+pub(super) fn allows(statement: &Map<String, Value>) -> bool {
     statement.get("Effect").is_some_and(|effect| effect == "Allow")
 }
 
 /// Returns the actions of the statements in `all` that differ from `statement` only in their actions and names.
-pub(crate) fn actions_beside(statement: &Map<String, Value>, all: &[Value]) -> Vec<&'static str> {
+pub(super) fn actions_beside(statement: &Map<String, Value>, all: &[Value]) -> Vec<&'static str> {
     let scope = |statement: &Map<String, Value>| {
         let elements = statement.clone().into_iter().filter(|(name, _)| name != "Sid" && name != "Action");
         sorted(elements.collect())
@@ -117,7 +117,7 @@ fn translate_statement(
 
 /// Translates the conditions and actions of a statement. Returns `None` if nothing is left of it. `beside` is the
 /// result of [`actions_beside`].
-pub(crate) fn translate_requests(
+pub(super) fn translate_requests(
     statement: &mut Map<String, Value>,
     beside: &[&str],
     unknown: &mut BTreeSet<String>,
@@ -147,7 +147,7 @@ fn covered_by<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Vec<&'static s
 }
 
 /// Returns the actions that a `Deny` of `patterns` must add in order to deny what it denies in MinIO.
-pub(crate) fn also_denied(patterns: &BTreeSet<&str>) -> BTreeSet<&'static str> {
+pub(super) fn also_denied(patterns: &BTreeSet<&str>) -> BTreeSet<&'static str> {
     let denied = covered_by(patterns.iter().copied());
     let is_lacking = |action: &&str| denied.contains(&"s3:PutBucketPolicy") && !denied.contains(action);
     let implied = ALSO_DENIED.iter().filter(|(action, _)| denied.contains(action)).map(|(_, also)| *also);
@@ -194,7 +194,7 @@ fn actions<'a>(named: &'a Value, unknown: &mut BTreeSet<String>) -> BTreeSet<&'a
 }
 
 /// The elements of a list, or of one without brackets.
-pub(crate) fn list(value: &Value) -> &[Value] {
+pub(super) fn list(value: &Value) -> &[Value] {
     match value {
         Value::Null => &[],
         Value::Array(elements) => elements,
@@ -203,7 +203,7 @@ pub(crate) fn list(value: &Value) -> &[Value] {
 }
 
 /// A part of a policy with all its sets in order.
-pub fn sorted(value: Value) -> Value {
+pub(crate) fn sorted(value: Value) -> Value {
     match value {
         Value::Array(elements) => {
             let mut elements: Vec<_> = elements.into_iter().map(sorted).collect();

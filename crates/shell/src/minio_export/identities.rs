@@ -11,27 +11,27 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::policy::{self, Translated};
-use crate::{Archive, Error, Result};
+use super::policy::{self, Translated};
+use super::{Archive, Error, Result};
 
 /// The policy that stands for the rights of MinIO's root user.
 const ROOT_POLICY: &str = "minio-root";
 
 /// What an export comes to.
 #[derive(Default)]
-pub struct Identities {
+pub(crate) struct Identities {
     /// What to make, by name, each behind what it needs. That may be missing: then it must not be made.
-    pub entries: Vec<(String, Identity)>,
+    pub(crate) entries: Vec<(String, Identity)>,
     /// What does not come along as it was.
-    pub remarks: Vec<Remark>,
+    pub(crate) remarks: Vec<Remark>,
 }
 
 /// Something that does not come along as it was.
-pub struct Remark {
+pub(crate) struct Remark {
     /// What it is about, such as `policy readers`.
-    pub subject: String,
+    pub(crate) subject: String,
     /// What is left out, and why.
-    pub text: String,
+    pub(crate) text: String,
 }
 
 #[derive(Deserialize)]
@@ -79,7 +79,7 @@ impl Identities {
     /// # Errors
     ///
     /// [`Error::Missing`], [`Error::Malformed`].
-    pub fn read(archive: &Archive, asker: Option<&str>) -> Result<Self> {
+    pub(crate) fn read(archive: &Archive, asker: Option<&str>) -> Result<Self> {
         let export = Export {
             policies: asset(archive, "policies")?,
             users: asset(archive, "users")?,

@@ -8,10 +8,10 @@ use rawzip::{CompressionMethod, ZipArchive};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::{Error, Result};
+use super::{Error, Result};
 
 /// The files of an export. None of them is ever written to a disk.
-pub struct Archive {
+pub(crate) struct Archive {
     /// By folder and name.
     files: BTreeMap<String, Vec<u8>>,
 }
@@ -26,14 +26,14 @@ struct Quota {
 
 impl Archive {
     /// Most bytes of an archive, and of all its files together.
-    pub const SIZE_MAX: usize = 256 << 20;
+    pub(crate) const SIZE_MAX: usize = 256 << 20;
 
     /// Unpacks a ZIP archive.
     ///
     /// # Errors
     ///
     /// [`Error::Zip`], [`Error::Unreadable`].
-    pub fn unpack(bytes: &[u8]) -> Result<Self> {
+    pub(crate) fn unpack(bytes: &[u8]) -> Result<Self> {
         let zip = ZipArchive::from_slice(bytes)?;
         let (mut files, mut left) = (BTreeMap::new(), Self::SIZE_MAX);
         for entry in zip.entries() {
@@ -56,12 +56,12 @@ impl Archive {
     }
 
     /// Whether it has any file of a bucket.
-    pub fn has_bucket(&self, bucket: &str) -> bool {
+    pub(crate) fn has_bucket(&self, bucket: &str) -> bool {
         self.files.keys().any(|name| name.split('/').next() == Some(bucket))
     }
 
     /// A file of a bucket, such as `policy.json`, in UTF-8 if it is text.
-    pub fn bucket_file(&self, bucket: &str, file: &str) -> Option<Vec<u8>> {
+    pub(crate) fn bucket_file(&self, bucket: &str, file: &str) -> Option<Vec<u8>> {
         self.file(&format!("{bucket}/{file}"))
     }
 
@@ -70,12 +70,12 @@ impl Archive {
     /// # Errors
     ///
     /// [`Error::Malformed`].
-    pub fn quota(&self, bucket: &str) -> Result<Option<u64>> {
+    pub(crate) fn quota(&self, bucket: &str) -> Result<Option<u64>> {
         let Quota { quota, size } = self.json(&format!("{bucket}/quota.json"))?.unwrap_or_default();
         Ok([size, quota].into_iter().find(|limit| 0 < *limit))
     }
 
-    pub(crate) fn json<T: DeserializeOwned>(&self, file: &str) -> Result<Option<T>> {
+    pub(super) fn json<T: DeserializeOwned>(&self, file: &str) -> Result<Option<T>> {
         let parsed = self.file(file).map(|content| serde_json::from_slice(&content)).transpose();
         parsed.map_err(|error| Error::Malformed { file: file.to_owned(), line: error.line(), column: error.column() })
     }

@@ -3,13 +3,13 @@
 use iam::condition::ConditionKey;
 use serde_json::{Map, Value, json};
 
-use crate::policy::list;
+use super::policy::list;
 
 /// One condition: its operator, its key and the expected values.
 type Test<'a> = (String, &'a str, Value);
 
 /// Returns the keys of a statement's conditions and variables.
-pub(crate) fn keys(statement: &Map<String, Value>) -> Vec<String> {
+pub(super) fn keys(statement: &Map<String, Value>) -> Vec<String> {
     let operators = statement.get("Condition").and_then(Value::as_object).into_iter().flat_map(Map::values);
     let keys = operators.filter_map(Value::as_object).flat_map(Map::keys).map(String::as_str);
     let text = json!(statement).to_string();
@@ -19,7 +19,7 @@ pub(crate) fn keys(statement: &Map<String, Value>) -> Vec<String> {
 
 /// Rewrites the conditions of a statement so that they hold for the same requests here. Returns those that cannot be
 /// rewritten; the statement is then unchanged.
-pub(crate) fn translate(statement: &mut Map<String, Value>) -> Vec<String> {
+pub(super) fn translate(statement: &mut Map<String, Value>) -> Vec<String> {
     // MinIO also takes `s3:versionid` from the source of a copy and from each entry of DeleteObjects.
     let is_unknown = |key: &String| {
         matches!(ConditionKey::parse(key), ConditionKey::Other(_) | ConditionKey::UserId | ConditionKey::VersionId)

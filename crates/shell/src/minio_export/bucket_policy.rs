@@ -6,17 +6,17 @@ use iam::Action;
 use iam::condition::ConditionKey;
 use serde_json::{Map, Value, json};
 
-use crate::condition;
-use crate::policy::{actions_beside, allows, also_denied, list, translate_requests};
+use super::condition;
+use super::policy::{actions_beside, allows, also_denied, list, translate_requests};
 
 /// A bucket policy of MinIO in the terms of this store.
-pub struct BucketPolicy {
+pub(crate) struct BucketPolicy {
     /// `None` if no statement is left.
-    pub document: Option<Vec<u8>>,
+    pub(crate) document: Option<Vec<u8>>,
     /// The reasons for which statements or actions are left out.
-    pub left_out: BTreeSet<String>,
+    pub(crate) left_out: BTreeSet<String>,
     /// Whether it has a `Deny`, which also applies to signed requests here.
-    pub denies: bool,
+    pub(crate) denies: bool,
 }
 
 impl BucketPolicy {
@@ -24,7 +24,7 @@ impl BucketPolicy {
     ///
     /// MinIO applies a bucket policy only to anonymous requests, and this store applies it to all. An `Allow` that
     /// depends on the caller is therefore left out. If a `Deny` cannot be translated, every `Allow` is left out.
-    pub fn translate(document: &[u8]) -> Option<Self> {
+    pub(crate) fn translate(document: &[u8]) -> Option<Self> {
         let mut policy: Value = serde_json::from_slice(document).ok()?;
         let (mut statements, mut left_out, mut keeps_allows) = (Vec::new(), BTreeSet::new(), true);
         let all = list(policy.get("Statement")?);
@@ -65,7 +65,7 @@ fn dependence_on_caller(statement: &Map<String, Value>) -> BTreeSet<String> {
 }
 
 /// Returns a bucket policy whose `Deny` statements cover what they cover in MinIO; `None` if it needs no change.
-pub fn complete_denials(document: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn complete_denials(document: &[u8]) -> Option<Vec<u8>> {
     let (mut policy, mut is_changed) = (serde_json::from_slice::<Value>(document).ok()?, false);
     let statements = match policy.get_mut("Statement")? {
         Value::Array(statements) => statements.as_mut_slice(),

@@ -2,7 +2,7 @@
 
 /// Why an export cannot be read. Export it again.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// The archive itself.
     #[error("it is no intact ZIP archive ({0})")]
     Zip(#[from] rawzip::Error),
@@ -31,4 +31,4 @@ pub enum Error {
 }
 
 /// Result of this crate.
-pub type Result<T> = std::result::Result<T, Error>;
+pub(crate) type Result<T> = std::result::Result<T, Error>;
