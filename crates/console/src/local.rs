@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use admin_api::cluster::CredentialsFile;
-use admin_api::refusal::Code;
+use admin_wire::cluster::CredentialsFile;
+use admin_wire::refusal::Code;
 use axum::extract::{Request, State};
 use axum::routing::get;
 use axum::{Json, Router};

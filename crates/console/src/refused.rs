@@ -1,7 +1,7 @@
 //! Refusals: JSON, with a status that tells what is wrong with a request from what has failed.
 
-use admin_api::Refusal;
-use admin_api::refusal::Code;
+use admin_wire::Refusal;
+use admin_wire::refusal::Code;
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};

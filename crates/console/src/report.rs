@@ -1,7 +1,7 @@
 //! What the cluster and the store report, as the admin API says it.
 
-use admin_api::cluster::{Capacity, Disk, Group, Losses, Node, NodeReach, Overview, Slot, Table, Upgrade, Verdict};
-use admin_api::work::{
+use admin_wire::cluster::{Capacity, Disk, Group, Losses, Node, NodeReach, Overview, Slot, Table, Upgrade, Verdict};
+use admin_wire::work::{
     Census, DiskScrub, HealStatus, NodeWork, Progress, RebalanceStatus, Scrub, ScrubProgress, ScrubStatus, ShardWork,
     SilentNode, Tally, Unreadable, WaitingStripes, WorkReport,
 };

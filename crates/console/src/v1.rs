@@ -3,11 +3,11 @@
 //! Everything that a command needs is in the path, because its signature covers the head alone: a directory and a mail
 //! address travel as the hexadecimal digits of their bytes. What is refused has a message and no code.
 
-use admin_api::Refusal;
-use admin_api::accounts::{CreatedAccount, NewAccount};
-use admin_api::buckets::{BucketQuota, NewQuota};
-use admin_api::disks::{ChangedDisk, ChangedNode, Directory, NewDisk};
-use admin_api::refusal::Code;
+use admin_wire::Refusal;
+use admin_wire::accounts::{CreatedAccount, NewAccount};
+use admin_wire::buckets::{BucketQuota, NewQuota};
+use admin_wire::disks::{ChangedDisk, ChangedNode, Directory, NewDisk};
+use admin_wire::refusal::Code;
 use axum::extract::{Path, State};
 use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin_api::activity;
+use admin_wire::activity;
 use anyhow::{Context, bail};
 use env::{Env, Files};
 use https::{Certificate, Certificates, Roots};

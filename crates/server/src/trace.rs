@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use admin_api::trace::{Trace, TracedRequest};
+use admin_wire::trace::{Trace, TracedRequest};
 use console::{TraceQuestion, TraceReader};
 use futures_util::FutureExt;
 use s3::RequestTrace;

@@ -1,7 +1,7 @@
 //! Accounts as operators make and remove them.
 
-use admin_api::accounts::{Account, Accounts, ChangedAccount, CreatedAccount, NewAccount};
-use admin_api::refusal::Code;
+use admin_wire::accounts::{Account, Accounts, ChangedAccount, CreatedAccount, NewAccount};
+use admin_wire::refusal::Code;
 use axum::Json;
 use axum::extract::{Path, State};
 use http::StatusCode;

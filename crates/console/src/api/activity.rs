@@ -1,6 +1,6 @@
 //! What this node has seen, and shows.
 
-use admin_api::activity::{Activity, Certificates};
+use admin_wire::activity::{Activity, Certificates};
 use axum::Json;
 use axum::extract::State;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use admin_api::buckets::{BucketQuota, Buckets, ListedBucket, NewQuota, Quota, Usage};
+use admin_wire::buckets::{BucketQuota, Buckets, ListedBucket, NewQuota, Quota, Usage};
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use futures_util::future::BoxFuture;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin_api::cluster::{JoinToken, MetricsToken, Overview, Table, Upgrade};
+use admin_wire::cluster::{JoinToken, MetricsToken, Overview, Table, Upgrade};
 use axum::Json;
 use axum::extract::State;
 

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
-use admin_api::disks::{ChangedDisk, NewDisk};
+use admin_wire::disks::{ChangedDisk, NewDisk};
 use axum::Json;
 use axum::extract::{Path, State};
 use cluster::DiskCommand;

@@ -1,6 +1,6 @@
 //! Identities that come from another store.
 
-use admin_api::imports::{Identity, IdentityImport, Imported, Presence};
+use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
 use axum::Json;
 use axum::extract::State;
 use iam::SecretKey;

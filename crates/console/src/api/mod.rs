@@ -22,8 +22,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ::cluster::Cluster;
-use admin_api::Refusal;
-use admin_api::refusal::Code;
+use admin_wire::Refusal;
+use admin_wire::refusal::Code;
 use axum::middleware::{map_response, map_response_with_state};
 use axum::routing::any;
 use axum::{Json, Router};
@@ -59,7 +59,7 @@ pub struct AdminState {
     /// The last hour of them, and the growth of what is stored.
     pub history: Arc<crate::History>,
     /// Tells which certificates clients are shown.
-    pub certificates: Arc<dyn Fn() -> Vec<admin_api::activity::Certificate> + Send + Sync>,
+    pub certificates: Arc<dyn Fn() -> Vec<admin_wire::activity::Certificate> + Send + Sync>,
     /// Tells whether a bucket is public.
     pub is_public: buckets::PublicReader,
     /// Rotates the root secret.

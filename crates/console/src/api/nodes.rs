@@ -1,7 +1,7 @@
 //! Nodes, by their numbers.
 
-use admin_api::cluster::Safety;
-use admin_api::disks::ChangedNode;
+use admin_wire::cluster::Safety;
+use admin_wire::disks::ChangedNode;
 use axum::Json;
 use axum::extract::{Path, State};
 use cluster::NodeCommand;

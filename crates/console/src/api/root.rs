@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use admin_api::refusal::Code;
-use admin_api::root::{NewRootSecret, Rotation};
+use admin_wire::refusal::Code;
+use admin_wire::root::{NewRootSecret, Rotation};
 use axum::Json;
 use axum::extract::State;
 use futures_util::future::BoxFuture;

@@ -1,7 +1,7 @@
 //! Shadows of buckets.
 
-use admin_api::refusal::Code;
-use admin_api::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowProblem, ShadowState};
+use admin_wire::refusal::Code;
+use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowProblem, ShadowState};
 use axum::Json;
 use axum::extract::{Path, State};
 use http::StatusCode;

@@ -1,6 +1,6 @@
 //! What a speed test is made of.
 
-use admin_api::speed::{DiskSpeed, LinkSpeed, OwnNode};
+use admin_wire::speed::{DiskSpeed, LinkSpeed, OwnNode};
 use axum::Json;
 use axum::extract::{Path, State};
 

@@ -1,7 +1,7 @@
 //! Targets of event notifications.
 
-use admin_api::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
-use admin_api::refusal::Code;
+use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
+use admin_wire::refusal::Code;
 use axum::Json;
 use axum::extract::{Path, State};
 use http::StatusCode;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use admin_api::trace::Trace;
+use admin_wire::trace::Trace;
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};

@@ -1,6 +1,6 @@
 //! Background work as operators see and order it: repair, moves and scrubs.
 
-use admin_api::work::{
+use admin_wire::work::{
     Done, HealStatus, Held, HeldSnapshot, LostVersion, LostVersions, Ordered, RebalanceStatus, Reclaimed, ScrubStatus,
 };
 use axum::Json;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use admin_api::activity::{Activity, Growth, Requests};
-use admin_api::cluster::Capacity;
+use admin_wire::activity::{Activity, Growth, Requests};
+use admin_wire::cluster::Capacity;
 use cluster::Cluster;
 use env::Clock;
 use parking_lot::Mutex;

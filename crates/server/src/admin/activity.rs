@@ -1,6 +1,6 @@
 //! `stonecrop admin activity` and `certificates` as text.
 
-use admin_api::activity::{Activity, Certificate, Certificates, Growth, Requests};
+use admin_wire::activity::{Activity, Certificate, Certificates, Growth, Requests};
 
 use super::quantity::{bytes, day, span};
 use crate::terminal::{Column, Table, Tone};

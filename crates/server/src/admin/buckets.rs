@@ -1,6 +1,6 @@
 //! `stonecrop admin bucket` as text.
 
-use admin_api::buckets::{BucketQuota, Buckets};
+use admin_wire::buckets::{BucketQuota, Buckets};
 
 use super::quantity::{bytes, day};
 use crate::terminal::{Column, Table, Tone};

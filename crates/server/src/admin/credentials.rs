@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use admin_api::cluster::CredentialsFile;
+use admin_wire::cluster::CredentialsFile;
 use anyhow::Context;
 
 use super::request::Request;

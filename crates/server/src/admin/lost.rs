@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::process::ExitCode;
 
-use admin_api::cluster::Overview;
-use admin_api::work::{HealStatus, LostVersion, LostVersions, Unreadable};
+use admin_wire::cluster::Overview;
+use admin_wire::work::{HealStatus, LostVersion, LostVersions, Unreadable};
 
 use super::request::Request;
 use super::session::Session;

@@ -29,8 +29,8 @@ mod work;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use admin_api::cluster::Safety;
-use admin_api::speed::OwnNode;
+use admin_wire::cluster::Safety;
+use admin_wire::speed::OwnNode;
 use anyhow::Context;
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use admin_api::cluster::{Capacity, DiskState, Node, NodeState, Overview, VerdictState};
-use admin_api::work::Progress;
+use admin_wire::cluster::{Capacity, DiskState, Node, NodeState, Overview, VerdictState};
+use admin_wire::work::Progress;
 
 use super::lost;
 use super::quantity::{bytes, pace, span, tally, time_left};

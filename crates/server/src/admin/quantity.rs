@@ -1,6 +1,6 @@
 //! Bytes and times for people.
 
-use admin_api::work::Tally;
+use admin_wire::work::Tally;
 use time::OffsetDateTime;
 
 /// `1.5 GiB`: three digits are enough.

@@ -2,9 +2,9 @@
 
 use std::os::unix::ffi::OsStrExt;
 
-use admin_api::accounts::NewAccount;
-use admin_api::buckets::NewQuota;
-use admin_api::disks::{Directory, NewDisk};
+use admin_wire::accounts::NewAccount;
+use admin_wire::buckets::NewQuota;
+use admin_wire::disks::{Directory, NewDisk};
 use bytes::Bytes;
 use http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
-use admin_api::root::{NewRootSecret, NodeRotation, Rotation};
+use admin_wire::root::{NewRootSecret, NodeRotation, Rotation};
 use anyhow::{Context, ensure};
 use env::Env;
 use http::Method;

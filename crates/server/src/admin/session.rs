@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use admin_api::Refusal;
-use admin_api::refusal::Code;
+use admin_wire::Refusal;
+use admin_wire::refusal::Code;
 use anyhow::{Context, bail};
 use bytes::Bytes;
 use client::{Connection, Endpoint, Error};

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use admin_api::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowState};
+use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowState};
 use http::Method;
 use shell::OldStore;
 

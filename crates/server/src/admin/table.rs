@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use admin_api::cluster::{SlotState, Table};
+use admin_wire::cluster::{SlotState, Table};
 
 /// One group a line: number, epoch, then each slot with the first digits of its disk.
 pub(super) fn of(table: &Table) -> Result<String, std::fmt::Error> {

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use admin_api::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
+use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
 
 use super::quantity::span;
 use super::request::Request;

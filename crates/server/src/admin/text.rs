@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use admin_api::accounts::{Account, Accounts, CreatedAccount};
-use admin_api::cluster::{JoinToken, MetricsToken, Safety};
-use admin_api::disks::ChangedDisk;
+use admin_wire::accounts::{Account, Accounts, CreatedAccount};
+use admin_wire::cluster::{JoinToken, MetricsToken, Safety};
+use admin_wire::disks::ChangedDisk;
 use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

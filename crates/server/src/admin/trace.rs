@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use admin_api::cluster::Overview;
-use admin_api::trace::{Trace, TracedRequest};
+use admin_wire::cluster::Overview;
+use admin_wire::trace::{Trace, TracedRequest};
 use anyhow::{Context, bail};
 use http::Uri;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};

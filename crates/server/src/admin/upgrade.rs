@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use admin_api::cluster::Upgrade;
+use admin_wire::cluster::Upgrade;
 
 /// The level of the data, then each node with what it reaches, and what to do with those that lag behind.
 pub(super) fn of(upgrade: &Upgrade) -> Result<String, std::fmt::Error> {

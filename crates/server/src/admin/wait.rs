@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use admin_api::cluster::{DiskState, Overview};
-use admin_api::disks::ChangedDisk;
-use admin_api::work::{HealStatus, Progress};
+use admin_wire::cluster::{DiskState, Overview};
+use admin_wire::disks::ChangedDisk;
+use admin_wire::work::{HealStatus, Progress};
 use serde_json::Value;
 
 use super::quantity::{pace, tally, time_left};

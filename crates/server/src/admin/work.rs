@@ -2,7 +2,7 @@
 
 use std::fmt::{Error, Write};
 
-use admin_api::work::{
+use admin_wire::work::{
     Census, DiskScrub, HealStatus, Held, NodeWork, Ordered, RebalanceStatus, Reclaimed, Scrub, ScrubStatus, ShardWork,
     SilentNode, WorkReport,
 };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use admin_api::root::{NodeRotation, Rotation};
+use admin_wire::root::{NodeRotation, Rotation};
 use anyhow::{Context, bail};
 use cluster::Topic;
 use console::RootRotator;

@@ -5,9 +5,9 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 
-use admin_api::Refusal;
-use admin_api::buckets::{BucketQuota, NewQuota};
-use admin_api::imports::{Identity, IdentityImport, Imported, Presence};
+use admin_wire::Refusal;
+use admin_wire::buckets::{BucketQuota, NewQuota};
+use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
 use client::Service;
 use env::UserFiles;
 use http::{Method, StatusCode};

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin_api::imports::Identity;
+use admin_wire::imports::Identity;
 use s3_wire::timestamp;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -1,6 +1,6 @@
 //! [`Call`]: one request to an API, from its parts to its answer.
 
-use admin_api::Refusal;
+use admin_wire::Refusal;
 use axum::Router;
 use axum::body::Body;
 use axum::response::Response;

@@ -1,7 +1,7 @@
 //! The first screen: am I safe, is there space, who uses it.
 
-use admin_api::activity::{Activity, Growth, Requests};
-use admin_api::cluster::{Capacity, Overview};
+use admin_wire::activity::{Activity, Growth, Requests};
+use admin_wire::cluster::{Capacity, Overview};
 use axum::response::Response;
 use client::{number, size};
 use maud::{Markup, html};

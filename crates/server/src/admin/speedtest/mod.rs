@@ -5,7 +5,7 @@ mod report;
 
 use std::process::ExitCode;
 
-use admin_api::cluster::{DiskState, Node, Overview};
+use admin_wire::cluster::{DiskState, Node, Overview};
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 

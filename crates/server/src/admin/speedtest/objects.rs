@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use admin_api::cluster::Overview;
-use admin_api::speed::OwnNode;
+use admin_wire::cluster::Overview;
+use admin_wire::speed::OwnNode;
 use anyhow::{Context, bail, ensure};
 use client::load::{self, Load, Operation};
 use client::{Endpoint, Scope, Service};

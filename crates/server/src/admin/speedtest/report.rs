@@ -1,6 +1,6 @@
 //! [`Report`]: what a speed test has found, for programs and for people.
 
-use admin_api::speed::{DiskSpeed, LinkSpeed};
+use admin_wire::speed::{DiskSpeed, LinkSpeed};
 use client::load;
 use serde::Serialize;
 

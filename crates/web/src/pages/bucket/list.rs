@@ -1,6 +1,6 @@
 //! All buckets; making and deleting one.
 
-use admin_api::buckets::{Buckets, ListedBucket};
+use admin_wire::buckets::{Buckets, ListedBucket};
 use axum::response::Response;
 use client::{count, number, size};
 use http::Method;

@@ -1,6 +1,6 @@
 //! The settings of a bucket that are a few fields. Lists of rules are in `document`.
 
-use admin_api::buckets::{BucketQuota, NewQuota};
+use admin_wire::buckets::{BucketQuota, NewQuota};
 use axum::response::Response;
 use client::{count, size};
 use http::Method;

@@ -1,6 +1,6 @@
 //! Accounts, each with buckets and users of its own.
 
-use admin_api::accounts::{Account, Accounts, CreatedAccount, NewAccount};
+use admin_wire::accounts::{Account, Accounts, CreatedAccount, NewAccount};
 use axum::response::Response;
 use http::Method;
 use maud::html;

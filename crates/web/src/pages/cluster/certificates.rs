@@ -1,6 +1,6 @@
 //! The certificates that this node shows its clients.
 
-use admin_api::activity::{Certificate, Certificates};
+use admin_wire::activity::{Certificate, Certificates};
 use axum::response::Response;
 use maud::{Markup, html};
 

@@ -1,7 +1,7 @@
 //! One disk: add, drain, replace, remove.
 
-use admin_api::cluster::{Disk, DiskState, Overview};
-use admin_api::disks::{Directory, NewDisk};
+use admin_wire::cluster::{Disk, DiskState, Overview};
+use admin_wire::disks::{Directory, NewDisk};
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};

@@ -1,7 +1,7 @@
 //! Nodes by disks, and the work that is under way on them.
 
-use admin_api::cluster::{Disk, DiskState, Node, NodeState, Overview};
-use admin_api::work::Progress;
+use admin_wire::cluster::{Disk, DiskState, Node, NodeState, Overview};
+use admin_wire::work::Progress;
 use client::{count, size};
 use maud::{Markup, html};
 

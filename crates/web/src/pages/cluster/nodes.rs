@@ -1,6 +1,6 @@
 //! All nodes, and one of them.
 
-use admin_api::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview, Safety, Upgrade};
+use admin_wire::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview, Safety, Upgrade};
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};

@@ -1,6 +1,6 @@
 //! Requests of this node as they end. With `after` the page waits for some; the script asks for it again and again.
 
-use admin_api::trace::{Trace, TracedRequest};
+use admin_wire::trace::{Trace, TracedRequest};
 use axum::response::Response;
 use client::{count, size};
 use env::UnixMillis;

@@ -1,6 +1,6 @@
 //! The verdict in colour, with the next step as a button.
 
-use admin_api::cluster::{DiskState, NodeState, Overview, VerdictState};
+use admin_wire::cluster::{DiskState, NodeState, Overview, VerdictState};
 use maud::{Markup, html};
 
 use super::{disk, nodes, work};

@@ -1,6 +1,6 @@
 //! What background work does: repair, moves, scrubs, and freeing space.
 
-use admin_api::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
+use admin_wire::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
 use axum::response::Response;
 use client::{count, number, size};
 use http::Method;
