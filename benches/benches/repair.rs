@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::{Cluster, ClusterConfig};
-use console::Metrics;
+use admin::Metrics;
 use env::{CountedFiles, Env, FileCounts};
 use futures_util::stream::{self, TryStreamExt};
 use meta::query;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
-use console::{AdminState, Metrics, RootRotator};
+use admin::{AdminState, Metrics, RootRotator};
 use env::Env;
 use futures_util::FutureExt;
 use identity::Directory;
@@ -56,7 +56,7 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         maintenance,
         directory,
         trace,
-        history: Arc::new(console::History::new(metrics)),
+        history: Arc::new(admin::History::new(metrics)),
         certificates: certificates::reader(certificates),
         is_public,
         rotate_root,
@@ -73,8 +73,8 @@ pub(crate) fn keep_history(env: &Env, state: &AdminState) -> env::Task {
 
 /// The admin API, what earlier releases ask instead of it, and IAM for `stonecrop admin user` and its like.
 pub(crate) fn routes(frontend: &Arc<Frontend>, state: AdminState) -> Router {
-    let commands = s3::signed(frontend.clone(), console::command_routes(state.clone()));
-    let refuse = |error: &s3::Error| console::refuse(error.code().status(), error.code().as_str(), error.message());
-    let routes = s3::signed_whole(frontend.clone(), console::api_routes(state), refuse).merge(commands);
+    let commands = s3::signed(frontend.clone(), admin::command_routes(state.clone()));
+    let refuse = |error: &s3::Error| admin::refuse(error.code().status(), error.code().as_str(), error.message());
+    let routes = s3::signed_whole(frontend.clone(), admin::api_routes(state), refuse).merge(commands);
     s3::observed(frontend.clone(), routes).merge(s3::iam_router(frontend.clone()))
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::Router;
 use cluster::{Cluster, Entry, Grade};
-use console::{Local, Metrics};
+use admin::{Local, Metrics};
 use env::{Clock, CountedFiles, Env};
 use http::Extensions;
 use identity::Directory;
@@ -175,8 +175,8 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
         credentials: credentials_file.clone(),
     };
-    let admin = console::admin_routes(env.clone(), metrics.clone(), state.clone(), local).merge(commands);
-    let pages = console::health_routes(&stack.store).merge(console::minio_routes(env.clone(), metrics, state));
+    let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local).merge(commands);
+    let pages = admin::health_routes(&stack.store).merge(admin::minio_routes(env.clone(), metrics, state));
     let router = s3::router(frontend.clone()).merge(pages);
 
     announce(&Banner {

@@ -33,7 +33,7 @@ impl Startup {
         let second = first.try_clone().context("cannot share a listener")?;
         let [first, second] = [first, second].map(TcpListener::from_std);
         let (router, shutdown) = (watch::Sender::new(None), CancellationToken::new());
-        let held = s3::hold(env, console::starting_routes(), router.subscribe());
+        let held = s3::hold(env, admin::starting_routes(), router.subscribe());
         let task = start(env, first.context("cannot share a listener")?, acceptor, held, limits, &shutdown);
         Ok(Self { listener: second.context("cannot share a listener")?, router, shutdown, task })
     }

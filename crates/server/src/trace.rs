@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use admin_wire::trace::{Trace, TracedRequest};
-use console::{TraceQuestion, TraceReader};
+use admin::{TraceQuestion, TraceReader};
 use futures_util::FutureExt;
 use s3::RequestTrace;
 

@@ -308,7 +308,7 @@ fn every_metric_is_documented_and_every_documented_one_exists() {
         starts.into_iter().filter_map(|at| metrics(text[at..].split('"').next()?).pop_first()).collect::<Vec<_>>()
     });
     assert_eq!(made.collect::<BTreeSet<_>>(), documented);
-    let described = fs::read_to_string(root().join("crates/console/src/metrics/catalogue.rs")).unwrap();
+    let described = fs::read_to_string(root().join("crates/admin/src/metrics/catalogue.rs")).unwrap();
     let helps = described.split("const ALL").nth(1).unwrap().lines();
     let names = helps.filter_map(|line| line.split('"').nth(1).filter(|name| name.starts_with("stonecrop_")));
     assert_eq!(names.map(str::to_owned).collect::<BTreeSet<_>>(), documented, "each says what it means");

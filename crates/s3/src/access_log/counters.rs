@@ -1,4 +1,4 @@
-//! Requests as metrics. What names a bucket is shown to those only who may know it (`console/src/metrics`).
+//! Requests as metrics. What names a bucket is shown to those only who may know it (`admin/src/metrics`).
 
 use std::time::Duration;
 

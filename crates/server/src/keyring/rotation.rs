@@ -5,7 +5,7 @@ use std::sync::Arc;
 use admin_wire::root::{NodeRotation, Rotation};
 use anyhow::{Context, bail};
 use cluster::Topic;
-use console::RootRotator;
+use admin::RootRotator;
 use futures_util::FutureExt;
 use iam::SecretKey;
 use identity::Directory;
