@@ -13,7 +13,7 @@ use http::{Extensions, Method};
 use https::Roots;
 use oidc::RelyingParty;
 use s3::{Frontend, Logins};
-use web::{Browser, Console};
+use console::{Browser, Console};
 
 use crate::config::{Config, LoginConfig};
 
@@ -36,7 +36,7 @@ pub(crate) fn with_console(
     admin: Router,
     s3_address: SocketAddr,
 ) -> Router {
-    let apis = web::Config {
+    let apis = console::Config {
         s3: s3::router(frontend.clone()),
         admin: admin.clone(),
         region: config.s3.region.clone(),

@@ -10,7 +10,7 @@ use client::{Keys, printable};
 use env::Env;
 use http::{Request, StatusCode};
 use https::{Client, Limits, Reach, Roots};
-use web::{Grant, TerminalLogin};
+use console::{Grant, TerminalLogin};
 
 use crate::cli::{LoginArguments, ServiceArguments};
 use crate::keys::read_text;
