@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use canonical::Span;
 use canonical::protocol::{Description, Hold};
-use client::Service;
+use s3_client::Service;
 use peer::Peer;
 
 use crate::error::{Error, Result, unless_damaged};

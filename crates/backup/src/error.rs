@@ -86,13 +86,13 @@ impl Error {
 
     /// Returns whether the cluster has refused one request, so that others may still succeed.
     pub(crate) fn is_refusal(&self) -> bool {
-        let Self::Cluster(peer::Error::Request(client::Error::Refused { status, .. })) = self else { return false };
+        let Self::Cluster(peer::Error::Request(s3_client::Error::Refused { status, .. })) = self else { return false };
         status.is_client_error()
     }
 }
 
-impl From<client::Error> for Error {
-    fn from(error: client::Error) -> Self {
+impl From<s3_client::Error> for Error {
+    fn from(error: s3_client::Error) -> Self {
         Self::Storage(error.into())
     }
 }

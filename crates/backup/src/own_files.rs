@@ -2,7 +2,7 @@
 //!
 //! A run omits these files, because every run would otherwise double the repository. It saves the rest of the bucket.
 
-use client::Service;
+use s3_client::Service;
 
 use crate::file_name::generation;
 use crate::repository::{HEAD, Repository, holder_of};

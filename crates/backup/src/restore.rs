@@ -10,7 +10,7 @@ use canonical::protocol::{Binding, Claim, Cluster, Description, Excerpt, Lifecyc
 use canonical::readability::Depth;
 use canonical::settings::{ACL, ENCRYPTION, KINDS, Offer, POLICY};
 use canonical::{Change, Name, Page, Piece, Record, Span};
-use client::Service;
+use s3_client::Service;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;

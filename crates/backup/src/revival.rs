@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use canonical::message::Malformed;
 use canonical::protocol::{Cluster, Secrets};
-use client::Service;
+use s3_client::Service;
 use peer::ask_cluster;
 use serde::Deserialize;
 use serde::de::IgnoredAny;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Histories, KeyRange, ObjectName, Service};
+use s3_client::{Checksum, ChecksumKind, Histories, KeyRange, ObjectName, Service};
 use env::{Env, FileKind, Files, OpenMode, UserFiles};
 use http::{HeaderMap, HeaderValue};
 

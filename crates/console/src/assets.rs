@@ -14,7 +14,7 @@ const ALL: [(&str, &str, &str); 4] = [
 ];
 
 static FOLDER: LazyLock<String> = LazyLock::new(|| {
-    format!("/console/assets/{:.8}/", client::hex_md5(ALL.map(|(.., content)| content).concat().as_bytes()))
+    format!("/console/assets/{:.8}/", s3_client::hex_md5(ALL.map(|(.., content)| content).concat().as_bytes()))
 });
 
 pub(crate) fn url(name: &str) -> String {

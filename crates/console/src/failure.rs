@@ -1,7 +1,7 @@
 //! [`Failure`]: why a page is not shown or a form not carried out, and how the browser is told.
 
 use axum::response::{IntoResponse, Response};
-use client::printable;
+use s3_client::printable;
 use http::{Method, StatusCode};
 use maud::html;
 
@@ -99,8 +99,8 @@ impl From<s3_wire::Error> for Failure {
     }
 }
 
-impl From<client::Error> for Failure {
-    fn from(error: client::Error) -> Self {
+impl From<s3_client::Error> for Failure {
+    fn from(error: s3_client::Error) -> Self {
         Self::invalid(error.to_string())
     }
 }

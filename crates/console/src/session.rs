@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Keys;
+use s3_client::Keys;
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 

@@ -13,7 +13,7 @@ const NAMED_MAX: usize = 10;
 pub enum Error {
     /// Do what the peer says, or check the link.
     #[error("{}", explain(.0))]
-    Request(#[from] client::Error),
+    Request(#[from] s3_client::Error),
     /// Check the address.
     #[error("the answer is not that of a Stonecrop with sites and backup")]
     Answer(#[from] Malformed),
@@ -72,7 +72,7 @@ impl Failures {
     }
 }
 
-fn explain(error: &client::Error) -> String {
+fn explain(error: &s3_client::Error) -> String {
     let reason = match error.refusal() {
         Some(refusal) if refusal.code == "MethodNotAllowed" => {
             format!("{} Is it a bucket of a Stonecrop that has sites and backup?", refusal.message)

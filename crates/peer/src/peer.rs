@@ -8,7 +8,7 @@ use canonical::protocol::{Cluster, Description, Excerpt, Export, Hold, Lookup, O
 use canonical::readability::{Depth, Inspection, Position, Readability};
 use canonical::settings::Comparison;
 use canonical::{Name, Page, Span, Sum};
-use client::{Endpoint, Service};
+use s3_client::{Endpoint, Service};
 use http::Method;
 use serde::de::DeserializeOwned;
 

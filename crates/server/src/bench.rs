@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
-use client::load::{self, Load, Operation, Report};
+use s3_client::load::{self, Load, Operation, Report};
 use env::Env;
 
 use crate::cli::{BenchArguments, BenchOperation};
@@ -28,8 +28,8 @@ pub(crate) fn run(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
 }
 
 /// A refusal in words instead of XML.
-fn explained(error: client::Error) -> anyhow::Error {
-    let (client::Error::Refused { method, path, status, .. }, Some(refusal)) = (&error, error.refusal()) else {
+fn explained(error: s3_client::Error) -> anyhow::Error {
+    let (s3_client::Error::Refused { method, path, status, .. }, Some(refusal)) = (&error, error.refusal()) else {
         return error.into();
     };
     let advice = match refusal.code.as_str() {

@@ -58,7 +58,7 @@ impl KeyReport {
     pub(crate) fn text(&self) -> Result<String, std::fmt::Error> {
         let mut text = String::new();
         for KeyUsage { key, bucket, kind, unreadable, .. } in &self.missing_keys {
-            let (key, bucket, versions) = (plain(key), plain(bucket), client::count(*unreadable, "version"));
+            let (key, bucket, versions) = (plain(key), plain(bucket), s3_client::count(*unreadable, "version"));
             writeln!(text, "the key {key} is missing: {versions} in the {kind} {bucket} cannot be decrypted")?;
         }
         for key in &self.unchecked_keys {

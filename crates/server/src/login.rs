@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
-use client::{Keys, printable};
+use s3_client::{Keys, printable};
 use env::Env;
 use http::{Request, StatusCode};
 use https::{Client, Limits, Reach, Roots};

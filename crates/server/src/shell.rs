@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
-use client::Keys;
+use s3_client::Keys;
 use env::Env;
 use shell::{
     Access, Afterwards, BucketOptions, Compared, Consent, CopyOptions, DeletionLimits, Existing, Filter, FindOptions,

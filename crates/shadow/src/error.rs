@@ -27,12 +27,12 @@ pub enum Error {
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// What the store is told of a request that has failed.
-pub(crate) fn failure(error: client::Error) -> store::Error {
+pub(crate) fn failure(error: s3_client::Error) -> store::Error {
     /// Characters that are kept of what another server says.
     const LENGTH_MAX: usize = 300;
     let reason = match (error.refusal(), &error) {
         (Some(refusal), _) => format!("{} ({})", refusal.message, refusal.code),
-        (None, client::Error::Connect { source, .. }) => format!("{error}: {source}"),
+        (None, s3_client::Error::Connect { source, .. }) => format!("{error}: {source}"),
         (None, _) => error.to_string(),
     };
     store::Error::OldStore(reason.chars().take(LENGTH_MAX).collect())

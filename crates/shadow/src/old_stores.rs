@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bucket_config::{BucketEncryption, Document};
-use client::{ETags, Endpoint, Service};
+use s3_client::{ETags, Endpoint, Service};
 use encryption::Protection;
 use env::Env;
 use futures_util::future::BoxFuture;
@@ -127,7 +127,7 @@ impl Connector for OldStores {
 }
 
 /// An endpoint that leads to no metadata service, and into no loop.
-fn guarded(endpoint: Endpoint, fingerprint: &str) -> client::Result<Endpoint> {
+fn guarded(endpoint: Endpoint, fingerprint: &str) -> s3_client::Result<Endpoint> {
     endpoint.within(Reach::Private).with_header(s3_wire::replica::SHADOW, fingerprint)
 }
 

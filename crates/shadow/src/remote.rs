@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Details, Download, Histories, KeyRange, Object, ObjectName, Service, Verifier};
+use s3_client::{Details, Download, Histories, KeyRange, Object, ObjectName, Service, Verifier};
 use encryption::Protection;
 use env::Env;
 use futures_util::future::BoxFuture;
@@ -85,7 +85,7 @@ impl RemoteBucket {
         let (mut page, mut count) = (HistoryPage::default(), 0);
         while page.histories.len() + page.common_prefixes.len() < limit
             && count < PAGE_VERSIONS_MAX
-            && let Some(client::History { key, versions }) = in_time(&self.env, listing.next()).await?
+            && let Some(s3_client::History { key, versions }) = in_time(&self.env, listing.next()).await?
         {
             page.next = Some(key.clone());
             count += versions.len();
@@ -145,11 +145,11 @@ impl Verified {
 }
 
 /// What the old store answers, unless it takes longer than clients wait.
-pub(crate) async fn in_time<T>(env: &Env, answer: impl Future<Output = client::Result<T>>) -> Result<T> {
+pub(crate) async fn in_time<T>(env: &Env, answer: impl Future<Output = s3_client::Result<T>>) -> Result<T> {
     tokio::select! {
         biased;
         answer = answer => answer.map_err(failure),
-        () = env.clock.sleep(PATIENCE) => Err(failure(client::Error::Silent)),
+        () = env.clock.sleep(PATIENCE) => Err(failure(s3_client::Error::Silent)),
     }
 }
 

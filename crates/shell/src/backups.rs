@@ -8,7 +8,7 @@ use backup::{
 };
 use canonical::protocol::{LifecycleRules, Settings};
 use canonical::settings::LIFECYCLE;
-use client::{count, printable, size};
+use s3_client::{count, printable, size};
 use env::{UnixMillis, UserFiles};
 use peer::{Failures, Peer};
 use s3_wire::timestamp::iso_8601;

@@ -1,7 +1,7 @@
 //! `mb` and `rb`.
 
 use bytes::Bytes;
-use client::{Scope, count};
+use s3_client::{Scope, count};
 use http::{HeaderMap, HeaderValue};
 use s3_wire::xml::Writer;
 use serde::Serialize;
@@ -186,7 +186,7 @@ impl Shell {
 /// missing permission, fails here, before an object is deleted.
 async fn remove_if_empty(bucket: &Remote) -> Result<bool> {
     let has_objects =
-        |refusal: client::Refusal| refusal.code == "BucketNotEmpty" && !refusal.message.contains("snapshots");
+        |refusal: s3_client::Refusal| refusal.code == "BucketNotEmpty" && !refusal.message.contains("snapshots");
     match bucket.service.delete_bucket(&bucket.bucket).await {
         Ok(()) => Ok(true),
         Err(error) if error.refusal().is_some_and(has_objects) => Ok(false),

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use client::{Checksum, ChecksumKind, Description, Summing, Verifier, is_md5};
+use s3_client::{Checksum, ChecksumKind, Description, Summing, Verifier, is_md5};
 use env::UserFiles;
 use md5::{Digest, Md5};
 

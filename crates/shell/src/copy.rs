@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use client::Scope;
+use s3_client::Scope;
 use env::{FileKind, UserFiles};
 
 use crate::file_name::relative;

@@ -1,6 +1,6 @@
 //! `diff`: how two trees differ.
 
-use client::printable;
+use s3_client::printable;
 use serde::Serialize;
 
 use crate::compare::{Comparison, Pair};

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use client::{Refusal, count, printable};
+use s3_client::{Refusal, count, printable};
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -172,7 +172,7 @@ pub enum Error {
         /// What was asked for.
         place: String,
         /// Why it failed.
-        source: client::Error,
+        source: s3_client::Error,
     },
     /// Do what the server says.
     #[error("{}: {}", printable(.place), printable(.message))]
@@ -238,10 +238,10 @@ impl Error {
 }
 
 /// A failed request as people need it: what it was about, what is wrong, what helps.
-fn explain(place: &str, error: &client::Error) -> String {
+fn explain(place: &str, error: &s3_client::Error) -> String {
     let place = printable(place);
     let Some(Refusal { code, message }) = error.refusal() else {
-        let client::Error::Connect { authority, source } = error else { return format!("{place}: {error}") };
+        let s3_client::Error::Connect { authority, source } = error else { return format!("{place}: {error}") };
         let advice = if error.is_untrusted() {
             ". If its certificate is of an authority of your own, name that with --ca-bundle"
         } else if source.kind() == io::ErrorKind::ConnectionRefused {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Object, printable};
+use s3_client::{Object, printable};
 use env::UnixMillis;
 
 use crate::copy::inside;

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use client::Description;
+use s3_client::Description;
 use env::{FileStat, UnixMillis, UserFiles};
 use s3_wire::timestamp::parse_http_date;
 

@@ -1,6 +1,6 @@
 //! `ls` and `versions`.
 
-use client::{Object, Scope, Version, printable, size};
+use s3_client::{Object, Scope, Version, printable, size};
 use serde::Serialize;
 
 use crate::place::Remote;

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use canonical::protocol::Hold;
-use client::{Scope, count, printable};
+use s3_client::{Scope, count, printable};
 use futures_util::{Stream, StreamExt, stream};
 use http::Method;
 use s3_wire::past::SnapshotList;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use client::{Object, ObjectName, Service};
+use s3_client::{Object, ObjectName, Service};
 use env::UserFiles;
 
 use crate::services::Services;
@@ -140,7 +140,7 @@ impl Remote {
     }
 
     /// Makes an error of what the service says about it.
-    pub(crate) fn error(&self) -> impl FnOnce(client::Error) -> Error + use<> {
+    pub(crate) fn error(&self) -> impl FnOnce(s3_client::Error) -> Error + use<> {
         let place = if self.bucket.is_empty() { self.service.endpoint().to_string() } else { self.shown() };
         move |source| Error::Service { place, source }
     }

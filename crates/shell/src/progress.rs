@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use client::{count, number, size};
+use s3_client::{count, number, size};
 use env::{Env, Task};
 
 use crate::output::Output;

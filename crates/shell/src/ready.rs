@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Connection, Keep, printable};
+use s3_client::{Connection, Keep, printable};
 use http::Method;
 use serde_json::json;
 
@@ -35,7 +35,7 @@ impl Shell {
             };
             let failure = tokio::select! {
                 answer = asked => answer.err(),
-                () = self.env.clock.sleep(ANSWER_TIME_MAX) => Some(client::Error::Silent),
+                () = self.env.clock.sleep(ANSWER_TIME_MAX) => Some(s3_client::Error::Silent),
             };
             let state = failure.as_ref().map_or("ready".to_owned(), |error| format!("not ready: {error}"));
             let event = json!({ "status": "success", "alias": name, "healthy": failure.is_none() });

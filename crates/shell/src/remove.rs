@@ -1,6 +1,6 @@
 //! `rm`, and all other deletions.
 
-use client::{Histories, KeyRange, Object, Scope, Undeleted, count};
+use s3_client::{Histories, KeyRange, Object, Scope, Undeleted, count};
 use s3_wire::xml::is_writable;
 
 use crate::locate::Selection;
@@ -98,7 +98,7 @@ impl<'a> Deleter<'a> {
         }
         for (key, version) in single {
             let object = self.bucket.at(&key);
-            let name = client::ObjectName { version: version.as_deref(), ..object.name() };
+            let name = s3_client::ObjectName { version: version.as_deref(), ..object.name() };
             match object.service.delete(name).await {
                 Ok(()) => self.tell(&key),
                 Err(error) => self.shell.output.fail(&object.error()(error)),

@@ -1,7 +1,7 @@
 //! The warnings about its objects that precede the promotion of a replica.
 
 use canonical::protocol::{Binding, Hold};
-use client::count;
+use s3_client::count;
 use http::Method;
 use peer::{Peer, Verdict};
 use s3_wire::past::{Snapshot, SnapshotList};

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{count, number, printable, size};
+use s3_client::{count, number, printable, size};
 use env::{Task, UserFiles};
 use parking_lot::Mutex;
 use serde::Serialize;

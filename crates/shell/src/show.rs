@@ -4,7 +4,7 @@ use std::io::{self, Read, stdin};
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use client::{ObjectName, Verifier};
+use s3_client::{ObjectName, Verifier};
 
 use crate::place::{Place, Remote};
 use crate::run::{Job, Mode, Run, Target};

@@ -2,7 +2,7 @@
 
 use canonical::Digest;
 use canonical::settings::{DENIALS_MISSING, Difference};
-use client::{count, printable, size};
+use s3_client::{count, printable, size};
 use s3_wire::sites::{Arrived, ConflictList, LostVersion, ReplicationStatus, TargetState, TargetStatus};
 
 use crate::past::shown_time;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use canonical::protocol::{Hold, Pairing, Receive};
 use canonical::settings::Difference;
 use canonical::{Digest, Span};
-use client::{count, printable, size};
+use s3_client::{count, printable, size};
 use http::Method;
 use peer::Peer;
 use s3_wire::sites::{ConflictList, NewSite, ReplicationStatus, SiteEntry, SiteOptions, TargetState};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{ObjectName, printable, size};
+use s3_client::{ObjectName, printable, size};
 use s3_wire::xml::Element;
 use serde::Serialize;
 

@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
-use client::{Object, Scope};
+use s3_client::{Object, Scope};
 use env::{Env, FileKind, FileStat, Task, UnixMillis, UserFiles};
 use tokio::sync::mpsc;
 

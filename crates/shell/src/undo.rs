@@ -1,6 +1,6 @@
 //! `undo`: objects as they were before their last changes. Nothing is lost by it: all versions stay.
 
-use client::{Object, ObjectName, Scope, Version, printable};
+use s3_client::{Object, ObjectName, Scope, Version, printable};
 use s3_wire::xml::Element;
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{count, printable, size};
+use s3_client::{count, printable, size};
 use serde::Serialize;
 
 use crate::copy::inside;

@@ -6,7 +6,7 @@
 
 use canonical::protocol::{BATCH_COUNT_MAX, Hold};
 use canonical::{Name, Page, Span};
-use client::ObjectName;
+use s3_client::ObjectName;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use peer::Peer;
 use serde::{Deserialize, Serialize};
@@ -113,6 +113,6 @@ async fn head(target: &Peer, key: &str) -> Result<Option<Name>> {
     Ok(Some(Name { key: key.to_owned(), id }))
 }
 
-fn is_refused(error: &client::Error) -> bool {
-    matches!(error, client::Error::Refused { status, .. } if status.is_client_error())
+fn is_refused(error: &s3_client::Error) -> bool {
+    matches!(error, s3_client::Error::Refused { status, .. } if status.is_client_error())
 }

@@ -85,8 +85,8 @@ pub enum Error {
 /// Result of this crate.
 pub type Result<T> = std::result::Result<T, Error>;
 
-impl From<client::Error> for Error {
-    fn from(error: client::Error) -> Self {
+impl From<s3_client::Error> for Error {
+    fn from(error: s3_client::Error) -> Self {
         Self::Peer(error.into())
     }
 }

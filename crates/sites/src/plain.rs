@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use bytes::{Bytes, BytesMut};
 use canonical::message;
 use canonical::protocol::Binding;
-use client::{Checksum, ChecksumKind, Details, Histories, KeyRange, ObjectName, Upload};
+use s3_client::{Checksum, ChecksumKind, Details, Histories, KeyRange, ObjectName, Upload};
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use peer::{Bytestream, Failures, Peer};
@@ -112,7 +112,7 @@ impl<'a> PlainCopy<'a> {
             match outcome {
                 Ok(()) => {}
                 Err(Error::Peer(peer::Error::Request(
-                    error @ (client::Error::Connect { .. } | client::Error::Silent),
+                    error @ (s3_client::Error::Connect { .. } | s3_client::Error::Silent),
                 ))) => {
                     return Err(error.into());
                 }

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use canonical::Record;
-use client::{Endpoint, Service};
+use s3_client::{Endpoint, Service};
 use env::Env;
 use futures_util::future::join_all;
 use https::Reach;
@@ -181,7 +181,7 @@ impl Sites {
         tokio::select! {
             biased;
             answer = answer => answer,
-            () = self.env.clock.sleep(PATIENCE) => Err(client::Error::Silent.into()),
+            () = self.env.clock.sleep(PATIENCE) => Err(s3_client::Error::Silent.into()),
         }
     }
 

@@ -3,7 +3,7 @@
 use canonical::Span;
 use canonical::protocol::BATCH_COUNT_MAX;
 use canonical::settings::KINDS;
-use client::{Histories, KeyRange};
+use s3_client::{Histories, KeyRange};
 use peer::Peer;
 use store::bucket::Bucket;
 use store::list::ListRequest;

@@ -7,7 +7,7 @@ use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use client::{Cover, Endpoint, Keys};
+use s3_client::{Cover, Endpoint, Keys};
 use futures_util::future::BoxFuture;
 use http::header::CONTENT_LENGTH;
 use http::request::Builder;
@@ -131,7 +131,7 @@ impl<'a> Call<'a> {
 }
 
 /// Blocks for an `https` address, as [`Endpoint::new`] does.
-pub(crate) fn endpoint(url: &str, region: &str, keys: Option<&Keys>) -> client::Result<Endpoint> {
+pub(crate) fn endpoint(url: &str, region: &str, keys: Option<&Keys>) -> s3_client::Result<Endpoint> {
     let Some(keys) = keys else { return Endpoint::anonymous(url, region) };
     let endpoint = Endpoint::new(url, region, &keys.access_key, &keys.secret_key)?;
     Ok(keys.session_token.iter().fold(endpoint, |endpoint, token| endpoint.with_session_token(token)))

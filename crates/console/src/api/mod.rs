@@ -5,7 +5,7 @@ mod call;
 pub(crate) mod listing;
 mod xml;
 
-use client::{Cover, Keys};
+use s3_client::{Cover, Keys};
 use http::Method;
 use s3_wire::uri::{encode, encode_path};
 use s3_wire::xml::Element;

@@ -6,7 +6,7 @@ pub(crate) mod terminal;
 use std::sync::Arc;
 
 use axum::response::Response;
-use client::Keys;
+use s3_client::Keys;
 use http::{Method, StatusCode};
 use maud::{Markup, html};
 use s3_wire::xml::Element;

@@ -3,7 +3,7 @@
 use admin_wire::activity::{Activity, Growth, Requests};
 use admin_wire::cluster::{Capacity, Overview};
 use axum::response::Response;
-use client::{number, size};
+use s3_client::{number, size};
 use maud::{Markup, html};
 
 use super::bucket::list;

@@ -1,6 +1,6 @@
 //! Names, times and durations for people.
 
-use client::{count, printable};
+use s3_client::{count, printable};
 use env::UnixMillis;
 use maud::{Markup, html};
 use s3_wire::timestamp;

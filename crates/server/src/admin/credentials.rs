@@ -21,7 +21,7 @@ pub(super) async fn find(asking: &Session) -> anyhow::Result<KeyPair> {
     let lacking = || config::Error::Together(LACKING);
     let answer = asking.request(Request::plain("/-/credentials-file")).await.map_err(|error| {
         // Who cannot be asked would not take credentials either.
-        let is_elsewhere = error.is::<client::Error>() || error.is::<S3Address>();
+        let is_elsewhere = error.is::<s3_client::Error>() || error.is::<S3Address>();
         if is_elsewhere { error } else { error.context(lacking()) }
     })?;
     let path = PathBuf::from(read::<CredentialsFile>(&answer)?.file);

@@ -1,7 +1,7 @@
 //! [`Iam`]: calls of the IAM API at a node's admin address.
 
 use anyhow::{Context, bail, ensure};
-use client::{Connection, Error};
+use s3_client::{Connection, Error};
 use s3_wire::uri::encode;
 use s3_wire::xml::Element;
 

@@ -1,7 +1,7 @@
 //! `stonecrop admin user`, `group`, `policy` and `key`: the everyday part of IAM, by names instead of ARNs.
 
 use anyhow::{Context, ensure};
-use client::printable_json;
+use s3_client::printable_json;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 

@@ -6,7 +6,7 @@ use admin_wire::Refusal;
 use admin_wire::refusal::Code;
 use anyhow::{Context, bail};
 use bytes::Bytes;
-use client::{Connection, Endpoint, Error};
+use s3_client::{Connection, Endpoint, Error};
 use env::Env;
 use http::StatusCode;
 use serde_json::Value;
@@ -91,7 +91,7 @@ impl Session {
     async fn read(
         &self,
         limit: Duration,
-        answered: impl Future<Output = client::Result<Bytes>>,
+        answered: impl Future<Output = s3_client::Result<Bytes>>,
     ) -> anyhow::Result<Value> {
         match self.within(limit, answered).await? {
             Ok(answer) => serde_json::from_slice(&answer).context("the answer is not understood"),
@@ -116,7 +116,7 @@ impl Session {
         }
     }
 
-    async fn send(&self, request: Request) -> client::Result<Bytes> {
+    async fn send(&self, request: Request) -> s3_client::Result<Bytes> {
         let mut connection = Connection::open(&self.env, &self.endpoint).await?;
         let Request { method, path, body } = request;
         Ok(connection.send_whole(method, &path, body).await?.body)

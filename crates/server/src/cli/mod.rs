@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
-use client::Endpoint;
+use s3_client::Endpoint;
 use env::Env;
 
 pub(crate) use admin::{

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use client::ETags;
+use s3_client::ETags;
 use serde::Deserialize;
 use store::StoreConfig;
 use store::past::Schedule;

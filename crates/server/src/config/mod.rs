@@ -102,7 +102,7 @@ pub(crate) struct Config {
     pub(crate) store: StoreConfig,
     pub(crate) s3: s3::Config,
     /// The kind of ETags that the sources of shadows return.
-    pub(crate) shadow_etags: client::ETags,
+    pub(crate) shadow_etags: s3_client::ETags,
     /// `None`: clients speak plain HTTP.
     pub(crate) tls: Option<TlsConfig>,
     pub(crate) memory: MemoryBounds,

@@ -9,7 +9,7 @@ mod table;
 use std::io::{IsTerminal, Write};
 
 use anstyle::{AnsiColor, Style};
-use client::{printable, printable_json};
+use s3_client::{printable, printable_json};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use admin_wire::Refusal;
 use admin_wire::buckets::{BucketQuota, NewQuota};
 use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
-use client::Service;
+use s3_client::Service;
 use env::UserFiles;
 use http::{Method, StatusCode};
 use serde::Serialize;
@@ -79,7 +79,7 @@ impl Import {
     async fn fetch(&self, export: &str, subject: &str) -> Result<Option<Archive>> {
         match self.source.service.administer(Method::GET, &format!("/minio/admin/v3/{export}"), Vec::new()).await {
             Ok(bytes) => Archive::unpack(&bytes).map(Some).map_err(unusable(export)),
-            Err(client::Error::Refused { status, .. }) => {
+            Err(s3_client::Error::Refused { status, .. }) => {
                 let text = format!("MinIO answers {status} to {export}: ask as its root user, or name an export");
                 self.report.row(Kind::Missing, subject, &text).map(|()| None)
             }
@@ -126,7 +126,7 @@ impl Import {
         let exported = BTreeSet::from_iter(entries.iter().map(|(name, identity)| describe(name, identity).0));
         let service = &self.target.service;
         let users = match service.user_names().await {
-            Err(client::Error::Refused { status, .. }) => {
+            Err(s3_client::Error::Refused { status, .. }) => {
                 return self.report.row(
                     Kind::Differs,
                     "identities",
@@ -194,7 +194,7 @@ async fn ask<T: DeserializeOwned>(
     let place = admin.endpoint().to_string();
     let understood = match admin.administer(method, &format!("/admin/v2/{path}"), body.unwrap_or_default()).await {
         Ok(answer) => serde_json::from_slice(&answer).map(Ok),
-        Err(client::Error::Refused { status, body, .. }) if status != StatusCode::FORBIDDEN => {
+        Err(s3_client::Error::Refused { status, body, .. }) if status != StatusCode::FORBIDDEN => {
             serde_json::from_str(&body).map(|Refusal { message, .. }| Err(message))
         }
         Err(source) => return Err(Error::Service { place, source }),

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use client::Service;
+use s3_client::Service;
 
 use self::minio::Exports;
 use self::objects::{Pair, Pass};

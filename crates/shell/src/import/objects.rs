@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use client::{Histories, History, KeyRange, Object, count};
+use s3_client::{Histories, History, KeyRange, Object, count};
 
 use super::Import;
 use super::plan::Plan;

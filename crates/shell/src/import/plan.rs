@@ -2,7 +2,7 @@
 //!
 //! Ids differ between stores, so a version is known by its date, entity tag and size. New ones can only go on top.
 
-use client::Object;
+use s3_client::Object;
 use env::UnixMillis;
 
 /// How the versions of one key differ. All lists have the oldest first.

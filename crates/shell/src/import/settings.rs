@@ -93,7 +93,7 @@ impl Import {
         }
         let imported = BTreeSet::from_iter(pairs.iter().map(|pair| &pair.target.bucket));
         let buckets = match self.target.service.buckets().await {
-            Err(client::Error::Refused { status, .. }) => {
+            Err(s3_client::Error::Refused { status, .. }) => {
                 self.shell.output.notice(&format!("extra buckets are unknown: ListBuckets is answered with {status}"));
                 return Ok(());
             }

@@ -1,6 +1,6 @@
 //! What listings do not show: the locks of each version, and on request its bytes, metadata and tags.
 
-use client::{Checksum, Details};
+use s3_client::{Checksum, Details};
 use s3_wire::timestamp;
 use s3_wire::xml::Writer;
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use client::{number, printable};
+use s3_client::{number, printable};
 use env::UserFiles;
 use http::Method;
 use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};

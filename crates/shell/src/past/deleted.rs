@@ -1,6 +1,6 @@
 //! `snapshot list --deleted` and `fork --deleted`: the snapshots that deleted buckets have left.
 
-use client::printable;
+use s3_client::printable;
 
 use super::{Past, snapshots_of};
 use crate::place::Remote;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::printable;
+use s3_client::printable;
 use http::Method;
 use s3_wire::events::{FeedChange, FeedPage};
 
@@ -65,6 +65,6 @@ impl Past {
     }
 }
 
-fn is_outage(error: &client::Error) -> bool {
-    !matches!(error, client::Error::Refused { status, .. } if !status.is_server_error())
+fn is_outage(error: &s3_client::Error) -> bool {
+    !matches!(error, s3_client::Error::Refused { status, .. } if !status.is_server_error())
 }

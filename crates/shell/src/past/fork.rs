@@ -1,6 +1,6 @@
 //! `fork`, `merge`, `du --own` and `rb --with-objects`.
 
-use client::{count, number, printable};
+use s3_client::{count, number, printable};
 use http::Method;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! `key usage`: the buckets, forks and snapshots that need an encryption key.
 
-use client::{count, number, printable};
+use s3_client::{count, number, printable};
 use http::Method;
 use s3_wire::past::{KeyUsage, KeyUsagePage};
 use s3_wire::uri::encode;

@@ -13,7 +13,7 @@ mod snapshot;
 use std::io::{IsTerminal, Write, stderr, stdin};
 use std::sync::Arc;
 
-use client::printable;
+use s3_client::printable;
 use env::Env;
 use http::Method;
 use s3_wire::past::SnapshotList;
@@ -120,14 +120,14 @@ pub(crate) async fn ask<T: DeserializeOwned>(
     decode(bucket, bucket.service.extension(method, &bucket.bucket, name, parameters).await)
 }
 
-fn decode<T: DeserializeOwned>(bucket: &Remote, answer: client::Result<bytes::Bytes>) -> Result<T> {
+fn decode<T: DeserializeOwned>(bucket: &Remote, answer: s3_client::Result<bytes::Bytes>) -> Result<T> {
     let body = answer.map_err(|error| refused(bucket, error))?;
     serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
         .map_err(|_| Error::NoPast { place: bucket.shown() })
 }
 
 /// These codes have several meanings here, and only the server's words tell which.
-fn refused(bucket: &Remote, error: client::Error) -> Error {
+fn refused(bucket: &Remote, error: s3_client::Error) -> Error {
     const CODES: [&str; 3] = ["AccessDenied", "NoSuchBucket", "BucketAlreadyOwnedByYou"];
     match error.refusal().filter(|refusal| CODES.contains(&refusal.code.as_str())) {
         Some(refusal) => Error::Refused { place: bucket.shown(), message: refusal.message },

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use client::printable;
+use s3_client::printable;
 use s3_wire::past::Change;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! `diff --inventory`: the changes as a report of S3 Inventory.
 
-use client::{Checksum, ChecksumKind, printable};
+use s3_client::{Checksum, ChecksumKind, printable};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue};
 use s3_wire::inventory::{File, Layout, Report};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{count, printable};
+use s3_client::{count, printable};
 use env::UnixMillis;
 use http::Method;
 use s3_wire::past::{ChangePage, RemovedVersions, Snapshot, SnapshotList, UNDO};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{count, number, printable, size};
+use s3_client::{count, number, printable, size};
 use http::Method;
 use s3_wire::past::{Snapshot, SnapshotList};
 use s3_wire::timestamp;

@@ -1,7 +1,7 @@
 //! `public none`: withdraws anonymous access, whoever granted it, and checks the result.
 
 use bytes::Bytes;
-use client::printable;
+use s3_client::printable;
 use s3_wire::xml::{Element, Writer};
 use serde_json::Value;
 
@@ -37,7 +37,7 @@ pub(super) async fn ignore_public_acls(output: &Output, target: &Remote) -> Resu
             document.value(switch, switch == IGNORE_ACLS || is_on(switch));
         }
         service.set_bucket_document(bucket, "publicAccessBlock", Some(Bytes::from(document.finish()))).await?;
-        Ok::<_, client::Error>(true)
+        Ok::<_, s3_client::Error>(true)
     };
     match set.await {
         Ok(true) => output.notice("public ACLs of the bucket and its objects are ignored now (IgnorePublicAcls)"),
@@ -122,7 +122,7 @@ async fn optional_document(target: &Remote, name: &str, root: &str) -> Result<Op
     }
 }
 
-fn is_unsupported(error: &client::Error) -> bool {
+fn is_unsupported(error: &s3_client::Error) -> bool {
     error.has_code(&["NotImplemented", "MethodNotAllowed"])
 }
 

@@ -3,7 +3,7 @@
 pub(crate) mod closing;
 
 use bytes::Bytes;
-use client::{hex_md5, printable};
+use s3_client::{hex_md5, printable};
 use serde::Serialize;
 use serde_json::{Value, json};
 

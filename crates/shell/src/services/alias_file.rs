@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use client::Keys;
+use s3_client::Keys;
 use env::{Env, OpenMode};
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use client::Keys;
+use s3_client::Keys;
 
 use super::{Surroundings, read_text, settings_error};
 use crate::Result;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use client::{Endpoint, Keys};
+use s3_client::{Endpoint, Keys};
 use env::UserFiles;
 use serde::Deserialize;
 

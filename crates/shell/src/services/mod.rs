@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use client::{Endpoint, Keys, Service};
+use s3_client::{Endpoint, Keys, Service};
 use env::{Env, UserFiles};
 use parking_lot::Mutex;
 

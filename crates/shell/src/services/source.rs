@@ -1,6 +1,6 @@
 //! [`OldStore`]: the service that is moved away from, and as whom it is asked.
 
-use client::Keys;
+use s3_client::Keys;
 
 use super::{Alias, Services};
 use crate::{Error, Result, Shell};
@@ -60,7 +60,7 @@ impl Services {
     }
 
     /// The admin address of the service behind `s3://`. It is guessed only for the server on this machine.
-    pub(crate) fn admin(&self, url: Option<&str>) -> Result<Option<client::Endpoint>> {
+    pub(crate) fn admin(&self, url: Option<&str>) -> Result<Option<s3_client::Endpoint>> {
         let main = self.main_alias()?;
         let url = url.or((main.url == super::OWN_SERVER).then_some("http://127.0.0.1:9001"));
         url.map(|url| self.endpoint(&Alias { url: url.to_owned(), ..main })).transpose()

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Description, Download, Summing, Verifier};
+use s3_client::{Checksum, ChecksumKind, Description, Download, Summing, Verifier};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::partial::Partial;

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
-use client::hex_md5;
+use s3_client::hex_md5;
 use env::{Env, FileKind, FileStat, UnixMillis, UserFiles};
 
 use crate::file_name::PARTIAL;

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Object};
+use s3_client::{Checksum, ChecksumKind, Object};
 
 use super::source::Source;
 use super::{Mover, PART_SIZE, download};

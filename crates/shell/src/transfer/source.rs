@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Description, Verifier};
+use s3_client::{Checksum, ChecksumKind, Description, Verifier};
 use env::{Env, FileStat, UserFiles};
 use http::{HeaderMap, HeaderValue};
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, Part};
+use s3_client::{Checksum, ChecksumKind, Part};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::source::headers_of;

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use client::{Checksum, ChecksumKind, ObjectName, Part, Service, Upload};
+use s3_client::{Checksum, ChecksumKind, ObjectName, Part, Service, Upload};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::HeaderMap;
 use tokio::sync::OwnedSemaphorePermit;
@@ -122,7 +122,7 @@ impl Mover {
                     let has_sum = part
                         .checksum
                         .as_ref()
-                        .map_or_else(|| part.etag == client::hex_md5(&body), |checksum| *checksum == sum.encode());
+                        .map_or_else(|| part.etag == s3_client::hex_md5(&body), |checksum| *checksum == sum.encode());
                     part.number == number && part.size == length && has_sum
                 };
                 let part = match known.iter().find(is_same) {
@@ -208,7 +208,7 @@ impl Mover {
         upload: &Upload,
         source: ObjectName<'_>,
         size: u64,
-    ) -> client::Result<Vec<Part>> {
+    ) -> s3_client::Result<Vec<Part>> {
         let mut parts = Vec::new();
         for (range, number) in ranges(size, COPY_PART_SIZE.max(part_size(size))).zip(1..) {
             let length = range.end - range.start;

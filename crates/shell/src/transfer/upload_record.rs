@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use client::hex_md5;
+use s3_client::hex_md5;
 use env::{Env, File, FileLock, OpenMode};
 use std::sync::Arc;
 

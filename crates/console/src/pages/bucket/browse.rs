@@ -1,7 +1,7 @@
 //! What is in a folder, a page at a time.
 
 use axum::response::Response;
-use client::size;
+use s3_client::size;
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::uri::encode;

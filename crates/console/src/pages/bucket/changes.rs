@@ -1,7 +1,7 @@
 //! One snapshot: what has changed since, and restoring it. `prefix` or `key` in the address narrow both.
 
 use axum::response::Response;
-use client::{count, size};
+use s3_client::{count, size};
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, Side, Snapshot};

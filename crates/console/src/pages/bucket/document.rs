@@ -2,7 +2,7 @@
 //! tools have set is lost.
 
 use axum::response::Response;
-use client::printable;
+use s3_client::printable;
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::xml::{Element, Writer};

@@ -2,7 +2,7 @@
 
 use admin_wire::buckets::{Buckets, ListedBucket};
 use axum::response::Response;
-use client::{count, number, size};
+use s3_client::{count, number, size};
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::xml::Element;

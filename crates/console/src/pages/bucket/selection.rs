@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use client::count;
+use s3_client::count;
 use futures_util::future::join_all;
 use http::Method;
 use s3_wire::uri::decode;

@@ -2,7 +2,7 @@
 
 use admin_wire::buckets::{BucketQuota, NewQuota};
 use axum::response::Response;
-use client::{count, size};
+use s3_client::{count, size};
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::xml::{Element, Writer};

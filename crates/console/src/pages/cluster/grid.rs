@@ -2,7 +2,7 @@
 
 use admin_wire::cluster::{Disk, DiskState, Node, NodeState, Overview};
 use admin_wire::work::Progress;
-use client::{count, size};
+use s3_client::{count, size};
 use maud::{Markup, html};
 
 use super::{disk, nodes};

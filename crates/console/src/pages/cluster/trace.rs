@@ -2,7 +2,7 @@
 
 use admin_wire::trace::{Trace, TracedRequest};
 use axum::response::Response;
-use client::{count, size};
+use s3_client::{count, size};
 use env::UnixMillis;
 use http::Method;
 use maud::{Markup, html};

@@ -2,7 +2,7 @@
 
 use admin_wire::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
 use axum::response::Response;
-use client::{count, number, size};
+use s3_client::{count, number, size};
 use http::Method;
 use maud::{Markup, html};
 

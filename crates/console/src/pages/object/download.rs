@@ -1,7 +1,7 @@
 //! The bytes of an object. Whatever it says of itself, it is an attachment in a sandbox; `img` shows it all the same.
 
 use axum::response::{IntoResponse, Response};
-use client::printable;
+use s3_client::printable;
 use http::Method;
 use s3_wire::uri::encode;
 

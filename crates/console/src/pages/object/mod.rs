@@ -9,7 +9,7 @@ pub(crate) mod upload;
 pub(super) mod versions;
 
 use axum::response::Response;
-use client::{count, printable, size};
+use s3_client::{count, printable, size};
 use http::{HeaderMap, Method};
 use maud::{Markup, html};
 

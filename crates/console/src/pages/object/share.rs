@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use client::Service;
+use s3_client::Service;
 use http::Method;
 use maud::{Markup, html};
 

@@ -1,7 +1,7 @@
 //! The versions of an object: deleting, undeleting, and going back to one.
 
 use axum::response::Response;
-use client::size;
+use s3_client::size;
 use http::Method;
 use maud::{Markup, html};
 

@@ -3,7 +3,7 @@
 mod sentence;
 pub(super) mod template;
 
-use client::printable_json;
+use s3_client::printable_json;
 use iam::{Policy, PolicyError};
 use maud::{Markup, html};
 use serde_json::Value;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use admin_wire::cluster::Overview;
 use admin_wire::speed::OwnNode;
 use anyhow::{Context, bail, ensure};
-use client::load::{self, Load, Operation};
-use client::{Endpoint, Scope, Service};
+use s3_client::load::{self, Load, Operation};
+use s3_client::{Endpoint, Scope, Service};
 use futures_util::future::try_join_all;
 use http::{HeaderMap, Uri};
 

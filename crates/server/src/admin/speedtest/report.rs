@@ -1,7 +1,7 @@
 //! [`Report`]: what a speed test has found, for programs and for people.
 
 use admin_wire::speed::{DiskSpeed, LinkSpeed};
-use client::load;
+use s3_client::load;
 use serde::Serialize;
 
 use crate::admin::quantity::bytes;

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{Connection, Endpoint, Error, Keep};
+use s3_client::{Connection, Endpoint, Error, Keep};
 use env::{Env, Listener, Task};
 use http::Method;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
