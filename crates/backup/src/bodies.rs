@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canonical::{Piece, Record};
+use replication_wire::{Piece, Record};
 use futures_util::{StreamExt, stream};
 
 use crate::error::{Result, unless_damaged};

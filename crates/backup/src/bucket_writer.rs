@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use canonical::protocol::{Excerpt, Hold, READ_SIZE_MAX, batches};
-use canonical::{Change, Name, Page, Piece, Record, Span, Sum, message};
+use replication_wire::protocol::{Excerpt, Hold, READ_SIZE_MAX, batches};
+use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum, message};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use peer::{Failures, Peer};
 

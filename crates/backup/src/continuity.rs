@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canonical::Span;
-use canonical::protocol::{Description, Hold};
+use replication_wire::Span;
+use replication_wire::protocol::{Description, Hold};
 use s3_client::Service;
 use peer::Peer;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use canonical::protocol::READ_SIZE_MAX;
+use replication_wire::protocol::READ_SIZE_MAX;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canonical::protocol::{Hold, Settings, Versioning};
-use canonical::{Digest, Name, Piece, Record, Sum};
+use replication_wire::protocol::{Hold, Settings, Versioning};
+use replication_wire::{Digest, Name, Piece, Record, Sum};
 use serde::{Deserialize, Serialize};
 
 use crate::pack::{Blob, PackId};

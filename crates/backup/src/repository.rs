@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canonical::message;
-use canonical::protocol::Hold;
+use replication_wire::message;
+use replication_wire::protocol::Hold;
 use env::Env;
 use futures_util::{StreamExt, stream};
 use serde::Serialize;

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use canonical::protocol::{Binding, Claim, Cluster, Description, Excerpt, LifecycleRules, Receive, Versioning};
-use canonical::readability::Depth;
-use canonical::settings::{ACL, ENCRYPTION, KINDS, Offer, POLICY};
-use canonical::{Change, Name, Page, Piece, Record, Span};
+use replication_wire::protocol::{Binding, Claim, Cluster, Description, Excerpt, LifecycleRules, Receive, Versioning};
+use replication_wire::readability::Depth;
+use replication_wire::settings::{ACL, ENCRYPTION, KINDS, Offer, POLICY};
+use replication_wire::{Change, Name, Page, Piece, Record, Span};
 use s3_client::Service;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use canonical::message::Malformed;
-use canonical::protocol::{Cluster, Secrets};
+use replication_wire::message::Malformed;
+use replication_wire::protocol::{Cluster, Secrets};
 use s3_client::Service;
 use peer::ask_cluster;
 use serde::Deserialize;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canonical::protocol::{BACKUP_HOLD_MILLIS, Cluster, Description, Excerpt, Hold, Secrets};
-use canonical::{Piece, message};
+use replication_wire::protocol::{BACKUP_HOLD_MILLIS, Cluster, Description, Excerpt, Hold, Secrets};
+use replication_wire::{Piece, message};
 use s3_client::Service;
 use peer::{Failures, Peer, ask_cluster};
 

@@ -3,7 +3,7 @@
 //! An incremental run keeps such a version by leaving its entry in place. A run that starts without entries, such as a
 //! full one, would drop it. Pruning would then delete the last copy. A renamed version is found by the id of its body.
 
-use canonical::{Name, Record};
+use replication_wire::{Name, Record};
 
 use crate::bodies::Bodies;
 use crate::error::{Result, unless_damaged};

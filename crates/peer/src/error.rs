@@ -1,6 +1,6 @@
 //! Why work with a peer has failed, as a whole or for single versions.
 
-use canonical::message::Malformed;
+use replication_wire::message::Malformed;
 use serde::{Deserialize, Serialize};
 
 /// Characters that are kept of what another server says.

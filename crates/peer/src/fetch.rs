@@ -1,7 +1,7 @@
 //! Brings the bytes of writes from a peer's snapshot: those of small ones together, of a large one range by range.
 
 use bytes::Bytes;
-use canonical::protocol::{Excerpt, Hold, READ_SIZE_MAX, Write, batches};
+use replication_wire::protocol::{Excerpt, Hold, READ_SIZE_MAX, Write, batches};
 use futures_util::{StreamExt, stream};
 
 use crate::error::{Error, Result};

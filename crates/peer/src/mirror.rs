@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use canonical::protocol::{Binding, Excerpt, Hold, Write};
-use canonical::{Change, Name, Page, Record, Span, Sum};
+use replication_wire::protocol::{Binding, Excerpt, Hold, Write};
+use replication_wire::{Change, Name, Page, Record, Span, Sum};
 use env::Env;
 use futures_util::stream::BoxStream;
 

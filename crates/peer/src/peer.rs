@@ -1,13 +1,13 @@
-//! [`Peer`]: the requests of `canonical::protocol`, sent.
+//! [`Peer`]: the requests of `replication_wire::protocol`, sent.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use canonical::message::{self, Malformed};
-use canonical::protocol::{Cluster, Description, Excerpt, Export, Hold, Lookup, Outcomes, Pairing, Receive, Settings};
-use canonical::readability::{Depth, Inspection, Position, Readability};
-use canonical::settings::Comparison;
-use canonical::{Name, Page, Span, Sum};
+use replication_wire::message::{self, Malformed};
+use replication_wire::protocol::{Cluster, Description, Excerpt, Export, Hold, Lookup, Outcomes, Pairing, Receive, Settings};
+use replication_wire::readability::{Depth, Inspection, Position, Readability};
+use replication_wire::settings::Comparison;
+use replication_wire::{Name, Page, Span, Sum};
 use s3_client::{Endpoint, Service};
 use http::Method;
 use serde::de::DeserializeOwned;

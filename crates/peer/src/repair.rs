@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use canonical::protocol::{BATCH_COUNT_MAX, Write};
-use canonical::readability::{Cause, Depth, Inspection, Position, Readability};
-use canonical::{Name, Record};
+use replication_wire::protocol::{BATCH_COUNT_MAX, Write};
+use replication_wire::readability::{Cause, Depth, Inspection, Position, Readability};
+use replication_wire::{Name, Record};
 use env::Env;
 
 use crate::error::{Error, Failures, Result};

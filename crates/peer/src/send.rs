@@ -3,8 +3,8 @@
 use std::io;
 
 use bytes::Bytes;
-use canonical::protocol::{Binding, Excerpt, Outcomes, Receive, Write, batches};
-use canonical::{Name, message};
+use replication_wire::protocol::{Binding, Excerpt, Outcomes, Receive, Write, batches};
+use replication_wire::{Name, message};
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 
 use crate::error::{Error, Result};

@@ -231,8 +231,8 @@ impl From<sites::Error> for Error {
     }
 }
 
-impl From<canonical::message::Malformed> for Error {
-    fn from(error: canonical::message::Malformed) -> Self {
+impl From<replication_wire::message::Malformed> for Error {
+    fn from(error: replication_wire::message::Malformed) -> Self {
         Self::with_message(ErrorCode::InvalidRequest, error.to_string())
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use backup::{
     Key, Point, Repository, RestoreReport, Restored, RunOptions, RunReport, SavedBucket, Storage, Target, Verification,
 };
-use canonical::protocol::{LifecycleRules, Settings};
-use canonical::settings::LIFECYCLE;
+use replication_wire::protocol::{LifecycleRules, Settings};
+use replication_wire::settings::LIFECYCLE;
 use s3_client::{count, printable, size};
 use env::{UnixMillis, UserFiles};
 use peer::{Failures, Peer};

@@ -56,7 +56,7 @@ pub use alias::NewAlias;
 pub use backup::RunOptions;
 pub use backups::{Backups, IdentityChoice, RecoveryOptions};
 pub use buckets::{BucketOptions, Remains};
-pub use canonical::protocol::Secrets;
+pub use replication_wire::protocol::Secrets;
 pub use copy::{CopyOptions, FolderNames};
 pub use diff::Compared;
 pub use error::{Error, Result};

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use canonical::protocol::Hold;
+use replication_wire::protocol::Hold;
 use s3_client::{Scope, count, printable};
 use futures_util::{Stream, StreamExt, stream};
 use http::Method;

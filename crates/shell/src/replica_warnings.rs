@@ -1,6 +1,6 @@
 //! The warnings about its objects that precede the promotion of a replica.
 
-use canonical::protocol::{Binding, Hold};
+use replication_wire::protocol::{Binding, Hold};
 use s3_client::count;
 use http::Method;
 use peer::{Peer, Verdict};

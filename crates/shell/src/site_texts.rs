@@ -1,7 +1,7 @@
 //! How the replication of a bucket stands, in words.
 
-use canonical::Digest;
-use canonical::settings::{DENIALS_MISSING, Difference};
+use replication_wire::Digest;
+use replication_wire::settings::{DENIALS_MISSING, Difference};
 use s3_client::{count, printable, size};
 use s3_wire::sites::{Arrived, ConflictList, LostVersion, ReplicationStatus, TargetState, TargetStatus};
 

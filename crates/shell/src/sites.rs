@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use canonical::protocol::{Hold, Pairing, Receive};
-use canonical::settings::Difference;
-use canonical::{Digest, Span};
+use replication_wire::protocol::{Hold, Pairing, Receive};
+use replication_wire::settings::Difference;
+use replication_wire::{Digest, Span};
 use s3_client::{count, printable, size};
 use http::Method;
 use peer::Peer;

@@ -4,8 +4,8 @@
 //! source's current object. Only a change of a key at the source can cause or end this, so a round compares the keys
 //! that have changed and those that were listed before.
 
-use canonical::protocol::{BATCH_COUNT_MAX, Hold};
-use canonical::{Name, Page, Span};
+use replication_wire::protocol::{BATCH_COUNT_MAX, Hold};
+use replication_wire::{Name, Page, Span};
 use s3_client::ObjectName;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use peer::Peer;

@@ -1,7 +1,7 @@
 //! The documents of sites, links and pairs, byte by byte.
 
-use canonical::protocol::{Binding, Hold};
-use canonical::{Name, Sum};
+use replication_wire::protocol::{Binding, Hold};
+use replication_wire::{Name, Sum};
 use golden::Samples;
 use peer::Failures;
 use s3_wire::sites::{Limit, SiteOptions};

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use canonical::protocol::Cluster;
+use replication_wire::protocol::Cluster;
 
 use crate::error::Result;
 use crate::scheduler::BACKOFF_MAX;

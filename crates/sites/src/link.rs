@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bucket_config::{Document, Replication, ReplicationRule};
-use canonical::Sum;
-use canonical::protocol::{Binding, Hold};
+use replication_wire::Sum;
+use replication_wire::protocol::{Binding, Hold};
 use peer::Failures;
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};

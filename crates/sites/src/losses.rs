@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use canonical::protocol::{BATCH_COUNT_MAX, Lookup};
-use canonical::readability::{Depth, Inspection, Position, Readability};
-use canonical::{Name, Record};
+use replication_wire::protocol::{BATCH_COUNT_MAX, Lookup};
+use replication_wire::readability::{Depth, Inspection, Position, Readability};
+use replication_wire::{Name, Record};
 use peer::{Error, Peer, Result};
 use store::Store;
 use store::bucket::Bucket;

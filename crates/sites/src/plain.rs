@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
-use canonical::message;
-use canonical::protocol::Binding;
+use replication_wire::message;
+use replication_wire::protocol::Binding;
 use s3_client::{Checksum, ChecksumKind, Details, Histories, KeyRange, ObjectName, Upload};
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use http::{HeaderMap, HeaderName, HeaderValue};

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use canonical::Span;
-use canonical::protocol::{Binding, Claim, Hold, Receive};
-use canonical::readability::Depth;
+use replication_wire::Span;
+use replication_wire::protocol::{Binding, Claim, Hold, Receive};
+use replication_wire::readability::Depth;
 use http::HeaderMap;
 use peer::{Failures, Mirror, Peer, Verdict};
 use store::bucket::{Bucket, BucketId, deleted};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use canonical::Record;
+use replication_wire::Record;
 use s3_client::{Endpoint, Service};
 use env::Env;
 use futures_util::future::join_all;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bucket_config::ReplicationRule;
-use canonical::protocol::Excerpt;
-use canonical::{Name, Page, Record, Span, Sum};
+use replication_wire::protocol::Excerpt;
+use replication_wire::{Name, Page, Record, Span, Sum};
 use env::Env;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use peer::{Bytestream, Error, Result, Source, Verdict};

@@ -1,8 +1,8 @@
 //! How the replication of a bucket stands. Both sides are asked now: nothing is called proven from memory.
 
-use canonical::protocol::{Hold, Pairing};
-use canonical::settings::{DENIALS_DEFERRED, DENIALS_MISSING};
-use canonical::{Change, Digest, Record, Span, Sum};
+use replication_wire::protocol::{Hold, Pairing};
+use replication_wire::settings::{DENIALS_DEFERRED, DENIALS_MISSING};
+use replication_wire::{Change, Digest, Record, Span, Sum};
 use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
 use peer::{Peer, Verdict};

@@ -1,6 +1,6 @@
 //! [`Stored`]: a value in a document of the metadata (`docs/formats/sites.md`).
 
-use canonical::message;
+use replication_wire::message;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use store::Store;

@@ -1,8 +1,8 @@
 //! Tells which settings of a target `--overwrite` will not replace, and how many objects it will remove.
 
-use canonical::Span;
-use canonical::protocol::BATCH_COUNT_MAX;
-use canonical::settings::KINDS;
+use replication_wire::Span;
+use replication_wire::protocol::BATCH_COUNT_MAX;
+use replication_wire::settings::KINDS;
 use s3_client::{Histories, KeyRange};
 use peer::Peer;
 use store::bucket::Bucket;

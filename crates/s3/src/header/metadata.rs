@@ -137,7 +137,7 @@ pub(crate) fn storage_class_name(class: Option<&str>) -> &str {
 /// # Errors
 ///
 /// `InvalidArgument`.
-pub(crate) fn check_received(content: &canonical::Content) -> Result<()> {
+pub(crate) fn check_received(content: &replication_wire::Content) -> Result<()> {
     let size: usize =
         content.headers.iter().chain(&content.metadata).map(|(name, value)| name.len() + value.len()).sum();
     let is_valid = size <= 16 * USER_SIZE_MAX

@@ -1,8 +1,8 @@
 //! What sites and backups ask of a bucket, and of the whole cluster (`docs/formats/canonical.md`).
 
 use bytes::Bytes;
-use canonical::message;
-use canonical::protocol::{
+use replication_wire::message;
+use replication_wire::protocol::{
     BATCH_COUNT_MAX, Cluster, Excerpt, Export, Hold, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, Secrets, Settings,
 };
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};

@@ -2,9 +2,9 @@
 
 use bucket_config::{BucketEncryption, acl, tags};
 use bytes::Bytes;
-use canonical::Record;
-use canonical::message::{self, Malformed};
-use canonical::protocol::{BATCH_COUNT_MAX, Binding, Claim, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
+use replication_wire::Record;
+use replication_wire::message::{self, Malformed};
+use replication_wire::protocol::{BATCH_COUNT_MAX, Binding, Claim, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
 use futures_util::{FutureExt, StreamExt, stream};
 use store::bucket::Hlc;
 use store::records::Payload;

@@ -1,7 +1,7 @@
 //! Taking, listing, locking and scheduling snapshots. Any client takes one by the name of a bucket: whoever creates
 //! `photos--at-before-deploy` keeps `photos` as it is.
 
-use canonical::protocol::Hold;
+use replication_wire::protocol::Hold;
 use http::StatusCode;
 use http::header::LOCATION;
 use iam::Action;

@@ -4,7 +4,7 @@ use bucket_config::{
     Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, LoggingStatus,
     Payer, Tags, Website,
 };
-use canonical::protocol::{LifecycleRules, Settings};
+use replication_wire::protocol::{LifecycleRules, Settings};
 use iam::acl::Acl;
 use iam::{ObjectOwnership, PublicAccessBlock};
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod};

@@ -8,9 +8,9 @@
 //!    (`rights`), during a takeover or where the bucket already has a value of the source.
 
 use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
-use canonical::message;
-use canonical::protocol::{Binding, Claim, LifecycleRules, Settings};
-use canonical::settings::{
+use replication_wire::message;
+use replication_wire::protocol::{Binding, Claim, LifecycleRules, Settings};
+use replication_wire::settings::{
     Comparison, DENIALS_DEFERRED, DENIALS_MISSING, Difference, INHERITANCE, Inheritance, KINDS, Offer, QUOTA,
     RETENTION, Value, Values,
 };

@@ -6,7 +6,7 @@ use bucket_config::{
     Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, LoggingStatus,
     Payer, Tags, Website,
 };
-use canonical::settings::{Offer, RETENTION, Value};
+use replication_wire::settings::{Offer, RETENTION, Value};
 use iam::acl::Acl;
 use iam::{Action, ObjectOwnership, PublicAccessBlock};
 use store::past::Schedule;

@@ -1,7 +1,7 @@
 //! Validates a setting of a source for its replica, and restricts it until the promotion.
 
 use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, Lifecycle, LoggingStatus, Payer, Tags};
-use canonical::settings::{Offer, QUOTA, RETENTION, Value, Values};
+use replication_wire::settings::{Offer, QUOTA, RETENTION, Value, Values};
 use iam::ObjectOwnership;
 use iam::acl::Acl;
 use serde_json::Value as Json;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bucket_config::{BucketEncryption, Document};
-use canonical::protocol::{
+use replication_wire::protocol::{
     BATCH_COUNT_MAX, Binding, Excerpt, Hold, Lookup, PairClaim, Pairing, Receive, Versioning, Write,
 };
-use canonical::{Name, Page, Span, Sum};
+use replication_wire::{Name, Page, Span, Sum};
 use futures_util::future::join_all;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use canonical::protocol::Hold;
-use canonical::{Loser, Name, Record};
+use replication_wire::protocol::Hold;
+use replication_wire::{Loser, Name, Record};
 use serde::{Deserialize, Serialize};
 
 use super::buckets::Buckets;

@@ -1,6 +1,6 @@
 //! [`Failures`]: the versions that have failed in a pass, as far as the pair's document can hold them.
 
-use canonical::message;
+use replication_wire::message;
 use peer::REASON_LENGTH_MAX;
 
 use super::Undelivered;

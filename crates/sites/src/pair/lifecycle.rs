@@ -1,8 +1,8 @@
 //! Checks that the lifecycle rules of one bucket do not delete the other one's objects when both become a pair.
 
 use bucket_config::{Document, Lifecycle};
-use canonical::Span;
-use canonical::protocol::Settings;
+use replication_wire::Span;
+use replication_wire::protocol::Settings;
 use store::lifecycle::LifecycleRule;
 
 use super::buckets::{Buckets, Found};

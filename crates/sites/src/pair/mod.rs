@@ -22,8 +22,8 @@ mod round;
 mod side;
 mod status;
 
-use canonical::protocol::{Binding, Hold, Receive, Versioning};
-use canonical::{Name, Record, Sum};
+use replication_wire::protocol::{Binding, Hold, Receive, Versioning};
+use replication_wire::{Name, Record, Sum};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId};
 

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use canonical::{Name, Page, Record, Span};
+use replication_wire::{Name, Page, Record, Span};
 
 use super::Side;
 use super::buckets::Buckets;

@@ -10,8 +10,8 @@
 
 use std::collections::BTreeMap;
 
-use canonical::protocol::{Binding, Hold, Lookup, Swap, Write};
-use canonical::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge};
+use replication_wire::protocol::{Binding, Hold, Lookup, Swap, Write};
+use replication_wire::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge};
 use env::Bug;
 
 use super::buckets::Buckets;

@@ -1,8 +1,8 @@
 //! Repairs the versions that one side of a pair cannot read from the other side (decision 0036).
 
-use canonical::protocol::{Binding, Hold, Swap, Write};
-use canonical::readability::{Depth, Inspection, Position};
-use canonical::{Name, Record};
+use replication_wire::protocol::{Binding, Hold, Swap, Write};
+use replication_wire::readability::{Depth, Inspection, Position};
+use replication_wire::{Name, Record};
 use peer::{Failed, Remedy, Repair, Verdict};
 
 use super::buckets::Buckets;

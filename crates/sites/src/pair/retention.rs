@@ -2,7 +2,7 @@
 //!
 //! The next pass sees the retention as a change of the target, and copies it to the source.
 
-use canonical::{Record, Retention};
+use replication_wire::{Record, Retention};
 use env::UnixMillis;
 use store::bucket::DefaultRetention;
 use store::object::RetentionMode;

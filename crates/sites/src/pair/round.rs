@@ -6,8 +6,8 @@
 //! (decision 0037). The pair's document notes a return pass by a [`masked`] name of the open snapshot. A return pass
 //! with too many failures becomes the open pass, and is answered in the same way.
 
-use canonical::protocol::{Binding, Hold, PairClaim};
-use canonical::{Span, Sum};
+use replication_wire::protocol::{Binding, Hold, PairClaim};
+use replication_wire::{Span, Sum};
 use env::Bug;
 use http::HeaderMap;
 use peer::{Remedy, Verdict};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canonical::protocol::Hold;
+use replication_wire::protocol::Hold;
 use env::UnixMillis;
 use meta::{View, query};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canonical::readability::Cause;
+use replication_wire::readability::Cause;
 use encryption::{Envelope, KeyCheck};
 use futures_util::future::try_join_all;
 use meta::View;

@@ -3,7 +3,7 @@
 //! A run asks for [`BACKUP_HOLD_MILLIS`], and gets one millisecond less. When the run names the snapshot as the one to
 //! keep, the term is extended beyond the requested one. Release 0.6 stored the requested term at once.
 
-use canonical::protocol::BACKUP_HOLD_MILLIS;
+use replication_wire::protocol::BACKUP_HOLD_MILLIS;
 use env::UnixMillis;
 
 use super::Records;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use canonical::{Annotation, Content, Encryption, Local, Name, Object, Part, Record};
+use replication_wire::{Annotation, Content, Encryption, Local, Name, Object, Part, Record};
 use encryption::{Envelope, Method};
 use env::UnixMillis;
 use meta::query::{self, PlacedVersion, VersionKey};
@@ -67,7 +67,7 @@ fn object(stored: ObjectRecord) -> Object {
         headers: stored.headers,
         metadata: stored.user_metadata,
     };
-    let retention = stored.lock.retention.map(|Retention { mode, until }| canonical::Retention {
+    let retention = stored.lock.retention.map(|Retention { mode, until }| replication_wire::Retention {
         is_compliance: mode == RetentionMode::Compliance,
         until: until.0,
     });
@@ -86,18 +86,18 @@ fn local(stored: &ObjectRecord) -> Result<Local> {
     Ok(Local { encryption, acl: stored.acl.clone(), body_id })
 }
 
-fn checksum(stored: Checksum) -> canonical::Checksum {
+fn checksum(stored: Checksum) -> replication_wire::Checksum {
     let numbered = ChecksumAlgorithm::ALL.into_iter().zip(1..).find(|(known, _)| *known == stored.algorithm());
     let (_, algorithm) = numbered.expect("all algorithms are listed");
-    canonical::Checksum {
+    replication_wire::Checksum {
         algorithm,
         is_composite: stored.kind() == ChecksumKind::Composite,
         value: stored.value().to_vec(),
     }
 }
 
-pub(super) fn stored_checksum(checksum: Option<&canonical::Checksum>) -> Result<Option<Checksum>> {
-    let Some(canonical::Checksum { algorithm, is_composite, value }) = checksum else { return Ok(None) };
+pub(super) fn stored_checksum(checksum: Option<&replication_wire::Checksum>) -> Result<Option<Checksum>> {
+    let Some(replication_wire::Checksum { algorithm, is_composite, value }) = checksum else { return Ok(None) };
     let algorithm = ChecksumAlgorithm::ALL.get(usize::from(algorithm.wrapping_sub(1))).ok_or(INVALID)?;
     let kind = if *is_composite { ChecksumKind::Composite } else { ChecksumKind::FullObject };
     Checksum::new(*algorithm, kind, value.clone().into()).map(Some).ok_or(INVALID)

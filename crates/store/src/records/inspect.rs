@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use canonical::readability::{Cause, Depth, Inspection, Position};
-use canonical::{Name, Piece};
+use replication_wire::readability::{Cause, Depth, Inspection, Position};
+use replication_wire::{Name, Piece};
 use encryption::{Envelope, Method};
 use futures_util::future::join_all;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};

@@ -2,7 +2,7 @@
 //!
 //! The log's clock advances to every id that it receives, and never goes back. It issues the ids of all buckets.
 
-use canonical::Record;
+use replication_wire::Record;
 use meta::query;
 use meta::record::Hlc;
 

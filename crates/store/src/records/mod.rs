@@ -16,8 +16,8 @@ mod repair;
 mod scan;
 mod settings;
 
-use canonical::protocol::{Binding, Description, Excerpt, Hold, Versioning};
-use canonical::{Change, Name, Page, Piece, Record, Span, Sum};
+use replication_wire::protocol::{Binding, Description, Excerpt, Hold, Versioning};
+use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum};
 use futures_util::stream;
 use meta::record::BucketRecord;
 use meta::{View, level, query};

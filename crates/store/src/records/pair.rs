@@ -1,7 +1,7 @@
 //! Paired buckets, which take the versions of another site beside those of their clients (decision 0033).
 
-use canonical::protocol::{Binding, Hold, Lookup, PairClaim, Pairing, Versioning};
-use canonical::{Name, Record};
+use replication_wire::protocol::{Binding, Hold, Lookup, PairClaim, Pairing, Versioning};
+use replication_wire::{Name, Record};
 use env::Bug;
 use meta::command::{PairBucket, PairVersioning};
 use meta::{Command, View, level, query};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use canonical::protocol::{Binding, Claim, Versioning, Write};
-use canonical::{Annotation, Encryption, Object, Piece, Record};
+use replication_wire::protocol::{Binding, Claim, Versioning, Write};
+use replication_wire::{Annotation, Encryption, Object, Piece, Record};
 use encryption::{Protection, SegmentName};
 use env::UnixMillis;
 use meta::Command;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
-use canonical::{Encryption, Piece, Record};
+use replication_wire::{Encryption, Piece, Record};
 use encryption::{CHUNK_SIZE, DataKeys, Ending, Protection};
 use erasure::FramedShard;
 use futures_util::TryStreamExt;

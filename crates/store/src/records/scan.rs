@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canonical::readability::{Depth, Inspection, Position, Readability};
+use replication_wire::readability::{Depth, Inspection, Position, Readability};
 use meta::{BucketId, query};
 use parking_lot::Mutex;
 
@@ -90,6 +90,6 @@ impl Records<'_> {
         let topology = self.store.cluster().topology();
         let disks = topology.members().iter().filter(|(_, member)| member.answers()).map(|(disk, _)| disk.0);
         let lost = urgent.iter().filter(|entry| entry.spare_shards < 0).map(|entry| (entry.write_id.0, entry.stripe));
-        Ok(blake3::hash(&canonical::message::encode(&(Vec::from_iter(disks), Vec::from_iter(lost)))))
+        Ok(blake3::hash(&replication_wire::message::encode(&(Vec::from_iter(disks), Vec::from_iter(lost)))))
     }
 }

@@ -1,8 +1,8 @@
 //! The settings of a bucket, as sites and backups carry them.
 
-use canonical::message;
-use canonical::protocol::{Pairing, Settings};
-use canonical::settings::{INHERITANCE, Inheritance, KINDS, Offer, QUOTA, RETENTION};
+use replication_wire::message;
+use replication_wire::protocol::{Pairing, Settings};
+use replication_wire::settings::{INHERITANCE, Inheritance, KINDS, Offer, QUOTA, RETENTION};
 use meta::{View, query};
 
 use super::Records;

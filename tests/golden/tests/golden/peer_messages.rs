@@ -1,9 +1,9 @@
 //! Samples of what clusters of different releases say to each other, and of the digest that they compare.
 
-use canonical::protocol::*;
-use canonical::readability::*;
-use canonical::settings::*;
-use canonical::*;
+use replication_wire::protocol::*;
+use replication_wire::readability::*;
+use replication_wire::settings::*;
+use replication_wire::*;
 use golden::{Samples, variants};
 
 use crate::values::texts;

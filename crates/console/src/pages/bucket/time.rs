@@ -1,7 +1,7 @@
 //! The snapshots of a bucket on a line, from now backwards.
 
 use axum::response::Response;
-use canonical::protocol::Hold;
+use replication_wire::protocol::Hold;
 use http::Method;
 use maud::{Markup, html};
 use s3_wire::past::{Snapshot, SnapshotList};
