@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use replication_wire::protocol::{Excerpt, Hold, READ_SIZE_MAX, batches};
 use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum, message};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use peer::{Failures, Peer};
+use replication_client::{Failures, Peer};
 
 use crate::bodies::Bodies;
 use crate::error::Result;

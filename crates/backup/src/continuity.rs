@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use replication_wire::Span;
 use replication_wire::protocol::{Description, Hold};
 use s3_client::Service;
-use peer::Peer;
+use replication_client::Peer;
 
 use crate::error::{Error, Result, unless_damaged};
 use crate::point::{Entry, Index, Point, SavedBucket};

@@ -70,10 +70,10 @@ pub enum Error {
     },
     /// Check the service that has the repository.
     #[error("the repository: {0}")]
-    Storage(peer::Error),
+    Storage(replication_client::Error),
     /// Check the cluster.
     #[error(transparent)]
-    Cluster(#[from] peer::Error),
+    Cluster(#[from] replication_client::Error),
 }
 
 /// Result of this crate.
@@ -86,7 +86,7 @@ impl Error {
 
     /// Returns whether the cluster has refused one request, so that others may still succeed.
     pub(crate) fn is_refusal(&self) -> bool {
-        let Self::Cluster(peer::Error::Request(s3_client::Error::Refused { status, .. })) = self else { return false };
+        let Self::Cluster(replication_client::Error::Request(s3_client::Error::Refused { status, .. })) = self else { return false };
         status.is_client_error()
     }
 }

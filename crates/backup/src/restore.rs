@@ -14,7 +14,7 @@ use s3_client::Service;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use peer::{Bytestream, Failures, Mirror, Peer, Repaired, Source, Verdict, ask_cluster};
+use replication_client::{Bytestream, Failures, Mirror, Peer, Repaired, Source, Verdict, ask_cluster};
 use s3_wire::xml::Element;
 
 use crate::bodies::Bodies;
@@ -218,14 +218,14 @@ pub(crate) fn is_being_restored(bucket: &Description) -> bool {
 }
 
 /// Returns whether the bucket has a policy or an ACL that the restore does not replace.
-async fn keeps_own_grants(bucket: &Peer, index: &Index, target: Target) -> peer::Result<bool> {
+async fn keeps_own_grants(bucket: &Peer, index: &Index, target: Target) -> replication_client::Result<bool> {
     let present = bucket.settings().await?.configurations;
     let stays = |kind: &u8| target == Target::Copy || !index.settings.configurations.contains_key(kind);
     Ok([POLICY, ACL].iter().any(|kind| present.contains_key(kind) && stays(kind)))
 }
 
 /// Returns the key of the backup's default encryption, if the cluster reports that the bound bucket cannot have it.
-async fn missing_key(bucket: &Peer, index: &Index) -> peer::Result<Option<String>> {
+async fn missing_key(bucket: &Peer, index: &Index) -> replication_client::Result<Option<String>> {
     let key_of = |text: &String| {
         let document = Element::parse(text.as_bytes(), "ServerSideEncryptionConfiguration").ok()?;
         let default =
@@ -251,7 +251,7 @@ fn outcome(Repaired { count, verdict, .. }: Repaired, is_same: bool) -> Result<R
 
 /// Binds the bucket. The cluster sets aside the settings that would obstruct the restore, and keeps those of the backup
 /// for a promotion.
-async fn claim(bucket: &Peer, claim: Claim, index: &Index, target: Target) -> peer::Result<()> {
+async fn claim(bucket: &Peer, claim: Claim, index: &Index, target: Target) -> replication_client::Result<()> {
     let (offer, rules) = match target {
         Target::Original(rules) => {
             let (name, settings) = (bucket.bucket.clone(), index.settings.clone());
@@ -269,7 +269,7 @@ async fn claim(bucket: &Peer, claim: Claim, index: &Index, target: Target) -> pe
 }
 
 /// The names of the backup's settings that the bucket does not have.
-async fn missing_settings(bucket: &Peer, index: &Index, target: Target) -> peer::Result<Vec<&'static str>> {
+async fn missing_settings(bucket: &Peer, index: &Index, target: Target) -> replication_client::Result<Vec<&'static str>> {
     if target == Target::Copy {
         return Ok(Vec::new());
     }
@@ -278,7 +278,7 @@ async fn missing_settings(bucket: &Peer, index: &Index, target: Target) -> peer:
     Ok(KINDS.into_iter().filter(|(kind, _)| is_missing(*kind)).map(|(_, name)| name).collect())
 }
 
-async fn create(bucket: &Peer, index: &Index, target: Target) -> peer::Result<()> {
+async fn create(bucket: &Peer, index: &Index, target: Target) -> replication_client::Result<()> {
     let Peer { service, bucket: name } = bucket;
     match target {
         Target::Original(_) => ask_cluster(service, &Cluster::CreateBucket(name.clone(), index.settings.clone())).await,
@@ -288,7 +288,7 @@ async fn create(bucket: &Peer, index: &Index, target: Target) -> peer::Result<()
 }
 
 impl Source for Saved<'_> {
-    async fn page(&self, after: Option<Name>) -> peer::Result<Page> {
+    async fn page(&self, after: Option<Name>) -> replication_client::Result<Page> {
         let rest = &self.index.pages[self.index.pages.partition_point(|page| Some(&page.last) <= after.as_ref())..];
         let (pages, rest) = rest.split_at(rest.len().min(READS_AT_ONCE));
         let reads: Vec<_> = pages.iter().map(|page| self.repository.read::<Vec<Entry>>(&page.blob)).collect();
@@ -301,7 +301,7 @@ impl Source for Saved<'_> {
                         .lock()
                         .insert(page.last.key.clone(), format!("with up to 127 versions before it: {error}"));
                 }
-                Err(error) => return Err(peer::Error::of_source(error)),
+                Err(error) => return Err(replication_client::Error::of_source(error)),
             }
         }
         let changes =
@@ -310,7 +310,7 @@ impl Source for Saved<'_> {
         Ok(Page { changes, next: pages.last().filter(|_| !rest.is_empty()).map(|page| page.last.clone()) })
     }
 
-    async fn prepare(&self, names: &[Name]) -> peer::Result<()> {
+    async fn prepare(&self, names: &[Name]) -> replication_client::Result<()> {
         let pages = &self.index.pages;
         let numbers: BTreeSet<_> = names.iter().map(|name| pages.partition_point(|page| page.last < *name)).collect();
         let mut entries = BTreeMap::new();
@@ -320,15 +320,15 @@ impl Source for Saved<'_> {
                 Ok(read) => entries.extend(read.into_iter().map(|entry| (entry.record.name.clone(), entry))),
                 // The repair reports that these versions have no good copy.
                 Err(Error::Damaged { .. }) => {}
-                Err(error) => return Err(peer::Error::of_source(error)),
+                Err(error) => return Err(replication_client::Error::of_source(error)),
             }
         }
-        self.add_renamed(names, &mut entries).await.map_err(peer::Error::of_source)?;
+        self.add_renamed(names, &mut entries).await.map_err(replication_client::Error::of_source)?;
         *self.entries.lock() = entries;
         Ok(())
     }
 
-    async fn find(&self, name: &Name) -> peer::Result<Option<Record>> {
+    async fn find(&self, name: &Name) -> replication_client::Result<Option<Record>> {
         Ok(self.entries.lock().get(name).map(|entry| entry.record.clone()))
     }
 
@@ -337,7 +337,7 @@ impl Source for Saved<'_> {
         let repository = self.repository.clone();
         let read = move |chunk| {
             let repository = repository.clone();
-            async move { repository.read_chunk(chunk).await.map(Bytes::from).map_err(peer::Error::of_source) }
+            async move { repository.read_chunk(chunk).await.map(Bytes::from).map_err(replication_client::Error::of_source) }
         };
         stream::iter(blob.unwrap_or_default()).map(read).buffered(CHUNKS_AT_ONCE).boxed()
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use replication_wire::message::Malformed;
 use replication_wire::protocol::{Cluster, Secrets};
 use s3_client::Service;
-use peer::ask_cluster;
+use replication_client::ask_cluster;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -33,7 +33,7 @@ impl Repository {
     pub async fn revived_identities(&self, point: &Point, cluster: &Service) -> Result<Vec<String>> {
         let Some(blob) = &point.identities else { return Ok(Vec::new()) };
         let present: String = ask_cluster(cluster, &Cluster::Identities(Secrets::Without)).await?;
-        let present: Names = serde_json::from_str(&present).map_err(|_| peer::Error::from(Malformed))?;
+        let present: Names = serde_json::from_str(&present).map_err(|_| replication_client::Error::from(Malformed))?;
         if present.stamp == 0 {
             return Ok(Vec::new());
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use replication_wire::protocol::{BACKUP_HOLD_MILLIS, Cluster, Description, Excerpt, Hold, Secrets};
 use replication_wire::{Piece, message};
 use s3_client::Service;
-use peer::{Failures, Peer, ask_cluster};
+use replication_client::{Failures, Peer, ask_cluster};
 
 use crate::bodies::Bodies;
 use crate::bucket_writer::BucketWriter;
@@ -77,7 +77,7 @@ impl Repository {
         let point = output.point(cluster, &sources, options).await;
         // Runs that fail must not pile up snapshots. Those that stay here go with the next run, or expire.
         let releases = match &point {
-            Err(Error::Cluster(error)) => matches!(error, peer::Error::Request(s3_client::Error::Refused { .. })),
+            Err(Error::Cluster(error)) => matches!(error, replication_client::Error::Request(s3_client::Error::Refused { .. })),
             Err(Error::Overtaken) => false,
             _ => true,
         };

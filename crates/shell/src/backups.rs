@@ -10,7 +10,7 @@ use replication_wire::protocol::{LifecycleRules, Settings};
 use replication_wire::settings::LIFECYCLE;
 use s3_client::{count, printable, size};
 use env::{UnixMillis, UserFiles};
-use peer::{Failures, Peer};
+use replication_client::{Failures, Peer};
 use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
 

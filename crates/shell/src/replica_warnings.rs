@@ -3,7 +3,7 @@
 use replication_wire::protocol::{Binding, Hold};
 use s3_client::count;
 use http::Method;
-use peer::{Peer, Verdict};
+use replication_client::{Peer, Verdict};
 use s3_wire::past::{Snapshot, SnapshotList};
 
 use crate::past::{ask, shown_time};

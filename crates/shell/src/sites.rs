@@ -7,7 +7,7 @@ use replication_wire::settings::Difference;
 use replication_wire::{Digest, Span};
 use s3_client::{count, printable, size};
 use http::Method;
-use peer::Peer;
+use replication_client::Peer;
 use s3_wire::sites::{ConflictList, NewSite, ReplicationStatus, SiteEntry, SiteOptions, TargetState};
 use s3_wire::uri::encode;
 use serde::de::DeserializeOwned;
@@ -190,7 +190,7 @@ impl Replication<'_> {
         self.0.output.tell(&digest, text)
     }
 
-    async fn digest_of(&self, peer: Peer) -> peer::Result<Digest> {
+    async fn digest_of(&self, peer: Peer) -> replication_client::Result<Digest> {
         let all_of = |snapshot| Span { to: Some(snapshot), ..Span::default() };
         if let Some((bucket, snapshot)) = peer.bucket.rsplit_once("--at-") {
             return Ok(Peer { bucket: bucket.to_owned(), ..peer.clone() }
@@ -268,6 +268,6 @@ fn peer_of(bucket: &Remote) -> Peer {
     Peer { service: bucket.service.clone(), bucket: bucket.bucket.clone() }
 }
 
-fn refused(bucket: &Remote) -> impl FnOnce(peer::Error) -> Error {
+fn refused(bucket: &Remote) -> impl FnOnce(replication_client::Error) -> Error {
     move |error| Error::Refused { place: bucket.shown(), message: error.to_string() }
 }

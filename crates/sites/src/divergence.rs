@@ -8,7 +8,7 @@ use replication_wire::protocol::{BATCH_COUNT_MAX, Hold};
 use replication_wire::{Name, Page, Span};
 use s3_client::ObjectName;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
-use peer::Peer;
+use replication_client::Peer;
 use serde::{Deserialize, Serialize};
 use store::Store;
 

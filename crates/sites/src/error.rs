@@ -73,7 +73,7 @@ pub enum Error {
     },
     /// Check the site.
     #[error(transparent)]
-    Peer(#[from] peer::Error),
+    Peer(#[from] replication_client::Error),
     /// Check this cluster.
     #[error(transparent)]
     Store(#[from] store::Error),

@@ -3,7 +3,7 @@
 use replication_wire::protocol::{Binding, Hold};
 use replication_wire::{Name, Sum};
 use golden::Samples;
-use peer::Failures;
+use replication_client::Failures;
 use s3_wire::sites::{Limit, SiteOptions};
 use store::bucket::BucketId;
 

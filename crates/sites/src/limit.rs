@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use env::{Clock, Throttle};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use peer::Bytestream;
+use replication_client::Bytestream;
 use s3_wire::sites::Limit;
 
 /// Bytes that pass at once. With [`RATE_MIN`], no request pauses for as long as a server waits.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bucket_config::{Document, Replication, ReplicationRule};
 use replication_wire::Sum;
 use replication_wire::protocol::{Binding, Hold};
-use peer::Failures;
+use replication_client::Failures;
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
 

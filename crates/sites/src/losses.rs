@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use replication_wire::protocol::{BATCH_COUNT_MAX, Lookup};
 use replication_wire::readability::{Depth, Inspection, Position, Readability};
 use replication_wire::{Name, Record};
-use peer::{Error, Peer, Result};
+use replication_client::{Error, Peer, Result};
 use store::Store;
 use store::bucket::Bucket;
 use tokio::sync::OnceCell;

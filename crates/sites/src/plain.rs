@@ -11,7 +11,7 @@ use replication_wire::protocol::Binding;
 use s3_client::{Checksum, ChecksumKind, Details, Histories, KeyRange, ObjectName, Upload};
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use http::{HeaderMap, HeaderName, HeaderValue};
-use peer::{Bytestream, Failures, Peer};
+use replication_client::{Bytestream, Failures, Peer};
 use store::list::ListRequest;
 use store::past::KeySelection;
 use store::{GetRequest, Object};
@@ -104,14 +104,14 @@ impl<'a> PlainCopy<'a> {
 
     async fn settle_all(&self, keys: Vec<String>, failures: &mut Failures) -> Result<()> {
         if !keys.is_empty() && read_binding(self.target).await? != Some(self.binding) {
-            return Err(peer::Error::Unbound.into());
+            return Err(replication_client::Error::Unbound.into());
         }
         let work: Vec<_> = keys.into_iter().map(|key| async move { (self.settle(&key).await, key) }.boxed()).collect();
         let mut settled = stream::iter(work).buffer_unordered(KEYS_AT_ONCE);
         while let Some((outcome, key)) = settled.next().await {
             match outcome {
                 Ok(()) => {}
-                Err(Error::Peer(peer::Error::Request(
+                Err(Error::Peer(replication_client::Error::Request(
                     error @ (s3_client::Error::Connect { .. } | s3_client::Error::Silent),
                 ))) => {
                     return Err(error.into());
@@ -172,7 +172,7 @@ impl<'a> PlainCopy<'a> {
         let mebibytes = u16::try_from(size.min(part_size) >> 20).map_or(MEMORY_MIB, |needed| needed.min(MEMORY_MIB));
         let _memory = self.memory.acquire_many(mebibytes.into()).await;
         let body = self.source.store.get_object(&self.source.snapshot, key, GetRequest::default()).await?.body;
-        let body = self.source.limiter.clone().slow(body.map_err(peer::Error::of_source).boxed());
+        let body = self.source.limiter.clone().slow(body.map_err(replication_client::Error::of_source).boxed());
         let mut parts = Parts {
             body: body.fuse().boxed(),
             read: BytesMut::new(),

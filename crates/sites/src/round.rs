@@ -8,7 +8,7 @@ use replication_wire::Span;
 use replication_wire::protocol::{Binding, Claim, Hold, Receive};
 use replication_wire::readability::Depth;
 use http::HeaderMap;
-use peer::{Failures, Mirror, Peer, Verdict};
+use replication_client::{Failures, Mirror, Peer, Verdict};
 use store::bucket::{Bucket, BucketId, deleted};
 
 use crate::divergence::{self, Divergence};

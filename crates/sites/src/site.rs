@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use https::Reach;
 use identity::Directory;
 use parking_lot::Mutex;
-use peer::Peer;
+use replication_client::Peer;
 use s3_wire::sites::{NewSite, SiteEntry, SiteOptions};
 use serde::{Deserialize, Serialize};
 use store::Store;
@@ -124,7 +124,7 @@ impl Sites {
         let sealed_secret = self.directory.seal_foreign(&secret_key, &options.url).await?;
         let mut site = Site { name, options, access_key, sealed_secret, source };
         let connection = self.open(&site).await?;
-        site.options.plain |= !self.in_time(async { Ok(peer::is_stonecrop(&connection.service).await?) }).await?;
+        site.options.plain |= !self.in_time(async { Ok(replication_client::is_stonecrop(&connection.service).await?) }).await?;
         if site.options.plain && site.options.identities {
             return Err(Error::Invalid("identities go only to a Stonecrop that has sites itself"));
         }
@@ -192,7 +192,7 @@ impl Sites {
 
     async fn entry(&self, Site { name, options, .. }: Site) -> SiteEntry {
         let ask = async {
-            peer::is_stonecrop(&self.connect(&name).await?.service).await?;
+            replication_client::is_stonecrop(&self.connect(&name).await?.service).await?;
             if options.identities { self.send_identities(&name).await } else { Ok(()) }
         };
         let error = self.in_time(ask).await.err().map(|error| error.to_string());

@@ -7,7 +7,7 @@ use replication_wire::protocol::Excerpt;
 use replication_wire::{Name, Page, Record, Span, Sum};
 use env::Env;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use peer::{Bytestream, Error, Result, Source, Verdict};
+use replication_client::{Bytestream, Error, Result, Source, Verdict};
 use store::Store;
 use store::bucket::Bucket;
 

@@ -5,7 +5,7 @@ use replication_wire::settings::{DENIALS_DEFERRED, DENIALS_MISSING};
 use replication_wire::{Change, Digest, Record, Span, Sum};
 use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
-use peer::{Peer, Verdict};
+use replication_client::{Peer, Verdict};
 use s3_wire::sites::{Arrived, Pending, ReplicationStatus, TargetState, TargetStatus};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::Bucket;

@@ -4,7 +4,7 @@ use replication_wire::Span;
 use replication_wire::protocol::BATCH_COUNT_MAX;
 use replication_wire::settings::KINDS;
 use s3_client::{Histories, KeyRange};
-use peer::Peer;
+use replication_client::Peer;
 use store::bucket::Bucket;
 use store::list::ListRequest;
 

@@ -11,7 +11,7 @@ use replication_wire::{Name, Page, Span, Sum};
 use futures_util::future::join_all;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use peer::{Bytestream, Failed, Peer, Sender, write_batches};
+use replication_client::{Bytestream, Failed, Peer, Sender, write_batches};
 use store::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
 use store::object::RetentionMode;
 use store::records::{Payload, Records};

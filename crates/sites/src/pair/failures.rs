@@ -1,7 +1,7 @@
 //! [`Failures`]: the versions that have failed in a pass, as far as the pair's document can hold them.
 
 use replication_wire::message;
-use peer::REASON_LENGTH_MAX;
+use replication_client::REASON_LENGTH_MAX;
 
 use super::Undelivered;
 use super::buckets::Buckets;

@@ -3,7 +3,7 @@
 use replication_wire::protocol::{Binding, Hold, Swap, Write};
 use replication_wire::readability::{Depth, Inspection, Position};
 use replication_wire::{Name, Record};
-use peer::{Failed, Remedy, Repair, Verdict};
+use replication_client::{Failed, Remedy, Repair, Verdict};
 
 use super::buckets::Buckets;
 use super::{BySide, Pair, Side};
@@ -23,7 +23,7 @@ pub(super) struct Damaged<'a> {
 impl Damaged<'_> {
     /// Repairs the whole bucket, and returns its state afterwards.
     pub(super) async fn repair(self, remedy: Remedy) -> Result<Verdict> {
-        Ok(peer::repair(&self.buckets.sites.env, &self, Depth::Index, remedy).await?.verdict)
+        Ok(replication_client::repair(&self.buckets.sites.env, &self, Depth::Index, remedy).await?.verdict)
     }
 }
 

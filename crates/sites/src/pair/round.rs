@@ -10,7 +10,7 @@ use replication_wire::protocol::{Binding, Hold, PairClaim};
 use replication_wire::{Span, Sum};
 use env::Bug;
 use http::HeaderMap;
-use peer::{Remedy, Verdict};
+use replication_client::{Remedy, Verdict};
 
 use super::buckets::{Buckets, Found};
 use super::failures::Failures;

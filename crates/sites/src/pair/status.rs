@@ -1,7 +1,7 @@
 //! How a pair stands, and what has lost in it. Both sides are asked now: nothing is called proven from memory.
 
 use env::{Bug, UnixMillis};
-use peer::Failures;
+use replication_client::Failures;
 use s3_wire::sites::{ConflictList, LostVersion, TargetState, TargetStatus, TwoWayStatus};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
