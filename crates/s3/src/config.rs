@@ -49,7 +49,7 @@ impl Default for Config {
             lifecycle_day: Duration::from_secs(24 * 3600),
             bucket_log_delivery: Duration::from_secs(300),
             notification_targets: Vec::new(),
-            pair_failures_max: sites::Sites::PAIR_FAILURES_MAX,
+            pair_failures_max: replication::Sites::PAIR_FAILURES_MAX,
             limits: Limits::default(),
         }
     }

@@ -220,12 +220,12 @@ impl From<LookUpError> for Error {
     }
 }
 
-impl From<sites::Error> for Error {
-    fn from(error: sites::Error) -> Self {
+impl From<replication::Error> for Error {
+    fn from(error: replication::Error) -> Self {
         match error {
-            sites::Error::Store(error) => error.into(),
-            sites::Error::Identity(error) => error.into(),
-            sites::Error::Peer(error) => Self::with_message(ErrorCode::InvalidRequest, format!("at the site: {error}")),
+            replication::Error::Store(error) => error.into(),
+            replication::Error::Identity(error) => error.into(),
+            replication::Error::Peer(error) => Self::with_message(ErrorCode::InvalidRequest, format!("at the site: {error}")),
             error => Self::with_message(ErrorCode::InvalidRequest, error.to_string()),
         }
     }

@@ -16,7 +16,7 @@ use identity::{Directory, Found, Known, LookUpError};
 use oidc::Issuers;
 use s3_wire::timestamp;
 use s3_wire::uri::Query;
-use sites::Sites;
+use replication::Sites;
 use store::Store;
 use tracing::Instrument;
 

@@ -3,7 +3,7 @@
 use bucket_config::{Replication, ReplicationRule};
 use http::StatusCode;
 use iam::{Account, Action};
-use sites::{Existing, Overwrites};
+use replication::{Existing, Overwrites};
 use store::bucket::Versioning;
 
 use crate::error::{Error, ErrorCode, Result};

@@ -16,7 +16,7 @@ use iam::{AccessKey, Account, Credential, SecretKey};
 use identity::Directory;
 use parking_lot::Mutex;
 use s3::Frontend;
-use sites::Sites;
+use replication::Sites;
 
 use crate::dice::Dice;
 use crate::world::door::Node;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use s3_wire::sites::{LostVersion, NewSite, SiteOptions, TargetState, TargetStatus};
-use sites::{Existing, Overwrites};
+use replication::{Existing, Overwrites};
 use store::bucket::{Bucket, NewBucket, Quota, Versioning};
 use store::put::PutRequest;
 use store::{Deletion, Precondition, Store};
