@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use shell::{Backups, IdentityChoice, RecoveryOptions, RunOptions, Secrets};
+use cli::{Backups, IdentityChoice, RecoveryOptions, RunOptions, Secrets};
 use store::past::Schedule;
 
 use crate::cli::{BackupCommand, In, Repository};
@@ -31,7 +31,7 @@ pub(crate) fn run(command: BackupCommand) -> anyhow::Result<ExitCode> {
         BackupCommand::Prune(In { repository, own }) => with(&repository, async |backups| {
             let usage = "rules are hourly:N, daily:N, weekly:N, monthly:N and every:PERIOD:SPAN, and keep at most 1800";
             let rules = Schedule::parse(&own.rules.join(" ")).ok().filter(|rules| !rules.locks());
-            let rules = rules.ok_or(shell::Error::Usage(usage))?;
+            let rules = rules.ok_or(cli::Error::Usage(usage))?;
             backups.prune(|taken| rules.keeps(taken), mode(own.dry_run)).await
         }),
         BackupCommand::Restore(In { repository, own }) => {
@@ -52,6 +52,6 @@ pub(crate) fn run(command: BackupCommand) -> anyhow::Result<ExitCode> {
     }
 }
 
-fn with(repository: &Repository, work: impl AsyncFnOnce(Backups<'_>) -> shell::Result<()>) -> anyhow::Result<ExitCode> {
+fn with(repository: &Repository, work: impl AsyncFnOnce(Backups<'_>) -> cli::Result<()>) -> anyhow::Result<ExitCode> {
     just(&repository.service, async |shell| work(shell.backups(&repository.place, &repository.key_file)).await)
 }

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{Args, Parser, Subcommand};
-use shell::{Afterwards, FolderNames, PatternScope, RemoveOptions};
+use cli::{Afterwards, FolderNames, PatternScope, RemoveOptions};
 
 use crate::cli::{Openness, ShellCommand, With};
 use crate::shell::{carry_out, copy, mirror, remove_options, with_shell};
@@ -112,10 +112,10 @@ pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
         }
         Mc::Anonymous(Anonymous::Set(With { own, service })) => {
             let openness = match own.permission {
-                Openness::None => shell::Openness::Private,
-                Openness::Download => shell::Openness::ReadOnly,
-                Openness::Upload => shell::Openness::WriteOnly,
-                Openness::Public => shell::Openness::ReadWrite,
+                Openness::None => cli::Openness::Private,
+                Openness::Download => cli::Openness::ReadOnly,
+                Openness::Upload => cli::Openness::WriteOnly,
+                Openness::Public => cli::Openness::ReadWrite,
             };
             with_shell(&service, async |shell| {
                 shell.set_public(own.place.trim_end_matches('*'), openness).await.map(done)
@@ -136,7 +136,7 @@ pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
             }
             ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::WholePath).await.map(done),
             ShellCommand::Rm(With { own, .. }) if (own.recursive || own.versions) && !own.force && !own.dry_run => {
-                Err(shell::Error::Usage("mc needs --force for rm --recursive and rm --versions"))
+                Err(cli::Error::Usage("mc needs --force for rm --recursive and rm --versions"))
             }
             ShellCommand::Rm(With { own, .. }) => {
                 let options = RemoveOptions { includes_named_object: true, ..remove_options(&own) };

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use s3_wire::sites::SiteOptions;
-use shell::ReplicateOptions;
+use cli::ReplicateOptions;
 
 use crate::cli::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand, With};
 use crate::exit;

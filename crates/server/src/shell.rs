@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use s3_client::Keys;
 use env::Env;
-use shell::{
+use cli::{
     Access, Afterwards, BucketOptions, Compared, Consent, CopyOptions, DeletionLimits, Existing, Filter, FindOptions,
     FolderNames, Form, ListOptions, MergeOptions, Mode, NewAlias, Output, Past, PatternScope, Remains, RemoveOptions,
     RestoreOptions, Shell, Surroundings, SyncOptions, UndoOptions,
@@ -36,7 +36,7 @@ pub(crate) fn run(command: ShellCommand) -> anyhow::Result<ExitCode> {
 /// As [`run`], for any work with a shell.
 pub(crate) fn with_shell(
     service: &ServiceArguments,
-    work: impl AsyncFnOnce(&Shell) -> shell::Result<ExitCode>,
+    work: impl AsyncFnOnce(&Shell) -> cli::Result<ExitCode>,
 ) -> anyhow::Result<ExitCode> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
@@ -48,7 +48,7 @@ pub(crate) fn with_shell(
         Ok(code) if shell.failures() == 0 => code,
         Ok(_) => ExitCode::FAILURE,
         // `stonecrop ls | head` has what it wanted.
-        Err(shell::Error::Pipe(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        Err(cli::Error::Pipe(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
         Err(error) => {
             shell.fail(&error);
             if error.is_usage() { ExitCode::from(WRONG_USE) } else { ExitCode::FAILURE }
@@ -59,7 +59,7 @@ pub(crate) fn with_shell(
 /// As [`with_shell`], for work that has no exit code of its own.
 pub(crate) fn just(
     service: &ServiceArguments,
-    work: impl AsyncFnOnce(&Shell) -> shell::Result<()>,
+    work: impl AsyncFnOnce(&Shell) -> cli::Result<()>,
 ) -> anyhow::Result<ExitCode> {
     with_shell(service, async |shell| work(shell).await.map(|()| ExitCode::SUCCESS))
 }
@@ -105,7 +105,7 @@ fn kept_keys(env: &Env, variables: &BTreeMap<String, String>) -> Option<Keys> {
     Some(Keys { access_key, secret_key, session_token: None })
 }
 
-pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Result<ExitCode> {
+pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> cli::Result<ExitCode> {
     match command {
         ShellCommand::Ls(With { own, .. }) => {
             let options = ListOptions { is_recursive: own.recursive, with_versions: own.versions };
@@ -131,7 +131,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Re
         ShellCommand::Du(With { own, .. }) if own.is_own => shell.past().own_usage(&own.places, own.depth).await?,
         ShellCommand::Du(With { own, .. }) => shell.usage(&own.places, own.depth).await?,
         ShellCommand::Put(With { own, .. }) => {
-            let (target, source) = own.places.split_last().ok_or(shell::Error::Usage("name the object to write"))?;
+            let (target, source) = own.places.split_last().ok_or(cli::Error::Usage("name the object to write"))?;
             shell.put(source.first().map(String::as_str), target).await?;
         }
         ShellCommand::Find(With { own, .. }) => {
@@ -158,7 +158,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> shell::Re
 }
 
 /// Commands that change buckets, or what others may do with them.
-async fn change(shell: &Shell, command: ShellCommand) -> shell::Result<()> {
+async fn change(shell: &Shell, command: ShellCommand) -> cli::Result<()> {
     match command {
         ShellCommand::Mb(With { own, .. }) => {
             let (with_lock, with_versioning) = (own.with_lock, own.with_versioning);
@@ -197,7 +197,7 @@ async fn change(shell: &Shell, command: ShellCommand) -> shell::Result<()> {
     }
 }
 
-async fn travel(past: &Past, command: PastCommand) -> shell::Result<()> {
+async fn travel(past: &Past, command: PastCommand) -> cli::Result<()> {
     match command {
         PastCommand::Snapshot(command) => snapshot(past, command).await,
         PastCommand::Restore(With { own, .. }) => {
@@ -218,7 +218,7 @@ async fn travel(past: &Past, command: PastCommand) -> shell::Result<()> {
     }
 }
 
-async fn snapshot(past: &Past, command: SnapshotCommand) -> shell::Result<()> {
+async fn snapshot(past: &Past, command: SnapshotCommand) -> cli::Result<()> {
     match command {
         SnapshotCommand::Create(With { own, .. }) => {
             past.take_snapshot(&own.bucket, own.name, (own.lock, own.expire), consent(own.yes)).await
@@ -248,14 +248,14 @@ pub(crate) async fn copy(
     own: CopyArguments,
     afterwards: Afterwards,
     folder_names: FolderNames,
-) -> shell::Result<()> {
+) -> cli::Result<()> {
     let (is_recursive, mode, filter) = (own.recursive, mode(own.dry_run), filter(own.filter));
     let options = CopyOptions { is_recursive, afterwards, folder_names, mode, filter };
-    let (target, sources) = own.places.split_last().ok_or(shell::Error::Usage("name a source and a target"))?;
+    let (target, sources) = own.places.split_last().ok_or(cli::Error::Usage("name a source and a target"))?;
     shell.telling(own.verbose).copy(sources, target, &options).await
 }
 
-async fn sync(shell: &Shell, SyncArguments { folders, delete }: SyncArguments) -> shell::Result<()> {
+async fn sync(shell: &Shell, SyncArguments { folders, delete }: SyncArguments) -> cli::Result<()> {
     let options = SyncOptions {
         deletes: delete.then(|| deletion_limits(&folders)),
         existing: Existing::Overwrite,
@@ -271,7 +271,7 @@ fn deletion_limits(folders: &FolderArguments) -> DeletionLimits {
     DeletionLimits { allows_empty_source: folders.allow_empty_source, count_max: folders.max_delete }
 }
 
-pub(crate) async fn mirror(shell: &Shell, own: MirrorArguments, scope: PatternScope) -> shell::Result<()> {
+pub(crate) async fn mirror(shell: &Shell, own: MirrorArguments, scope: PatternScope) -> cli::Result<()> {
     let folders = own.folders;
     let options = SyncOptions {
         deletes: own.remove.then(|| deletion_limits(&folders)),
@@ -284,7 +284,7 @@ pub(crate) async fn mirror(shell: &Shell, own: MirrorArguments, scope: PatternSc
     shell.telling(folders.verbose || own.watch).sync(&folders.source, &folders.target, &options).await
 }
 
-async fn remove(shell: &Shell, own: RemoveArguments) -> shell::Result<()> {
+async fn remove(shell: &Shell, own: RemoveArguments) -> cli::Result<()> {
     shell.telling(own.verbose).remove(&own.places, &remove_options(&own)).await
 }
 
@@ -319,7 +319,7 @@ fn filter(FilterArguments { exclude, include }: FilterArguments) -> Filter {
     Filter { include, exclude, scope: PatternScope::LastPart }
 }
 
-impl From<Openness> for shell::Openness {
+impl From<Openness> for cli::Openness {
     fn from(openness: Openness) -> Self {
         match openness {
             Openness::None => Self::Private,

@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, stdin};
 
 use cluster::NO_PARITY_WARNING;
-use shell::Consent;
+use cli::Consent;
 
 use super::session::Session;
 use crate::cli::{AdminCommand, Watch};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowState};
 use http::Method;
-use shell::OldStore;
+use cli::OldStore;
 
 use super::quantity::bytes;
 use super::request::Request;
@@ -64,7 +64,7 @@ fn request(path: &str, wanted: &ShadowArguments) -> anyhow::Result<Request> {
 fn new_shadow(name: &str, from: &str, pace: ShadowPace) -> anyhow::Result<NewShadow> {
     let OldStore { url, bucket, keys, region } = match crate::shell::open(&ServiceArguments::default()).old_store(from)
     {
-        Err(shell::Error::Usage(reason)) => return Err(config::Error::Together(reason).into()),
+        Err(cli::Error::Usage(reason)) => return Err(config::Error::Together(reason).into()),
         found => found?,
     };
     if keys.as_ref().is_some_and(|keys| keys.session_token.is_some()) {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use shell::{ImportOptions, Mode};
+use cli::{ImportOptions, Mode};
 
 use super::span::read_span;
 use crate::cli::read_size;
