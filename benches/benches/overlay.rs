@@ -10,7 +10,7 @@ use std::hint::black_box;
 use bytes::Bytes;
 use rustix::time::{ClockId, clock_gettime};
 
-#[path = "../../crates/meta-engine/src/overlay/map.rs"]
+#[path = "../../crates/storage/meta-engine/src/overlay/map.rs"]
 #[expect(dead_code, unused_imports, reason = "its tests, sums and positions belong to the engine")]
 mod map;
 

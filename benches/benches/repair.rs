@@ -13,9 +13,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin::Metrics;
 use bytes::Bytes;
 use cluster::{Cluster, ClusterConfig};
-use admin::Metrics;
 use env::{CountedFiles, Env, FileCounts};
 use futures_util::stream::{self, TryStreamExt};
 use meta::query;

@@ -1,4 +1,4 @@
-"""The tables of members (`crates/s3/members`), and the service models that they are about."""
+"""The tables of members (`crates/api/s3/members`), and the service models that they are about."""
 
 import dataclasses
 
@@ -47,7 +47,7 @@ class Table:
 
     @classmethod
     def read(cls, service):
-        return cls((ROOT / "crates/s3/members" / f"{service}.txt").read_text())
+        return cls((ROOT / "crates/api/s3/members" / f"{service}.txt").read_text())
 
     def find(self, block, side, member):
         """The row of a member, in its block or among those that mean the same everywhere."""

@@ -1,4 +1,4 @@
-"""Nothing is ignored in silence: every member of the service models has a row in `crates/s3/members`, and the server does what the
+"""Nothing is ignored in silence: every member of the service models has a row in `crates/api/s3/members`, and the server does what the
 rows say."""
 
 import copy
@@ -93,7 +93,7 @@ SHOWN_ELSEWHERE = {
     "RequestPayer": "access.rs of the front door",
     "ExternalId": "test_identities.py",
     "AssumeRoleWithWebIdentity": "test_web_identity.py",
-    "SelectObjectContent": "test_select.py, and the tests of crates/s3-select",
+    "SelectObjectContent": "test_select.py, and the tests of crates/services/s3-select",
     "BypassGovernanceRetention": "test_object_lock.py",
 }
 

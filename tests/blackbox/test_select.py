@@ -1,4 +1,4 @@
-"""SelectObjectContent through boto3 and the aws CLI. The dialect and the formats are tested in `crates/s3-select`."""
+"""SelectObjectContent through boto3 and the aws CLI. The dialect and the formats are tested in `crates/services/s3-select`."""
 
 import bz2
 import gzip
@@ -16,7 +16,7 @@ from test_identities import Identity, allow, code
 
 pytestmark = pytest.mark.first_answer
 
-SAMPLES = ROOT / "crates/s3-select/tests/samples"
+SAMPLES = ROOT / "crates/services/s3-select/tests/samples"
 ALL = "SELECT * FROM S3Object"
 NUMBERS = "".join(f"{number},{'x' * 500}\n" for number in range(3000)).encode()
 

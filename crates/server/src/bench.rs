@@ -4,8 +4,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
-use s3_client::load::{self, Load, Operation, Report};
 use env::Env;
+use s3_client::load::{self, Load, Operation, Report};
 
 use crate::cli::{BenchArguments, BenchOperation};
 use crate::terminal::plain;

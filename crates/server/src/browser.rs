@@ -8,12 +8,12 @@ use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
+use console::{Browser, Console};
 use env::Env;
 use http::{Extensions, Method};
 use https::Roots;
 use oidc::RelyingParty;
 use s3::{Frontend, Logins};
-use console::{Browser, Console};
 
 use crate::config::{Config, LoginConfig};
 

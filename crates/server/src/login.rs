@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
-use s3_client::{Keys, printable};
+use console::{Grant, TerminalLogin};
 use env::Env;
 use http::{Request, StatusCode};
 use https::{Client, Limits, Reach, Roots};
-use console::{Grant, TerminalLogin};
+use s3_client::{Keys, printable};
 
 use crate::cli::{LoginArguments, ServiceArguments};
 use crate::keys::read_text;

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use admin::{AdminState, Metrics, RootRotator};
+use axum::Router;
 use env::Env;
 use futures_util::FutureExt;
 use identity::Directory;

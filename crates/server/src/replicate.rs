@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use s3_wire::sites::SiteOptions;
 use cli::ReplicateOptions;
+use s3_wire::sites::SiteOptions;
 
 use crate::cli::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand, With};
 use crate::exit;

@@ -7,10 +7,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin::{Local, Metrics};
 use anyhow::Context;
 use axum::Router;
 use cluster::{Cluster, Entry, Grade};
-use admin::{Local, Metrics};
 use env::{Clock, CountedFiles, Env};
 use http::Extensions;
 use identity::Directory;

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
-use s3_client::Keys;
-use env::Env;
 use cli::{
     Access, Afterwards, BucketOptions, Compared, Consent, CopyOptions, DeletionLimits, Existing, Filter, FindOptions,
     FolderNames, Form, ListOptions, MergeOptions, Mode, NewAlias, Output, Past, PatternScope, Remains, RemoveOptions,
     RestoreOptions, Shell, Surroundings, SyncOptions, UndoOptions,
 };
+use env::Env;
+use s3_client::Keys;
 
 use crate::cli::{
     AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, MirrorArguments,

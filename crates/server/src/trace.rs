@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use admin_wire::trace::{Trace, TracedRequest};
 use admin::{TraceQuestion, TraceReader};
+use admin_wire::trace::{Trace, TracedRequest};
 use futures_util::FutureExt;
 use s3::RequestTrace;
 

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::Path;
 
-const LEVELS: &str = "crates/meta/src/level.rs";
+const LEVELS: &str = "crates/storage/meta/src/level.rs";
 /// The changelog heading and the table cell for changes that belong to no release yet.
 const UNRELEASED: &str = "unreleased";
 

@@ -6,11 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// The folders of `crates/`, lowest first. `server` and `sim` are crates themselves.
+const LAYERS: [&str; 9] = ["base", "protocol", "storage", "auth", "services", "api", "tools", "server", "sim"];
 /// Where `unsafe` may stand; a benchmark opens LMDB, which maps its file, and simulations answer for the C library.
 const UNSAFE_FOLDERS: [&str; 6] = [
-    "crates/erasure/src/kernel/",
-    "crates/env/src/file/",
-    "crates/env/src/kernel_clock.rs",
+    "crates/storage/erasure/src/kernel/",
+    "crates/base/env/src/file/",
+    "crates/base/env/src/kernel_clock.rs",
     "crates/server/src/static_glibc.rs",
     "crates/sim/src/entropy.rs",
     "benches/benches/prolly.rs",
@@ -114,20 +116,33 @@ fn crates() -> Vec<(String, BTreeSet<String>)> {
     table.take_while(|line| line.starts_with('|')).map(row).collect()
 }
 
+/// Returns the index in [`LAYERS`] and the folder of each crate.
+fn crate_folders() -> BTreeMap<String, (usize, PathBuf)> {
+    let crates = root().join("crates");
+    let manifests = files_below(&crates, "toml").into_iter().filter(|path| path.ends_with("Cargo.toml"));
+    let entry = |manifest: PathBuf| {
+        let folder = manifest.parent().expect("a manifest is in a folder");
+        let layer = LAYERS.iter().position(|layer| folder.starts_with(crates.join(layer)));
+        let layer = layer.unwrap_or_else(|| panic!("{} is in no layer", folder.display()));
+        (folder.file_name().expect("a crate has a name").to_string_lossy().into_owned(), (layer, folder.to_owned()))
+    };
+    manifests.map(entry).collect()
+}
+
 #[test]
-fn crates_use_those_that_the_architecture_names_and_only_what_stands_above_them() {
-    let crates = crates();
-    let folders = fs::read_dir(root().join("crates")).unwrap().map(|entry| entry.unwrap().file_name());
-    let folders: BTreeSet<String> = folders.map(|name| name.into_string().unwrap()).collect();
-    assert_eq!(crates.iter().map(|(name, _)| name.clone()).collect::<BTreeSet<_>>(), folders);
+fn crates_use_those_that_the_architecture_names_and_no_later_layer() {
+    let (crates, folders) = (crates(), crate_folders());
+    assert_eq!(crates.iter().map(|(name, _)| name).collect::<BTreeSet<_>>(), folders.keys().collect());
+    let layers = crates.iter().map(|(name, _)| folders[name].0);
+    assert!(layers.is_sorted(), "the table in ARCHITECTURE.md is not in the order of the layers");
     let mut above = BTreeSet::new();
     for (name, used) in &crates {
-        let manifest = fs::read_to_string(root().join("crates").join(name).join("Cargo.toml")).unwrap();
+        let manifest = fs::read_to_string(folders[name].1.join("Cargo.toml")).unwrap();
         let manifest: toml::Table = manifest.parse().unwrap();
         let ours = |section: &str| {
             let table = manifest.get(section).and_then(toml::Value::as_table);
             let names = table.into_iter().flat_map(toml::Table::keys);
-            names.filter(|name| folders.contains(*name)).cloned().collect::<BTreeSet<String>>()
+            names.filter(|name| folders.contains_key(*name)).cloned().collect::<BTreeSet<String>>()
         };
         assert_eq!(ours("dependencies"), *used, "what {name} uses differs from its row in ARCHITECTURE.md");
         // Tests and builds, too, only look down.
@@ -194,7 +209,7 @@ fn no_type_collects_everything() {
         let mut own = None;
         for line in text.lines() {
             if let Some(found) = implemented(line) {
-                own = Some((name.split('/').nth(1).unwrap_or_default().to_owned(), found.to_owned()));
+                own = name.split_once("/src/").map(|(folder, _)| (folder.to_owned(), found.to_owned()));
             } else if line.starts_with('}') {
                 own = None;
             }
@@ -206,7 +221,7 @@ fn no_type_collects_everything() {
     }
     let crowded: Vec<_> = methods.iter().filter(|(_, count)| METHODS_MAX < **count).collect();
     assert!(crowded.is_empty(), "give each responsibility a type of its own: {crowded:?}");
-    assert!(10 < methods[&("disk".to_owned(), "Disk".to_owned())], "methods are counted");
+    assert!(10 < methods[&("crates/storage/disk".to_owned(), "Disk".to_owned())], "methods are counted");
 }
 
 #[test]
@@ -308,7 +323,7 @@ fn every_metric_is_documented_and_every_documented_one_exists() {
         starts.into_iter().filter_map(|at| metrics(text[at..].split('"').next()?).pop_first()).collect::<Vec<_>>()
     });
     assert_eq!(made.collect::<BTreeSet<_>>(), documented);
-    let described = fs::read_to_string(root().join("crates/admin/src/metrics/catalogue.rs")).unwrap();
+    let described = fs::read_to_string(root().join("crates/api/admin/src/metrics/catalogue.rs")).unwrap();
     let helps = described.split("const ALL").nth(1).unwrap().lines();
     let names = helps.filter_map(|line| line.split('"').nth(1).filter(|name| name.starts_with("stonecrop_")));
     assert_eq!(names.map(str::to_owned).collect::<BTreeSet<_>>(), documented, "each says what it means");

@@ -1,8 +1,8 @@
 //! `stonecrop admin user`, `group`, `policy` and `key`: the everyday part of IAM, by names instead of ARNs.
 
 use anyhow::{Context, ensure};
-use s3_client::printable_json;
 use percent_encoding::percent_decode_str;
+use s3_client::printable_json;
 use serde_json::{Value, json};
 
 use super::iam::{Iam, text};

@@ -2,8 +2,8 @@
 
 use std::io::{IsTerminal, stdin};
 
-use cluster::NO_PARITY_WARNING;
 use cli::Consent;
+use cluster::NO_PARITY_WARNING;
 
 use super::session::Session;
 use crate::cli::{AdminCommand, Watch};

@@ -6,9 +6,9 @@ use admin_wire::Refusal;
 use admin_wire::refusal::Code;
 use anyhow::{Context, bail};
 use bytes::Bytes;
-use s3_client::{Connection, Endpoint, Error};
 use env::Env;
 use http::StatusCode;
+use s3_client::{Connection, Endpoint, Error};
 use serde_json::Value;
 
 use super::request::Request;

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowState};
-use http::Method;
 use cli::OldStore;
+use http::Method;
 
 use super::quantity::bytes;
 use super::request::Request;

@@ -17,8 +17,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
-use s3_client::Endpoint;
 use env::Env;
+use s3_client::Endpoint;
 
 pub(crate) use admin::{
     AccountAction, AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, NodeAction, RebalanceAction,

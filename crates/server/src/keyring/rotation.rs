@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use admin::RootRotator;
 use admin_wire::root::{NodeRotation, Rotation};
 use anyhow::{Context, bail};
 use cluster::Topic;
-use admin::RootRotator;
 use futures_util::FutureExt;
 use iam::SecretKey;
 use identity::Directory;

@@ -1,10 +1,10 @@
 //! Samples of what clusters of different releases say to each other, and of the digest that they compare.
 
+use golden::{Samples, variants};
 use replication_wire::protocol::*;
 use replication_wire::readability::*;
 use replication_wire::settings::*;
 use replication_wire::*;
-use golden::{Samples, variants};
 
 use crate::values::texts;
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 use admin_wire::cluster::Overview;
 use admin_wire::speed::OwnNode;
 use anyhow::{Context, bail, ensure};
-use s3_client::load::{self, Load, Operation};
-use s3_client::{Endpoint, Scope, Service};
 use futures_util::future::try_join_all;
 use http::{HeaderMap, Uri};
+use s3_client::load::{self, Load, Operation};
+use s3_client::{Endpoint, Scope, Service};
 
 use super::report::{Speed, Step};
 use crate::admin::request::Request;

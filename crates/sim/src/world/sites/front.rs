@@ -15,8 +15,8 @@ use hyper_util::rt::TokioIo;
 use iam::{AccessKey, Account, Credential, SecretKey};
 use identity::Directory;
 use parking_lot::Mutex;
-use s3::Frontend;
 use replication::Sites;
+use s3::Frontend;
 
 use crate::dice::Dice;
 use crate::world::door::Node;

@@ -1,0 +1,156 @@
+//! [`Call`]: one request to an API, from its parts to its answer.
+
+use admin_wire::Refusal;
+use axum::Router;
+use axum::body::Body;
+use axum::response::Response;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http::header::CONTENT_LENGTH;
+use http::request::Builder;
+use http::{Method, Request, StatusCode};
+use md5::{Digest, Md5};
+use s3_client::{Cover, Endpoint, Keys};
+use s3_wire::uri::encode;
+use s3_wire::xml::Element;
+use serde::de::DeserializeOwned;
+use tower::ServiceExt;
+
+use super::{Api, Parameters, Xml};
+use crate::failure::{Failure, Result};
+
+/// Signed as the host: an address never names a bucket or a website.
+const SERVER: &str = "http://127.0.0.1";
+/// Most bytes of an answer that is read whole.
+const ANSWER_SIZE_MAX: usize = 16 << 20;
+
+/// A request that is being put together.
+pub(crate) struct Call<'a> {
+    api: Api<'a>,
+    router: &'a Router,
+    head: Builder,
+    path: String,
+    body: Bytes,
+    stream: Option<(Body, u64)>,
+    cover: Cover,
+}
+
+impl<'a> Call<'a> {
+    pub(super) fn new(api: Api<'a>, router: &'a Router, method: Method, path: String) -> Self {
+        let head = Request::builder().method(method).header("user-agent", "stonecrop-console");
+        Self { api, router, head, path, body: Bytes::new(), stream: None, cover: Cover::Body }
+    }
+
+    /// Adds a parameter without a value.
+    pub(crate) fn flag(mut self, name: &str) -> Self {
+        self.path.push(if self.path.contains('?') { '&' } else { '?' });
+        self.path.push_str(name);
+        self
+    }
+
+    /// Adds those parameters that are not empty.
+    pub(crate) fn with(self, parameters: Parameters<'_>) -> Self {
+        let given = parameters.iter().filter(|(_, value)| !value.is_empty());
+        given.fold(self, |call, (name, value)| call.flag(&format!("{name}={}", encode(value))))
+    }
+
+    pub(crate) fn header(self, name: &str, value: &str) -> Self {
+        Self { head: self.head.header(name, value), ..self }
+    }
+
+    /// Passes on those of these headers that the browser has sent.
+    pub(crate) fn forward(self, names: &[&str]) -> Self {
+        let visit = self.api.visit;
+        let sent = names.iter().filter(|name| !visit.header(name).is_empty());
+        sent.fold(self, |call, name| call.header(name, visit.header(name)))
+    }
+
+    pub(crate) fn body(self, body: String) -> Self {
+        let digest = STANDARD.encode(Md5::digest(&body));
+        Self { body: body.into(), ..self.header("content-md5", &digest) }
+    }
+
+    /// A body of `size` bytes that is passed on as it arrives.
+    pub(crate) fn stream(self, body: Body, size: u64) -> Self {
+        Self { stream: Some((body, size)), ..self.covering(Cover::Head) }
+    }
+
+    pub(super) fn covering(self, cover: Cover) -> Self {
+        Self { cover, ..self }
+    }
+
+    fn signed(self) -> Result<Request<Body>> {
+        let console = &self.api.visit.console;
+        let request = self.head.uri(self.path).body(self.body.clone());
+        let request = request.map_err(|_| {
+            Failure::invalid("A name or a value is too long, or has characters that HTTP cannot carry.")
+        })?;
+        let head = endpoint(SERVER, &console.config.region, self.api.keys)?.sign(
+            request,
+            self.cover,
+            console.env.clock.now(),
+        )?;
+        let (body, size) = self.stream.unwrap_or_else(|| (self.body.clone().into(), self.body.len() as u64));
+        let mut request = head.map(|()| body);
+        request.headers_mut().insert(CONTENT_LENGTH, size.into());
+        *request.extensions_mut() = self.api.visit.browser.extensions.clone();
+        Ok(request)
+    }
+
+    /// The answer, if it is a success. Boxed, as every page would otherwise hold several copies of this future.
+    pub(crate) fn send(self) -> BoxFuture<'static, Result<Response>> {
+        let (router, request) = (self.router.clone(), self.signed());
+        Box::pin(async move {
+            let Ok(response) = router.oneshot(request?).await;
+            let status = response.status();
+            if status.is_success() { Ok(response) } else { Err(refusal(status, &read(response).await?)) }
+        })
+    }
+
+    /// The body of the answer.
+    pub(crate) fn run(self) -> BoxFuture<'static, Result<Bytes>> {
+        let sent = self.send();
+        Box::pin(async { read(sent.await?).await })
+    }
+
+    pub(crate) async fn text(self) -> Result<String> {
+        Ok(String::from_utf8_lossy(&self.run().await?).into_owned())
+    }
+
+    /// The document called `root`. Copies and completions may bring an error instead, after their status was sent.
+    pub(crate) async fn xml(self, root: &str) -> Result<Element> {
+        let body = self.run().await?;
+        Element::parse(&body, root).map_err(|_| refusal(StatusCode::BAD_GATEWAY, &body))
+    }
+
+    pub(crate) async fn json<T: DeserializeOwned>(self) -> Result<T> {
+        serde_json::from_slice(&self.run().await?).map_err(|_| Failure::unreadable())
+    }
+}
+
+/// Blocks for an `https` address, as [`Endpoint::new`] does.
+pub(crate) fn endpoint(url: &str, region: &str, keys: Option<&Keys>) -> s3_client::Result<Endpoint> {
+    let Some(keys) = keys else { return Endpoint::anonymous(url, region) };
+    let endpoint = Endpoint::new(url, region, &keys.access_key, &keys.secret_key)?;
+    Ok(keys.session_token.iter().fold(endpoint, |endpoint, token| endpoint.with_session_token(token)))
+}
+
+async fn read(response: Response) -> Result<Bytes> {
+    axum::body::to_bytes(response.into_body(), ANSWER_SIZE_MAX).await.map_err(|_| Failure::unreadable())
+}
+
+/// Reads the error of whichever API has answered.
+fn refusal(status: StatusCode, body: &[u8]) -> Failure {
+    let (code, message) = if let Ok(Refusal { code, message }) = serde_json::from_slice(body) {
+        (code.into(), message)
+    } else if let Ok(error) = Element::parse(body, "Error") {
+        (error.at("Code").to_owned(), error.at("Message").to_owned())
+    } else if let Ok(error) = Element::parse(body, "ErrorResponse") {
+        (error.at("Error/Code").to_owned(), error.at("Error/Message").to_owned())
+    } else {
+        (String::new(), format!("The server answers {status}."))
+    };
+    Failure { status, code, message }
+}

@@ -1,0 +1,71 @@
+//! [`Api`]: signed requests to S3, IAM and the admin API. They enter the routers that serve every other client, without
+//! a socket in between.
+
+mod call;
+pub(crate) mod listing;
+mod xml;
+
+use http::Method;
+use s3_client::{Cover, Keys};
+use s3_wire::uri::{encode, encode_path};
+use s3_wire::xml::Element;
+use serde::de::DeserializeOwned;
+
+use crate::failure::Result;
+use crate::visit::Visit;
+pub(crate) use call::{Call, endpoint};
+pub(crate) use xml::Xml;
+
+/// Names and values.
+pub(crate) type Parameters<'a> = &'a [(&'a str, &'a str)];
+
+/// The APIs as somebody sees them.
+#[derive(Clone, Copy)]
+pub(crate) struct Api<'a> {
+    pub(crate) visit: &'a Visit,
+    /// `None` signs nothing.
+    pub(crate) keys: Option<&'a Keys>,
+}
+
+impl<'a> Api<'a> {
+    /// A request about a bucket; about all of them if the name is empty.
+    pub(crate) fn bucket(self, method: Method, bucket: &str) -> Call<'a> {
+        Call::new(self, &self.visit.console.config.s3, method, format!("/{}", encode(bucket)))
+    }
+
+    pub(crate) fn object(self, method: Method, bucket: &str, key: &str) -> Call<'a> {
+        Call::new(self, &self.visit.console.config.s3, method, format!("/{}/{}", encode(bucket), encode_path(key)))
+    }
+
+    /// A request for the path with these segments below `/admin/v2`.
+    pub(crate) fn admin(self, method: Method, segments: &[&str]) -> Call<'a> {
+        let path: String = segments.iter().map(|segment| format!("/{}", encode(segment))).collect();
+        Call::new(self, &self.visit.console.config.admin, method, format!("/admin/v2{path}"))
+    }
+
+    /// What the admin API says of `topic`.
+    pub(crate) async fn status<T: DeserializeOwned>(self, topic: &str) -> Result<T> {
+        self.admin(Method::GET, &[topic]).json().await
+    }
+
+    /// Calls an action of IAM or STS. In the answer `*` is the result.
+    pub(crate) async fn iam(self, action: &str, parameters: Parameters<'_>) -> Result<Element> {
+        let mut form = format!("Action={action}");
+        form.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
+        let call = self.bucket(Method::POST, "").header("content-type", "application/x-www-form-urlencoded");
+        call.body(form).covering(Cover::IamCall).xml(&format!("{action}Response")).await
+    }
+}
+
+impl Visit {
+    /// A request for a subresource, such as `policy`, of the bucket that the page is about.
+    pub(crate) fn bucket(&self, method: Method, subresource: &str) -> Result<Call<'_>> {
+        Ok(self.api().bucket(method, self.required("bucket")?).flag(subresource))
+    }
+
+    /// A request for the object or version that the page is about.
+    pub(crate) fn object(&self, method: Method) -> Result<Call<'_>> {
+        let call = self.api().object(method, self.required("bucket")?, self.required("key")?);
+        Ok(call.with(&[("versionId", self.parameter("version"))]))
+    }
+}

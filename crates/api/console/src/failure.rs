@@ -1,0 +1,115 @@
+//! [`Failure`]: why a page is not shown or a form not carried out, and how the browser is told.
+
+use axum::response::{IntoResponse, Response};
+use http::{Method, StatusCode};
+use maud::html;
+use s3_client::printable;
+
+use crate::view::text::short;
+use crate::view::{Page, url};
+use crate::visit::Visit;
+
+/// Codes of the APIs for credentials that count no more.
+const LOGGED_OUT: [&str; 4] = ["InvalidAccessKeyId", "InvalidClientTokenId", "InvalidToken", "ExpiredToken"];
+
+pub(crate) type Result<T> = std::result::Result<T, Failure>;
+
+/// A refusal of an API, or of the console itself.
+#[derive(Debug)]
+pub(crate) struct Failure {
+    /// 401 asks for a login, and 428 for a confirmation.
+    pub(crate) status: StatusCode,
+    /// That of the API; empty for the console's own.
+    pub(crate) code: String,
+    pub(crate) message: String,
+}
+
+impl Failure {
+    pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
+        Self { status, code: String::new(), message: message.into() }
+    }
+
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, message)
+    }
+
+    pub(crate) fn unreadable() -> Self {
+        Self::new(StatusCode::BAD_GATEWAY, "The answer of the server cannot be read.")
+    }
+
+    /// Whether the credentials are known, and may not do this.
+    pub(crate) fn is_denied(&self) -> bool {
+        self.code == "AccessDenied"
+    }
+
+    pub(crate) fn is_logged_out(&self) -> bool {
+        self.status == StatusCode::UNAUTHORIZED || LOGGED_OUT.contains(&self.code.as_str())
+    }
+
+    /// Plain text for the console's script, which shows it beside the form; otherwise a page.
+    pub(crate) fn answer(&self, visit: &Visit) -> Response {
+        if self.is_logged_out() {
+            if visit.is_scripted() || visit.head.method == Method::PUT {
+                let message = "Your session has ended. Load the page again to log in.";
+                return (StatusCode::UNAUTHORIZED, message).into_response();
+            }
+            return visit.redirect(&url("login", &[("next", &visit.here())]));
+        }
+        if visit.is_scripted() {
+            return (self.status, printable(&self.message).into_owned()).into_response();
+        }
+        let asks = self.status == StatusCode::PRECONDITION_REQUIRED;
+        let title = if asks { "Are you sure?" } else { self.status.canonical_reason().unwrap_or("Error") };
+        let body = html! {
+            section.card {
+                p { (short(&self.message, 2000)) }
+                @if asks {
+                    form method="post" {
+                        @for (name, value) in visit.form.pairs() { input type="hidden" name=(name) value=(value); }
+                        button.danger name="confirmed" value="yes" { "Confirm" }
+                    }
+                }
+                @if visit.head.method == Method::POST { a href=(visit.here()) { "Go back" } }
+                @else { a href="/console/" { "Go to the overview" } }
+            }
+        };
+        (self.status, Page::new(visit, title).render(body)).into_response()
+    }
+}
+
+/// `None` for what is not there, unless that is the bucket itself.
+pub(crate) fn optional<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(failure) if failure.status == StatusCode::NOT_FOUND && failure.code != "NoSuchBucket" => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// `None` for what the user may not see.
+pub(crate) fn permitted<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(failure) if failure.is_denied() => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+impl From<s3_wire::Error> for Failure {
+    fn from(error: s3_wire::Error) -> Self {
+        Self::new(error.code().status(), error.message())
+    }
+}
+
+impl From<s3_client::Error> for Failure {
+    fn from(error: s3_client::Error) -> Self {
+        Self::invalid(error.to_string())
+    }
+}
+
+impl From<oidc::Error> for Failure {
+    fn from(error: oidc::Error) -> Self {
+        match error {
+            oidc::Error::BadToken(reason) => Self::invalid(reason),
+            oidc::Error::Unreachable(reason) => Self::new(StatusCode::BAD_GATEWAY, reason),
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Logging in and out. Every way of it ends with keys that STS knows.
+
+pub(crate) mod oidc;
+pub(crate) mod terminal;
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use http::{Method, StatusCode};
+use maud::{Markup, html};
+use s3_client::Keys;
+use s3_wire::xml::Element;
+
+use crate::api::{Api, Parameters, Xml};
+use crate::failure::{Failure, Result, permitted};
+use crate::guard::{self, Cookie};
+use crate::session::Session;
+use crate::view::{Page, url};
+use crate::visit::Visit;
+
+const SESSION: Cookie = Cookie("session");
+/// The token of the login form, which has no session yet.
+const FORM: Cookie = Cookie("login");
+/// Longest address to go on to, in bytes: it has to fit into a cookie.
+const NEXT_SIZE_MAX: usize = 2000;
+
+/// The session that the request's cookie names. The pages that begin one have none.
+pub(crate) fn session(visit: &Visit) -> Option<Arc<Session>> {
+    let cookie = SESSION.read(visit).filter(|_| !matches!(visit.page(), "login" | "oidc" | "oidc/callback"))?;
+    visit.console.sessions.find(cookie, visit.console.env.clock.monotonic())
+}
+
+pub(crate) fn show(visit: &Visit) -> Response {
+    let token = FORM.read(visit).map_or_else(|| visit.console.random_token(), str::to_owned);
+    let config = &visit.console.config;
+    let by_key = form(&token, "key", ["Access key", "Secret key", "Log in"]);
+    let body = html! {
+        section.card {
+            @if config.oidc.is_some() {
+                a.button.primary href=(url("oidc", &[("next", next(visit.parameter("next")))])) {
+                    "Log in with single sign-on"
+                }
+            }
+            @if config.has_ldap { (form(&token, "ldap", ["User name", "Password", "Log in with LDAP"])) }
+            @if config.oidc.is_some() || config.has_ldap {
+                details { summary { "Use an access key" } (by_key) }
+            } @else {
+                (by_key)
+                p.hint { "The first start of the server prints the root keys." }
+            }
+        }
+    };
+    FORM.write(visit, &token, Page::new(visit, "Log in").render(body))
+}
+
+fn form(token: &str, way: &str, [name, secret, submit]: [&str; 3]) -> Markup {
+    html! {
+        form method="post" {
+            input type="hidden" name="token" value=(token);
+            label { (name) input name="name" required autocomplete="username" autocapitalize="off" spellcheck="false"; }
+            label { (secret) input name="secret" type="password" required autocomplete="current-password"; }
+            button.primary name="do" value=(way) { (submit) }
+        }
+    }
+}
+
+pub(crate) async fn submit(visit: &Visit) -> Result<Response> {
+    guard::check_change(visit, FORM.read(visit).unwrap_or_default())?;
+    let (name, secret) = (visit.required("name")?, visit.form.get("secret").unwrap_or_default());
+    if visit.field("do") == "ldap" {
+        let keys =
+            temporary(visit, "AssumeRoleWithLDAPIdentity", &[("LDAPUsername", name), ("LDAPPassword", secret)]).await?;
+        return begin(visit, keys, Some(name), visit.parameter("next")).await;
+    }
+    let wrong = || Failure::new(StatusCode::FORBIDDEN, "The access key or the secret key is wrong.");
+    // The signer panics at what no header can carry.
+    iam::AccessKey::parse(name).map_err(|_| wrong())?;
+    let keys = Keys { access_key: name.to_owned(), secret_key: secret.to_owned(), session_token: None };
+    let begun = begin(visit, keys, None, visit.parameter("next")).await;
+    begun.map_err(|failure| if failure.status.is_client_error() { wrong() } else { failure })
+}
+
+/// The keys that an action of STS gives.
+async fn temporary(visit: &Visit, action: &str, parameters: Parameters<'_>) -> Result<Keys> {
+    let answer: Element = visit.api().iam(action, parameters).await?;
+    let text = |name| answer.at(&format!("*/Credentials/{name}")).to_owned();
+    Ok(Keys {
+        access_key: text("AccessKeyId"),
+        secret_key: text("SecretAccessKey"),
+        session_token: Some(text("SessionToken")),
+    })
+}
+
+/// Begins a session if the keys are good, and goes on to the address `wanted`.
+async fn begin(visit: &Visit, keys: Keys, name: Option<&str>, wanted: &str) -> Result<Response> {
+    let (api, console) = (Api { visit, keys: Some(&keys) }, &visit.console);
+    let arn = api.iam("GetCallerIdentity", &[]).await?.at("*/Arn").to_owned();
+    let is_operator =
+        arn.ends_with(":root") && permitted(api.admin(Method::GET, &["certificates"]).run().await)?.is_some();
+    let name = name.or_else(|| arn.rsplit([':', '/']).next()).unwrap_or_default().to_owned();
+    let session = Session { keys, arn, name, is_operator, token: console.random_token(), notice: None.into() };
+    let cookie = console.random_token();
+    console.sessions.end(SESSION.read(visit).unwrap_or_default());
+    console.sessions.begin(&cookie, session, console.env.clock.monotonic());
+    Ok(SESSION.write(visit, &cookie, visit.redirect(next(wanted))))
+}
+
+/// `wanted` if it is a page of the console, or else the first one.
+fn next(wanted: &str) -> &str {
+    let is_plain = wanted.len() <= NEXT_SIZE_MAX && wanted.bytes().all(|byte| byte.is_ascii_graphic());
+    if is_plain && wanted.starts_with("/console/") { wanted } else { "/console/" }
+}
+
+pub(crate) async fn log_out(visit: &Visit) -> Result<Response> {
+    visit.console.sessions.end(SESSION.read(visit).unwrap_or_default());
+    Ok(SESSION.write(visit, "", visit.redirect("/console/login")))
+}

@@ -1,0 +1,127 @@
+//! What is in a folder, a page at a time.
+
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::size;
+use s3_wire::uri::encode;
+
+use crate::api::listing::{Entry, Kind, Listing};
+use crate::assets;
+use crate::failure::Result;
+use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
+use crate::view::text::{date, short};
+use crate::view::{Icon, Tone, form, url};
+use crate::visit::Visit;
+
+const COLUMNS: [Column; 4] =
+    [Column::Controls("Selection"), Column::Text("Name"), Column::Number("Size"), Column::Extra("Modified")];
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let folder = [("bucket", visit.required("bucket")?), ("prefix", visit.parameter("prefix"))];
+    let (shows_deleted, is_writable) = (shows_deleted(visit), super::snapshot_of(visit).is_none());
+    let (rows, last) = rows(visit).await?;
+    let empty =
+        if is_writable { "Nothing here. Drop files or folders on this page to upload them." } else { "Nothing here." };
+    let selection = html! {
+        (table(&COLUMNS, &rows, empty))
+        @if is_writable && !rows.is_empty() {
+            .tools.selection {
+                label.check { input type="checkbox" data-all; "Select all" }
+                @if shows_deleted { (form::button("undelete", "Undelete")) }
+                (form::button("delete", "Delete"))
+            }
+        }
+    };
+    let kept = [folder[0], folder[1], ("deleted", visit.parameter("deleted"))];
+    let (other, label) = if shows_deleted { ("", "Hide deleted") } else { ("yes", "Show deleted") };
+    Ok(super::page(visit).tools(html! { @if is_writable { (tools(visit)) } }).render(html! {
+        @if is_writable { (progress()) }
+        section.card {
+            .split {
+                (super::crumbs(folder[0].1, folder[1].1))
+                .tools {
+                    (form::search(visit, "Name begins with", &kept))
+                    a.button href=(url("objects", &[folder[0], folder[1], ("deleted", other)])) { (label) }
+                }
+            }
+            .stack id="listing" { (form::post(visit, selection)) (pager(visit, last.as_deref())) }
+        }
+    }))
+}
+
+fn shows_deleted(visit: &Visit) -> bool {
+    !visit.parameter("deleted").is_empty()
+}
+
+/// The rows of this page, and its last key if more follow.
+async fn rows(visit: &Visit) -> Result<(Vec<Markup>, Option<String>)> {
+    let (folder, after) = (visit.parameter("prefix"), visit.parameter("after"));
+    let prefix = format!("{folder}{}", visit.parameter("search"));
+    let page = |marker| [("prefix", prefix.as_str()), ("delimiter", "/"), ("max-keys", "100"), (marker, after)];
+    let Listing { mut entries, has_more } = match shows_deleted(visit) {
+        true => Listing::versions(visit, &page("key-marker")).await?,
+        false => Listing::keys(visit, &page("marker")).await?,
+    };
+    let last = entries.last().filter(|_| has_more).map(|entry| entry.key.clone());
+    // An empty object with the name of the folder only keeps it there.
+    entries.retain(|entry| entry.is_latest && (entry.key != folder || 0 < entry.size));
+    let size_max = ROWS_SIZE_MAX.saturating_sub(16 * prefix.len());
+    let rows = fitting(entries.iter().enumerate().map(|(index, entry)| row(visit, index, entry)), size_max);
+    let last = if rows.len() < entries.len() { Some(entries[rows.len() - 1].key.clone()) } else { last };
+    Ok((rows, last))
+}
+
+fn row(visit: &Visit, index: usize, Entry { kind, key, size: bytes, modified, .. }: &Entry) -> Markup {
+    let (bucket, deleted) = (("bucket", visit.parameter("bucket")), ("deleted", visit.parameter("deleted")));
+    let name = key.strip_prefix(visit.parameter("prefix")).filter(|name| !name.trim().is_empty());
+    let (icon, field, link) = match kind {
+        Kind::Folder => (Icon::FOLDER, "folder", url("objects", &[bucket, ("prefix", key), deleted])),
+        _ => (Icon::FILE, "object", url("object", &[bucket, ("key", key)])),
+    };
+    html! {
+        // Encoded, as browsers change line breaks in the values of forms.
+        td {
+            @if super::snapshot_of(visit).is_none() {
+                input type="checkbox" name=(field) value=(encode(key)) aria-labelledby={ "k" (index) };
+            }
+        }
+        td { a.entry id={ "k" (index) } href=(link) { (icon) (short(name.unwrap_or("(no name)"), 200)) } }
+        td.number {
+            @if *kind == Kind::Object { (size(*bytes)) }
+            @if *kind == Kind::DeleteMarker { (Tone::Bad.badge("Deleted")) }
+        }
+        td.extra { @if *kind != Kind::Folder { (date(modified)) } }
+    }
+}
+
+fn tools(visit: &Visit) -> Markup {
+    html! {
+        (form::dialog(visit, "folder", ["New folder", "Create"], form::required("Folder name", "name", "")))
+        label.button { "Upload a folder" input.unseen type="file" webkitdirectory; }
+        label.button.primary { "Upload files" input.unseen type="file" multiple; }
+    }
+}
+
+/// What `upload.js` fills in.
+fn progress() -> Markup {
+    html! {
+        script type="module" src=(assets::url("upload.js")) {}
+        noscript { p.notice.fair { "Uploads need JavaScript." } }
+        section.card id="uploads" hidden aria-label="Uploads" {
+            .split { p role="status" {} button type="button" { "Cancel" } }
+            progress aria-label="Uploaded" {}
+            ul {}
+        }
+    }
+}
+
+pub(crate) async fn create_folder(visit: &Visit) -> Result<Response> {
+    let bucket = visit.required("bucket")?;
+    let prefix = format!("{}{}/", visit.parameter("prefix"), visit.required("name")?.trim_end_matches('/'));
+    let created = visit.api().object(Method::PUT, bucket, &prefix).header("if-none-match", "*").body(String::new());
+    match created.run().await {
+        Err(failure) if failure.code != "PreconditionFailed" => Err(failure),
+        _ => Ok(visit.redirect(&url("objects", &[("bucket", bucket), ("prefix", &prefix)]))),
+    }
+}

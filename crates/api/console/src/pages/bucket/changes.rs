@@ -1,0 +1,193 @@
+//! One snapshot: what has changed since, and restoring it. `prefix` or `key` in the address narrow both.
+
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::{count, size};
+use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, Side, Snapshot};
+
+use super::{AT, time};
+use crate::failure::{Failure, Result};
+use crate::pages::missing;
+use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
+use crate::view::text::short;
+use crate::view::{Tone, card, form, url};
+use crate::visit::Visit;
+
+/// Most later snapshots that are offered for comparison.
+const OTHERS_MAX: usize = 50;
+const COLUMNS: [Column; 4] =
+    [Column::Text("Key"), Column::Text("Change"), Column::Number("Before"), Column::Number("After")];
+
+fn scope(visit: &Visit) -> [(&str, &str); 2] {
+    ["prefix", "key"].map(|name| (name, visit.parameter(name)))
+}
+
+fn scope_in_words(visit: &Visit) -> String {
+    match scope(visit) {
+        [(_, ""), (_, "")] => "the whole bucket".to_owned(),
+        [(_, prefix), (_, "")] => format!("everything below “{prefix}”"),
+        [_, (_, key)] => format!("the object “{key}”"),
+    }
+}
+
+/// The snapshot's name as a bucket.
+fn full_name(visit: &Visit) -> Result<String> {
+    Ok(format!("{}{AT}{}", visit.required("bucket")?, visit.required("snapshot")?))
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let (bucket, name) = (visit.required("bucket")?, visit.required("snapshot")?);
+    let all = time::snapshots(visit).await?.snapshots;
+    let index = all.iter().position(|snapshot| snapshot.name == name).ok_or_else(|| missing("snapshot"))?;
+    let sides = [all[index].bucket.as_str(), visit.required("with").unwrap_or(bucket)];
+    let limit = if visit.parameter("key").is_empty() { "100" } else { "" };
+    let call = visit.api().bucket(Method::GET, sides[1]).flag("stonecrop-diff").with(&scope(visit));
+    let page: ChangePage =
+        call.with(&[("from", sides[0]), ("after", visit.parameter("after")), ("max-keys", limit)]).json().await?;
+    let rows = fitting(page.changes.iter().map(|change| row(sides, change)), ROWS_SIZE_MAX * 3 / 4);
+    let last =
+        if rows.len() < page.changes.len() { Some(&page.changes[rows.len() - 1].key) } else { page.next.as_ref() };
+    Ok(super::page(visit).render(html! {
+        section.card.split { div { h2 { "Snapshot " (name) } (time::dates(&all[index])) } .tools { (tools(visit)) } }
+        (card("Changes since", html! {
+            (chooser(visit, &all[index.saturating_sub(OTHERS_MAX)..index]))
+            (table(&COLUMNS, &rows, if last.is_some() { "No changes on this page." } else { "Nothing has changed." }))
+            (pager(visit, last.map(String::as_str)))
+        }))
+        section.card.split {
+            p { "Put " (short(&scope_in_words(visit), 200)) " back as it was. The present state is kept for 7 days." }
+            (form::post(visit, form::primary("restore", "Restore")))
+        }
+    }))
+}
+
+fn chooser(visit: &Visit, later: &[Snapshot]) -> Markup {
+    let later = later.iter().map(|snapshot| (snapshot.bucket.as_str(), snapshot.name.as_str()));
+    let options: Vec<_> = [("", "Now")].into_iter().chain(later).collect();
+    html! {
+        form.row {
+            (form::hidden(&["bucket", "snapshot", "key"].map(|name| (name, visit.parameter(name)))))
+            (form::select("Compare with", "with", visit.parameter("with"), &options))
+            @if visit.parameter("key").is_empty() {
+                (form::input("Keys begin with", "prefix", visit.parameter("prefix")))
+            }
+            button { "Compare" }
+        }
+    }
+}
+
+fn row([before, after]: [&str; 2], change: &Change) -> Markup {
+    let (tone, word, bucket) = match change.change {
+        ChangeKind::Added => (Tone::Good, "Added", after),
+        ChangeKind::Replaced => (Tone::Fair, "Changed", before),
+        ChangeKind::Deleted => (Tone::Bad, "Deleted", before),
+    };
+    let side = |side: &Option<Side>| side.as_ref().map_or("–".to_owned(), |side| size(side.size));
+    html! {
+        td { a href=(url("object", &[("bucket", bucket), ("key", &change.key)])) { (short(&change.key, 200)) } }
+        td { (tone.badge(word)) }
+        td.number { (side(&change.before)) }
+        td.number { (side(&change.after)) }
+    }
+}
+
+fn tools(visit: &Visit) -> Markup {
+    let lock = form::number("Days in which nobody can delete it", "period", "30");
+    let expiry = form::number("Days until it is deleted; empty for never", "period", "");
+    html! {
+        (form::dialog(visit, "fork", ["Fork", "Create"], form::required("Name of the writable copy", "name", "")))
+        (form::dialog(visit, "lock", ["Lock", "Save"], lock))
+        (form::dialog(visit, "expiry", ["Expiry", "Save"], expiry))
+        (form::action(visit, "delete", "Delete", &[]))
+    }
+}
+
+pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
+    let (name, what) = (visit.required("snapshot")?, scope_in_words(visit));
+    visit.confirm(format!("Restore {what} to the snapshot {name}? What was added since then is deleted."))?;
+    check_restore(visit, name).await?;
+    let (undo, mut first_undo) = (format!("before-restore-{:.12}", visit.console.random_token()), None);
+    let (mut after, mut skipped, mut is_changed, mut is_lifecycle_disabled) = (Some(String::new()), 0, false, false);
+    let mut warning = String::new();
+    while let Some(marker) = after {
+        let call = visit.bucket(Method::POST, "stonecrop-restore")?.with(&scope(visit));
+        let page: ChangePage = call.with(&[("to", name), ("undo", &undo), ("after", &marker)]).json().await?;
+        skipped += page.changes.iter().filter(|change| change.outcome != Some(Outcome::Applied)).count() as u64;
+        is_changed |= page.atomic || !page.changes.is_empty();
+        is_lifecycle_disabled |= page.lifecycle_disabled;
+        warning.extend(page.warning.filter(|_| warning.is_empty()).map(|text| format!(" {text}")));
+        (after, first_undo) = (page.next, page.undo);
+    }
+    let undo = first_undo.unwrap_or(undo);
+    if 0 < skipped {
+        return Err(Failure::invalid(format!(
+            "Skipped {} that changed meanwhile. Restore again.",
+            count(skipped, "key")
+        )));
+    }
+    let rules = if is_lifecycle_disabled {
+        " Lifecycle rules are disabled now: they would expire old objects again."
+    } else {
+        ""
+    };
+    let notice = if is_changed {
+        format!("Restored {what}. To undo it, restore {undo}.{rules}{warning}")
+    } else {
+        "Nothing had changed.".to_owned()
+    };
+    visit.done_at(&url("time", &[("bucket", visit.parameter("bucket"))]), notice)
+}
+
+/// Has the server check all pages of a restore before the first one changes keys.
+async fn check_restore(visit: &Visit, name: &str) -> Result<()> {
+    let (mut after, mut checked) = (String::new(), String::new());
+    loop {
+        let call = visit.bucket(Method::POST, "stonecrop-restore")?.flag("dry-run").with(&scope(visit));
+        let page: ChangePage = call.with(&[("to", name), ("after", &after), ("checked", &checked)]).json().await?;
+        if page.next.is_none() && page.checked.is_none() {
+            return Ok(());
+        }
+        (after, checked) = (page.next.unwrap_or_default(), page.checked.unwrap_or_default());
+    }
+}
+
+pub(crate) async fn fork(visit: &Visit) -> Result<Response> {
+    let name = visit.required("name")?;
+    visit.api().bucket(Method::POST, &full_name(visit)?).flag("stonecrop-fork").with(&[("to", name)]).run().await?;
+    visit.done_at(&url("objects", &[("bucket", name)]), format!("The fork {name} is ready."))
+}
+
+pub(crate) async fn lock(visit: &Visit) -> Result<Response> {
+    visit.confirm(format!(
+        "Nobody can delete this snapshot for {} days, or shorten that. Lock it?",
+        visit.required("period")?
+    ))?;
+    set_period(visit, "stonecrop-lock").await
+}
+
+pub(crate) async fn expire(visit: &Visit) -> Result<Response> {
+    let name = visit.required("snapshot")?;
+    let warning = time::deletion_warning(name);
+    if !warning.is_empty() && visit.number("period")?.is_some() {
+        visit.confirm(format!("{warning}Let the snapshot {name} expire?"))?;
+    }
+    set_period(visit, "stonecrop-expiry").await
+}
+
+async fn set_period(visit: &Visit, subresource: &str) -> Result<Response> {
+    let seconds = visit.number("period")?.map_or("never".to_owned(), |days| days.saturating_mul(86_400).to_string());
+    visit
+        .bucket(Method::POST, subresource)?
+        .with(&[("name", visit.required("snapshot")?), ("seconds", &seconds)])
+        .run()
+        .await?;
+    visit.done("The period is saved.")
+}
+
+pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
+    let name = visit.required("snapshot")?;
+    visit.confirm(format!("{}Delete the snapshot {name} for good?", time::deletion_warning(name)))?;
+    visit.api().bucket(Method::DELETE, &full_name(visit)?).run().await?;
+    visit.done_at(&url("time", &[("bucket", visit.parameter("bucket"))]), "The snapshot is deleted.")
+}

@@ -1,0 +1,206 @@
+//! The settings of a bucket that are lists of rules. They are edited as S3's own XML, so that nothing of what other
+//! tools have set is lost.
+
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::printable;
+use s3_wire::xml::{Element, Writer};
+
+use crate::failure::{Result, optional, permitted};
+use crate::pages::missing;
+use crate::view::table::ROWS_SIZE_MAX;
+use crate::view::{Tone, card, form, hint, snippet, url};
+use crate::visit::Visit;
+
+struct Document {
+    subresource: &'static str,
+    title: &'static str,
+    root: &'static str,
+    about: &'static str,
+    /// What might stand in the root.
+    example: &'static str,
+}
+
+const LIFECYCLE: Document = Document {
+    subresource: "lifecycle",
+    title: "Lifecycle",
+    root: "LifecycleConfiguration",
+    about: "Deletes objects, old versions and unfinished uploads when they reach an age.",
+    example: "<Rule><Filter><Prefix>tmp/</Prefix></Filter><Status>Enabled</Status>\
+              <Expiration><Days>30</Days></Expiration></Rule>",
+};
+const ALL: [Document; 5] = [
+    LIFECYCLE,
+    Document {
+        subresource: "cors",
+        title: "CORS",
+        root: "CORSConfiguration",
+        about: "Lets pages of other sites send requests to this bucket.",
+        example: "<CORSRule><AllowedOrigin>https://app.example.com</AllowedOrigin>\
+                  <AllowedMethod>GET</AllowedMethod></CORSRule>",
+    },
+    Document {
+        subresource: "website",
+        title: "Website",
+        root: "WebsiteConfiguration",
+        about: "Serves public objects as a site below the server's --website-domain.",
+        example: "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>",
+    },
+    Document {
+        subresource: "logging",
+        title: "Access log",
+        root: "BucketLoggingStatus",
+        about: "Writes a line for each request into a bucket that lets logging.s3.amazonaws.com in.",
+        example: "<LoggingEnabled><TargetBucket>logs</TargetBucket><TargetPrefix>s3/</TargetPrefix></LoggingEnabled>",
+    },
+    Document {
+        subresource: "acl",
+        title: "ACL",
+        root: "AccessControlPolicy",
+        about: "Grants access to other accounts. Prefer a policy.",
+        example: "",
+    },
+];
+
+/// What a new lifecycle rule can delete: label, element, and the element that has the days.
+const EXPIRIES: [(&str, &str, &str); 3] = [
+    ("Objects", "Expiration", "Days"),
+    ("Old versions", "NoncurrentVersionExpiration", "NoncurrentDays"),
+    ("Unfinished uploads", "AbortIncompleteMultipartUpload", "DaysAfterInitiation"),
+];
+
+impl Document {
+    fn of(visit: &Visit) -> Result<&'static Self> {
+        ALL.iter().find(|document| document.subresource == visit.parameter("setting")).ok_or_else(|| missing("setting"))
+    }
+
+    /// `None` if it is not set.
+    async fn read(&self, visit: &Visit) -> Result<Option<String>> {
+        let text = optional(visit.bucket(Method::GET, self.subresource)?.text().await)?;
+        Ok(text.filter(|text| !Element::parse(text.as_bytes(), self.root).is_ok_and(|root| root.is_empty())))
+    }
+
+    async fn write(&self, visit: &Visit, text: String) -> Result<Response> {
+        visit.bucket(Method::PUT, self.subresource)?.body(text).run().await?;
+        visit.done("The rules are saved.")
+    }
+}
+
+/// Links to all of them.
+pub(super) async fn list(visit: &Visit) -> Result<Markup> {
+    let bucket = ("bucket", visit.required("bucket")?);
+    Ok(html! {
+        @for document in &ALL {
+            @let state = match permitted(document.read(visit).await)? {
+                Some(Some(_)) => Tone::Good.badge("Set"),
+                Some(None) => Tone::Plain.badge("Not set"),
+                None => Tone::Plain.badge("Access denied"),
+            };
+            .split {
+                a href=(url("document", &[bucket, ("setting", document.subresource)])) { (document.title) } (state)
+            }
+        }
+    })
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let document @ Document { subresource, title, root, about, example } = Document::of(visit)?;
+    let text = document.read(visit).await?;
+    let editor = form::editor("Rules (XML)", &indent(text.as_deref().unwrap_or_default()));
+    let fields = html! {
+        (hint(about))
+        @if ROWS_SIZE_MAX < editor.0.len() { p { "These rules are too long for this editor. Use an S3 client." } }
+        @else {
+            (editor)
+            .tools { (form::primary("save", "Save")) @if text.is_some() { (form::button("delete", "Remove all")) } }
+        }
+    };
+    let rule = html! {
+        (form::select("Delete", "what", "", &EXPIRIES.map(|(label, element, _)| (element, label))))
+        .row { (form::input("Whose keys begin with", "prefix", "")) (form::number("After days", "age", "30")) }
+        (form::button("rule", "Add rule"))
+    };
+    Ok(super::page(visit).render(html! {
+        .columns {
+            (card(title, form::post(visit, fields)))
+            .stack {
+                @if *subresource == LIFECYCLE.subresource { (card("New rule", form::post(visit, rule))) }
+                @if !example.is_empty() { (snippet("Example", &indent(&format!("<{root}>{example}</{root}>")))) }
+            }
+        }
+    }))
+}
+
+pub(crate) async fn save(visit: &Visit) -> Result<Response> {
+    Document::of(visit)?.write(visit, visit.required("document")?.to_owned()).await
+}
+
+pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
+    let Document { subresource, title, root, .. } = Document::of(visit)?;
+    visit.confirm(format!("{title}: remove all rules?"))?;
+    let call = match *subresource {
+        "acl" => visit.bucket(Method::PUT, subresource)?.header("x-amz-acl", "private"),
+        "logging" => visit.bucket(Method::PUT, subresource)?.body(Writer::new(root).finish()),
+        _ => visit.bucket(Method::DELETE, subresource)?,
+    };
+    call.run().await?;
+    visit.done("The rules are removed.")
+}
+
+pub(crate) async fn add_rule(visit: &Visit) -> Result<Response> {
+    let found = EXPIRIES.into_iter().find(|(_, element, _)| *element == visit.field("what"));
+    let (label, element, days) = found.ok_or_else(|| missing("rule"))?;
+    let (prefix, age) = (visit.form.get("prefix").unwrap_or_default(), visit.required("age")?);
+    let scope = if prefix.is_empty() { "in the whole bucket".to_owned() } else { format!("below “{prefix}”") };
+    visit.confirm(format!(
+        "{label} {scope} will be deleted after {age} days, also those that are there now. Add the rule?"
+    ))?;
+    let mut rule = Writer::without_namespace("Rule");
+    rule.open("Filter");
+    rule.text("Prefix", prefix);
+    rule.close();
+    rule.text("Status", "Enabled");
+    rule.open(element);
+    rule.text(days, age);
+    let rules = LIFECYCLE.read(visit).await?.unwrap_or_else(|| Writer::new(LIFECYCLE.root).finish());
+    let (before, end) = rules.split_at(rules.rfind("</").unwrap_or_default());
+    LIFECYCLE.write(visit, format!("{before}{}{end}", without_declaration(&rule.finish()))).await
+}
+
+fn without_declaration(xml: &str) -> &str {
+    xml.split_once("?>").map_or(xml, |(_, rest)| rest).trim()
+}
+
+/// XML as the server writes it, with an element a line. Texts keep their meaning: invisible characters in them become
+/// references.
+fn indent(xml: &str) -> String {
+    let (mut text, mut depth, mut is_after_start) = (String::new(), 0_usize, false);
+    for piece in without_declaration(xml).split('<').skip(1) {
+        let is_end = piece.starts_with('/');
+        depth = depth.saturating_sub(is_end.into());
+        let ends_leaf = is_end && is_after_start;
+        if !text.is_empty() && !ends_leaf {
+            text.push_str(&format!("\n{}", "  ".repeat(depth)));
+        }
+        text.push('<');
+        for character in piece.chars() {
+            let is_visible = printable(character.encode_utf8(&mut [0; 4])).starts_with(character);
+            if is_visible { text.push(character) } else { text.push_str(&format!("&#{};", u32::from(character))) }
+        }
+        is_after_start = !is_end && !piece.ends_with("/>");
+        depth += usize::from(is_after_start);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn indenting_changes_no_text() {
+        let indented = indent("<?xml?>\n<A><B></B><C><D> a\n\u{202e}</D><E/></C></A>");
+        assert_eq!(indented, "<A>\n  <B></B>\n  <C>\n    <D> a&#10;&#8238;</D>\n    <E/>\n  </C>\n</A>");
+    }
+}

@@ -1,0 +1,125 @@
+//! All buckets; making and deleting one.
+
+use admin_wire::buckets::{Buckets, ListedBucket};
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::{count, number, size};
+use s3_wire::xml::Element;
+
+use super::{AT, settings, time};
+use crate::api::Xml;
+use crate::failure::{Failure, Result, permitted};
+use crate::view::table::{Column, pager, table};
+use crate::view::text::date;
+use crate::view::{Icon, Page, form, hint, url};
+use crate::visit::Visit;
+
+const PAGE_SIZE: usize = 50;
+const NONE: &str = "There is no bucket here yet.";
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let buckets = table_of(visit, PAGE_SIZE).await?;
+    let content = html! { section.card { (form::search(visit, "Name begins with", &[])) (buckets) } };
+    Ok(Page::new(visit, "Buckets").tools(creator(visit)).render(content))
+}
+
+/// A page of at most `limit` buckets. Only the admin API knows their sizes.
+pub(crate) async fn table_of(visit: &Visit, limit: usize) -> Result<Markup> {
+    if visit.is_operator() { with_usage(visit, limit).await } else { with_names(visit, limit).await }
+}
+
+async fn with_usage(visit: &Visit, limit: usize) -> Result<Markup> {
+    let one_more = (limit + 1).to_string();
+    let page = [("prefix", visit.parameter("search")), ("after", visit.parameter("after")), ("limit", &one_more)];
+    let Buckets { buckets } = visit.api().admin(Method::GET, &["buckets"]).with(&page).json().await?;
+    let last = (limit < buckets.len()).then(|| buckets[limit - 1].bucket.as_str());
+    let columns = [
+        Column::Text("Name"),
+        Column::Number("Size"),
+        Column::Number("Objects"),
+        Column::Text("Access"),
+        Column::Extra("Quota"),
+    ];
+    let rows: Vec<_> = buckets.iter().take(limit).map(row).collect();
+    Ok(html! { (table(&columns, &rows, NONE)) (pager(visit, last)) })
+}
+
+fn row(ListedBucket { bucket, usage, quota, public, .. }: &ListedBucket) -> Markup {
+    let limit = |used: u64, most: u64, text: String| {
+        html! {
+            .quota { progress value=(used) max=(most.max(1)) aria-label="Quota used" {} (text) }
+        }
+    };
+    html! {
+        (link(bucket))
+        td.number { (size(usage.bytes)) @if 1024 <= usage.bytes { small.extra { (count(usage.bytes, "byte")) } } }
+        td.number { (number(usage.objects)) }
+        td { (super::openness(*public)) }
+        td.extra {
+            @if let Some(most) = quota.bytes { (limit(usage.bytes, most, size(most))) }
+            @if let Some(most) = quota.objects { (limit(usage.objects, most, count(most, "object"))) }
+            @if quota.bytes.or(quota.objects).is_none() { "None" }
+        }
+    }
+}
+
+fn link(bucket: &str) -> Markup {
+    html! { td { a.entry href=(url("objects", &[("bucket", bucket)])) { (Icon::BUCKET) (bucket) } } }
+}
+
+async fn with_names(visit: &Visit, limit: usize) -> Result<Markup> {
+    let limit = limit.to_string();
+    let page = [
+        ("prefix", visit.parameter("search")),
+        ("continuation-token", visit.parameter("after")),
+        ("max-buckets", &limit),
+    ];
+    let listed = visit.api().bucket(Method::GET, "").with(&page).xml("ListAllMyBucketsResult").await;
+    let Some(listed) = permitted(listed)? else {
+        return Ok(html! {
+            (hint("You may not list buckets. Open one by its name."))
+            form.row action="/console/objects" {
+                (form::required("Bucket to open", "bucket", ""))
+                (form::input("Folder, such as home/ann/", "prefix", ""))
+                button { "Open" }
+            }
+        });
+    };
+    let row = |bucket: &Element| html! { (link(bucket.at("Name"))) td { (date(bucket.at("CreationDate"))) } };
+    let rows: Vec<_> = listed.all("Buckets/Bucket").into_iter().map(row).collect();
+    let columns = [Column::Text("Name"), Column::Text("Created")];
+    Ok(html! { (table(&columns, &rows, NONE)) (pager(visit, Some(listed.at("ContinuationToken")))) })
+}
+
+pub(crate) fn creator(visit: &Visit) -> Markup {
+    let fields = html! {
+        (form::required("Bucket name", "bucket", ""))
+        (hint("3 to 63 lowercase letters, digits, dots and hyphens."))
+        (form::checkbox("Keep versions, so that deletions can be undone", "versioning", false))
+        (form::checkbox("Allow object lock (always keeps versions)", "lock", false))
+    };
+    form::dialog(visit, "create", ["New bucket", "Create"], fields)
+}
+
+pub(crate) async fn create(visit: &Visit) -> Result<Response> {
+    let bucket = visit.required("bucket")?;
+    // CreateBucket may succeed for one's own bucket, whose versioning would then be changed.
+    if visit.api().bucket(Method::HEAD, bucket).run().await.is_ok() {
+        return Err(Failure::invalid("There is a bucket of this name already."));
+    }
+    let call = visit.api().bucket(Method::PUT, bucket);
+    if visit.form.has("lock") { call.header("x-amz-bucket-object-lock-enabled", "true") } else { call }.run().await?;
+    if visit.form.has("versioning") {
+        settings::VERSIONING.set(visit, "Enabled").await?;
+    }
+    visit.done_at(&url("objects", &[("bucket", bucket)]), format!("The bucket {bucket} is ready."))
+}
+
+pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
+    let bucket = visit.required("bucket")?;
+    let warning = bucket.rsplit_once(AT).map_or("", |(_, snapshot)| time::deletion_warning(snapshot));
+    visit.confirm(format!("{warning}Delete the bucket {bucket} with its settings?"))?;
+    visit.api().bucket(Method::DELETE, bucket).run().await?;
+    visit.done_at("/console/buckets", format!("The bucket {bucket} is deleted."))
+}

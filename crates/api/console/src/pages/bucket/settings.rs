@@ -1,0 +1,239 @@
+//! The settings of a bucket that are a few fields. Lists of rules are in `document`.
+
+use admin_wire::buckets::{BucketQuota, NewQuota};
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::{count, size};
+use s3_wire::xml::{Element, Writer};
+use serde_json::json;
+
+use super::document;
+use crate::api::{Parameters, Xml};
+use crate::failure::{Failure, Result, optional};
+use crate::pages::object::lock::MODES;
+use crate::pages::{missing, tags};
+use crate::view::{self, form, hint};
+use crate::visit::Visit;
+
+/// A setting that is one of a few words.
+pub(crate) struct Choice {
+    title: &'static str,
+    label: &'static str,
+    subresource: &'static str,
+    /// From the root of its document to the word.
+    path: &'static [&'static str],
+    /// The first is what holds while nothing is set.
+    options: Parameters<'static>,
+}
+
+const OFF_OR_ON: Parameters<'static> = &[("Suspended", "Off"), ("Enabled", "On")];
+
+pub(crate) const VERSIONING: Choice = Choice {
+    title: "Versioning",
+    label: "Keep what is overwritten or deleted",
+    subresource: "versioning",
+    path: &["VersioningConfiguration", "Status"],
+    options: OFF_OR_ON,
+};
+pub(super) const OWNERSHIP: Choice = Choice {
+    title: "Object ownership",
+    label: "New objects belong to",
+    subresource: "ownershipControls",
+    path: &["OwnershipControls", "Rule", "ObjectOwnership"],
+    options: &[
+        ("ObjectWriter", "Their writer"),
+        ("BucketOwnerPreferred", "The bucket's owner, if the writer agrees"),
+        ("BucketOwnerEnforced", "The bucket's owner; ACLs are off"),
+    ],
+};
+const RARE: [Choice; 4] = [
+    Choice {
+        title: "Attribute-based access",
+        label: "Policies see the bucket's tags",
+        subresource: "abac",
+        path: &["AbacStatus", "Status"],
+        options: &[("Disabled", "Off"), ("Enabled", "On")],
+    },
+    Choice {
+        title: "Storage class",
+        label: "New objects report",
+        subresource: "default-storage-class",
+        path: &["DefaultStorageClassConfiguration", "DefaultStorageClass"],
+        options: &[("STANDARD", "Standard"), ("INTELLIGENT_TIERING", "Intelligent tiering")],
+    },
+    Choice {
+        title: "Requester pays",
+        label: "Other accounts must agree to pay (nobody is billed)",
+        subresource: "requestPayment",
+        path: &["RequestPaymentConfiguration", "Payer"],
+        options: &[("BucketOwner", "Off"), ("Requester", "On")],
+    },
+    Choice {
+        title: "Acceleration",
+        label: "Answer at the accelerate host (it is no faster)",
+        subresource: "accelerate",
+        path: &["AccelerateConfiguration", "Status"],
+        options: OFF_OR_ON,
+    },
+];
+
+/// Units of quotas, each 1024 of the one before.
+const UNITS: [(&str, &str); 5] = [("0", "bytes"), ("1", "KiB"), ("2", "MiB"), ("3", "GiB"), ("4", "TiB")];
+const ENCRYPTION: &str = "ServerSideEncryptionConfiguration";
+const LOCK: &str = "ObjectLockConfiguration";
+
+impl Choice {
+    pub(crate) async fn get(&self, visit: &Visit) -> Result<String> {
+        Ok(read(visit, self.subresource, self.path[0]).await?.at(&self.path[1..].join("/")).to_owned())
+    }
+
+    pub(super) async fn set(&self, visit: &Visit, word: &str) -> Result<Response> {
+        let (mut document, last) = (Writer::new(self.path[0]), self.path.len() - 1);
+        self.path[1..last].iter().for_each(|name| document.open(name));
+        document.text(self.path[last], word);
+        write(visit, self.subresource, document).await
+    }
+
+    pub(super) async fn card(&self, visit: &Visit) -> Markup {
+        let fields = |word: String| {
+            html! {
+                (form::hidden(&[("setting", self.subresource)]))
+                .row { (form::select(self.label, "choice", &word, self.options)) (form::button("choose", "Save")) }
+            }
+        };
+        card(visit, self.title, self.get(visit).await.map(fields))
+    }
+}
+
+/// A setting; an empty element where there is none.
+pub(super) async fn read(visit: &Visit, subresource: &str, root: &str) -> Result<Element> {
+    Ok(optional(visit.bucket(Method::GET, subresource)?.xml(root).await)?.unwrap_or_default())
+}
+
+pub(super) async fn write(visit: &Visit, subresource: &str, document: Writer) -> Result<Response> {
+    visit.bucket(Method::PUT, subresource)?.body(document.finish()).run().await?;
+    visit.done("The setting is saved.")
+}
+
+/// The form of a setting, or why it cannot be read: each has a permission of its own.
+pub(super) fn card(visit: &Visit, title: &str, fields: Result<Markup>) -> Markup {
+    view::card(title, fields.map_or_else(|failure| hint(&failure.message), |fields| form::post(visit, fields)))
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let documents = document::list(visit).await?;
+    let deletion =
+        html! { (hint("It must be empty, also of old versions.")) (form::button("delete", "Delete bucket")) };
+    let content = html! {
+        .columns {
+            (VERSIONING.card(visit).await)
+            (tags::editor(visit, visit.bucket(Method::GET, "tagging")?).await)
+            (card(visit, "Encryption", encryption(visit).await))
+            (card(visit, "Object lock", retention(visit).await))
+            @if visit.is_operator() { (card(visit, "Quota", quota(visit).await)) }
+            (view::card("Rules", documents))
+            @for choice in &RARE { (choice.card(visit).await) }
+        }
+        (card(visit, "Delete this bucket", Ok(deletion)))
+    };
+    Ok(super::page(visit).render(content))
+}
+
+pub(crate) async fn choose(visit: &Visit) -> Result<Response> {
+    let choice =
+        RARE.iter().chain([&VERSIONING, &OWNERSHIP]).find(|choice| choice.subresource == visit.field("setting"));
+    choice.ok_or_else(|| missing("setting"))?.set(visit, visit.required("choice")?).await
+}
+
+async fn quota(visit: &Visit) -> Result<Markup> {
+    let call = visit.api().admin(Method::GET, &["buckets", visit.required("bucket")?, "quota"]);
+    let BucketQuota { quota, usage, .. } = call.json().await?;
+    let (bytes, objects) = (size(usage.bytes), count(usage.objects, "object"));
+    // The largest unit in which nothing is rounded.
+    let unit = quota.bytes.map_or(3, |bytes| (bytes.trailing_zeros() / 10).min(4));
+    let text = |limit: Option<u64>| limit.map(|limit| limit.to_string()).unwrap_or_default();
+    Ok(html! {
+        (hint(&format!("It holds {bytes} in {objects}. An empty field sets no limit.")))
+        .row {
+            (form::number("Size limit", "size", &text(quota.bytes.map(|bytes| bytes >> (10 * unit)))))
+            (form::select("Unit", "unit", &unit.to_string(), &UNITS))
+        }
+        (form::number("Object limit", "count", &text(quota.objects)))
+        (form::button("quota", "Save"))
+    })
+}
+
+pub(crate) async fn limit(visit: &Visit) -> Result<Response> {
+    let unit = 1 << (10 * visit.number("unit")?.unwrap_or(0).min(4));
+    let bytes = |size: u64| size.checked_mul(unit).ok_or_else(|| Failure::invalid("The size is too large."));
+    let quota = NewQuota { bytes: visit.number("size")?.map(bytes).transpose()?, objects: visit.number("count")? };
+    let call = visit.api().admin(Method::PUT, &["buckets", visit.required("bucket")?, "quota"]);
+    call.body(json!(quota).to_string()).run().await?;
+    visit.done("The quota is saved.")
+}
+
+async fn encryption(visit: &Visit) -> Result<Markup> {
+    let set = read(visit, "encryption", ENCRYPTION).await?;
+    let kinds = [("", "No key"), ("AES256", "The server's key (SSE-S3)"), ("aws:kms", "A named key (SSE-KMS)")];
+    Ok(html! {
+        (form::hidden(&[("bucket-key", set.at("Rule/BucketKeyEnabled"))]))
+        (form::select("Encrypt new objects with", "algorithm", set.at("Rule/*/SSEAlgorithm"), &kinds))
+        (form::input("Named key", "name", set.at("Rule/*/KMSMasterKeyID")))
+        (form::checkbox("Refuse keys that clients bring (SSE-C)", "block", set.at("Rule/*/EncryptionType") == "SSE-C"))
+        (form::button("encryption", "Save"))
+    })
+}
+
+pub(crate) async fn encrypt(visit: &Visit) -> Result<Response> {
+    let (algorithm, key) = (visit.field("algorithm"), visit.field("name"));
+    if algorithm.is_empty() && !visit.form.has("block") {
+        visit.bucket(Method::DELETE, "encryption")?.run().await?;
+        return visit.done("New objects are no longer encrypted by default.");
+    }
+    let mut document = Writer::new(ENCRYPTION);
+    document.open("Rule");
+    if !algorithm.is_empty() {
+        document.open("ApplyServerSideEncryptionByDefault");
+        document.text("SSEAlgorithm", algorithm);
+        if !key.is_empty() {
+            document.text("KMSMasterKeyID", key);
+        }
+        document.close();
+        document.value("BucketKeyEnabled", visit.field("bucket-key") == "true");
+    }
+    if visit.form.has("block") {
+        document.open("BlockedEncryptionTypes");
+        document.text("EncryptionType", "SSE-C");
+    }
+    write(visit, "encryption", document).await
+}
+
+async fn retention(visit: &Visit) -> Result<Markup> {
+    let set = read(visit, "object-lock", LOCK).await?;
+    let unit = if set.at("Rule/*/Years").is_empty() { "Days" } else { "Years" };
+    Ok(html! {
+        .row {
+            (form::select("Default mode", "mode", set.at("Rule/*/Mode"), &MODES))
+            (form::number("Period", "period", set.at(&format!("Rule/*/{unit}"))))
+            (form::select("In", "unit", unit, &[("Days", "days"), ("Years", "years")]))
+        }
+        (hint("Locked versions cannot be deleted. It needs versioning."))
+        (form::button("lock", if set.is_empty() { "Turn on object lock" } else { "Save" }))
+    })
+}
+
+pub(crate) async fn lock(visit: &Visit) -> Result<Response> {
+    let mut document = Writer::new(LOCK);
+    document.text("ObjectLockEnabled", "Enabled");
+    if !visit.field("mode").is_empty() {
+        document.open("Rule");
+        document.open("DefaultRetention");
+        document.text("Mode", visit.field("mode"));
+        document.text(if visit.field("unit") == "Years" { "Years" } else { "Days" }, visit.required("period")?);
+    }
+    visit.confirm(
+        "Object lock cannot be turned off again, and nobody can shorten a retention in compliance mode. Save?",
+    )?;
+    write(visit, "object-lock", document).await
+}

@@ -1,0 +1,92 @@
+//! The snapshots of a bucket on a line, from now backwards.
+
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use replication_wire::protocol::Hold;
+use s3_wire::past::{Snapshot, SnapshotList};
+
+use crate::failure::Result;
+use crate::view::table::{ROWS_SIZE_MAX, paged};
+use crate::view::text::date;
+use crate::view::{Tone, card, form, hint, url};
+use crate::visit::Visit;
+
+/// The newest first.
+pub(super) async fn snapshots(visit: &Visit) -> Result<SnapshotList> {
+    let mut list: SnapshotList = visit.bucket(Method::GET, "stonecrop-snapshots")?.json().await?;
+    list.snapshots.reverse();
+    Ok(list)
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let SnapshotList { snapshots, schedule, .. } = snapshots(visit).await?;
+    let (points, pager) =
+        paged(visit, &snapshots, ROWS_SIZE_MAX, |snapshot| point(visit.parameter("bucket"), snapshot));
+    let name =
+        html! { (form::input("Snapshot name", "name", "")) (hint("Without a name it is called after the time.")) };
+    let schedule = html! {
+        .row { (form::input("Rules", "rules", &schedule.unwrap_or_default())) (form::button("schedule", "Save")) }
+        (hint("For example, hourly:24 daily:30 keeps a snapshot of each of the last 24 hours and 30 days."))
+    };
+    Ok(super::page(visit).tools(form::dialog(visit, "take", ["Take a snapshot", "Take"], name)).render(html! {
+        section.card {
+            @if points.is_empty() {
+                p.empty {
+                    "A snapshot keeps the bucket as it is now, and takes space only for what changes afterwards."
+                }
+            } @else {
+                ol.timeline { li { strong { "Now" } } @for point in &points { li.split { (point) } } }
+            }
+            (pager)
+        }
+        (card("Schedule", form::post(visit, schedule)))
+    }))
+}
+
+fn point(bucket: &str, snapshot: &Snapshot) -> Markup {
+    html! {
+        div { strong { (snapshot.name) } " " (Tone::Plain.badge(&snapshot.kind)) (dates(snapshot)) }
+        .tools {
+            a.button href=(url("objects", &[("bucket", &snapshot.bucket)])) { "Browse" }
+            a.button href=(url("changes", &[("bucket", bucket), ("snapshot", &snapshot.name)])) {
+                "Compare and restore"
+            }
+        }
+    }
+}
+
+pub(super) fn dates(snapshot: &Snapshot) -> Markup {
+    html! {
+        p.hint {
+            "Taken " (date(&snapshot.taken))
+            @if let Some(end) = &snapshot.locked_until { " · locked until " (date(end)) }
+            @if let Some(end) = &snapshot.expires { " · expires " (date(end)) }
+        }
+    }
+}
+
+/// Returns the warning that precedes the question before the snapshot `name` is deleted. Most snapshots have none.
+pub(super) fn deletion_warning(name: &str) -> &'static str {
+    if !Hold::is_name(name) {
+        return "";
+    }
+    "A replication or a backup compares with this snapshot. Without it, the next run compares all objects, and a \
+     two-way replication brings back objects that only one site has deleted so far. In a paired bucket, stop writing \
+     and wait for “stonecrop replicate status” to succeed first. "
+}
+
+pub(crate) async fn take(visit: &Visit) -> Result<Response> {
+    let call = visit.bucket(Method::POST, "stonecrop-snapshots")?.with(&[("name", visit.field("name"))]);
+    visit.done(format!("The snapshot {} is taken.", call.json::<Snapshot>().await?.name))
+}
+
+pub(crate) async fn schedule(visit: &Visit) -> Result<Response> {
+    let rules = visit.required("rules").unwrap_or("off");
+    if rules != "off" {
+        visit
+            .confirm(format!("Scheduled snapshots that “{rules}” does not keep will be deleted. Save the schedule?"))?;
+    }
+    visit.bucket(Method::POST, "stonecrop-schedule")?.with(&[("rules", rules)]).run().await?;
+    visit.done("The schedule is saved.")
+}

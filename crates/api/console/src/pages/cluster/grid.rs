@@ -1,0 +1,110 @@
+//! Nodes by disks, and the work that is under way on them.
+
+use admin_wire::cluster::{Disk, DiskState, Node, NodeState, Overview};
+use admin_wire::work::Progress;
+use maud::{Markup, html};
+use s3_client::{count, size};
+
+use super::{disk, nodes};
+use crate::view::hint;
+use crate::view::table::{ROWS_SIZE_MAX, fitting};
+use crate::view::text::{short, span};
+
+/// Where not all nodes fit on the first screen, those in trouble come first.
+pub(crate) fn draw(cluster: &Overview) -> Markup {
+    let mut nodes: Vec<&Node> = cluster.nodes.iter().collect();
+    let fit = |nodes: &[&Node]| fitting(nodes.iter().map(|node| row(cluster, node)), ROWS_SIZE_MAX);
+    let mut rows = fit(&nodes);
+    if rows.len() < nodes.len() {
+        let is_fine = |disk: &&Disk| disk.state == DiskState::In && !disk.full;
+        nodes.sort_by_cached_key(|node| node.state == NodeState::Up && disks_of(cluster, node).iter().all(is_fine));
+        rows = fit(&nodes);
+    }
+    html! {
+        @for row in &rows { (row) }
+        @if rows.len() < nodes.len() { a href="/console/nodes" { "All " (nodes.len()) " nodes" } }
+        (work(cluster))
+    }
+}
+
+pub(super) fn disks_of<'a>(cluster: &'a Overview, node: &Node) -> Vec<&'a Disk> {
+    let mut disks: Vec<_> =
+        cluster.disks.iter().filter(|disk| disk.node == node.id && disk.state != DiskState::Removed).collect();
+    disks.sort_by_key(|disk| (disk.path.len(), &disk.path));
+    disks
+}
+
+pub(super) fn row(cluster: &Overview, node: &Node) -> Markup {
+    let disks = disks_of(cluster, node);
+    html! {
+        .node {
+            div {
+                a href=(nodes::link(node.id)) {
+                    "Node " (node.id)
+                } " " (nodes::badge(node)) small { (short(&node.address, 80)) }
+            }
+            .disks {
+                @for own in &disks {
+                    @let (tone, state) = disk::state(own);
+                    a.(tone.class()) href=(disk::link(&own.id)) { (short(name(own, &disks), 16)) " " small { (state) } }
+                }
+            }
+        }
+    }
+}
+
+/// The last part of a disk's directory that not all of its node have: `disk2` of `/mnt/disk2/data`.
+fn name<'a>(disk: &'a Disk, all: &[&Disk]) -> &'a str {
+    let differs =
+        |(depth, part): &(usize, &str)| all.iter().any(|other| other.path.rsplit('/').nth(*depth) != Some(part));
+    let found = disk.path.rsplit('/').enumerate().filter(|(_, part)| !part.is_empty()).find(differs);
+    found.map_or_else(|| disk.path.trim_end_matches('/').rsplit('/').next().unwrap_or_default(), |(_, part)| part)
+}
+
+/// Repair and moves.
+pub(super) fn work(cluster: &Overview) -> Markup {
+    let slots = cluster.disks.iter().map(|disk| disk.slots).sum();
+    let rebuilding = if cluster.is_repair_blocked_by_loss() { 0 } else { cluster.slots_rebuilding };
+    let lines = [
+        line("Repair", &cluster.heal, [rebuilding, slots]),
+        line("Moving data", &cluster.rebalance, [cluster.slots_moving, slots]),
+    ];
+    html! {
+        @for line in lines.iter().flatten() { (line) }
+        @if lines.iter().all(Option::is_none) {
+            (hint(&format!("Erasure code {}. No repair is under way.", cluster.profile)))
+        }
+    }
+}
+
+/// `None` when nothing is left. The bar is the share of all slots that wait no more.
+fn line(title: &str, progress: &Progress, [waiting, slots]: [u64; 2]) -> Option<Markup> {
+    let is_idle = waiting == 0 && !progress.paused && progress.left.is_some_and(|left| left.shards == 0);
+    (!is_idle).then(|| {
+        html! {
+            p { a href="/console/work" { (title) } ": " (summary(progress)) }
+            @if 0 < waiting {
+                @let percent = 100 * slots.saturating_sub(waiting) / slots.max(1);
+                label { progress value=(percent) max="100" {} small { (percent) "% of all slots are in place" } }
+            }
+        }
+    })
+}
+
+/// What is left, and how long it takes.
+pub(super) fn summary(Progress { paused, left, rate, seconds_left }: &Progress) -> String {
+    let mut parts = vec![match left {
+        None => "not known yet how much is left".to_owned(),
+        Some(left) if left.shards == 0 => "nothing left".to_owned(),
+        Some(left) => format!("{} left in {}", size(left.bytes), count(left.shards, "shard")),
+    }];
+    if *paused {
+        parts.push("paused by an operator".to_owned());
+    } else {
+        parts.extend(rate.map(|rate| format!("{}/s", size(rate))));
+        parts.extend(
+            seconds_left.filter(|seconds| 0 < *seconds).map(|seconds| format!("about {} to go", span(seconds))),
+        );
+    }
+    parts.join(" · ")
+}

@@ -1,0 +1,77 @@
+//! Requests of this node as they end. With `after` the page waits for some; the script asks for it again and again.
+
+use admin_wire::trace::{Trace, TracedRequest};
+use axum::response::Response;
+use env::UnixMillis;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::{count, size};
+use s3_wire::timestamp;
+
+use crate::failure::Result;
+use crate::view::table::{Column, ROWS_SIZE_MAX, after, fitting, head};
+use crate::view::text::{milliseconds, short};
+use crate::view::{Page, Tone, form, hint};
+use crate::visit::Visit;
+
+const COLUMNS: [Column; 5] = [
+    Column::Extra("Time (UTC)"),
+    Column::Text("Status"),
+    Column::Text("Request"),
+    Column::Extra("Client"),
+    Column::Number("Took"),
+];
+
+pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+    let question = ["after", "errors", "bucket", "slower"].map(|name| (name, visit.parameter(name)));
+    let trace: Trace = visit.api().admin(Method::GET, &["trace"]).with(&question).json().await?;
+    let rows = fitting(trace.requests.iter().rev().map(row), ROWS_SIZE_MAX);
+    let missed = trace.missed + (trace.requests.len() - rows.len()) as u64;
+    let next = after(visit, &trace.next.to_string());
+    Ok(Page::new(visit, "Live trace").render(html! {
+        section.card {
+            form.row {
+                (form::input("Bucket", "bucket", visit.parameter("bucket")))
+                (form::number("Slower than (ms)", "slower", visit.parameter("slower")))
+                (form::checkbox("Errors only", "errors", visit.query.has("errors")))
+                button { "Filter" }
+            }
+        }
+        section.card {
+            .split {
+                (hint(&format!("Requests that node {} answers from now on, the newest first.", trace.node)))
+                (form::checkbox("Pause", "pause", false))
+            }
+            noscript { a href=(next) { "Show new requests" } }
+            table {
+                (head(&COLUMNS))
+                tbody id="trace" data-next=(next) {
+                    @for row in &rows { (row) }
+                    @if 0 < missed { tr { td.hint colspan="5" { (count(missed, "request")) " not shown" } } }
+                }
+            }
+        }
+    }))
+}
+
+fn row(request: &TracedRequest) -> Markup {
+    let (tone, status) = match request.status {
+        Some(status @ ..400) => (Tone::Good, status.to_string()),
+        Some(status @ ..500) => (Tone::Fair, status.to_string()),
+        Some(status) => (Tone::Bad, status.to_string()),
+        None => (Tone::Plain, "none".to_owned()),
+    };
+    let text = |text: &Option<String>| short(text.as_deref().unwrap_or_default(), 200);
+    html! {
+        tr {
+            td.extra { (timestamp::iso_8601(UnixMillis(request.ended)).get(11..23).unwrap_or_default()) }
+            td { (tone.badge(&status)) }
+            td {
+                strong { (request.operation) } " " (text(&request.error_code))
+                small { (text(&request.bucket)) @if request.key.is_some() { "/" (text(&request.key)) } }
+            }
+            td.extra { (text(&request.access_key)) small { (text(&request.remote)) } }
+            td.number { (milliseconds(request.milliseconds)) small { (size(request.received + request.sent)) } }
+        }
+    }
+}

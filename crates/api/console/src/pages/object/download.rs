@@ -1,0 +1,34 @@
+//! The bytes of an object. Whatever it says of itself, it is an attachment in a sandbox; `img` shows it all the same.
+
+use axum::response::{IntoResponse, Response};
+use http::Method;
+use s3_client::printable;
+use s3_wire::uri::encode;
+
+use super::{Head, file_name, preview};
+use crate::failure::Result;
+use crate::visit::Visit;
+
+/// The only headers of S3's answer that the browser gets.
+const PASSED_ON: [&str; 5] = ["content-length", "content-range", "accept-ranges", "etag", "last-modified"];
+
+pub(crate) async fn send(visit: &Visit) -> Result<Response> {
+    // A download that is resumed must not go on in another object.
+    let call = match visit.header("if-range") {
+        "" => visit.object(Method::GET)?,
+        etag => visit.object(Method::GET)?.header("if-match", etag),
+    };
+    let (answer, body) = call.forward(&["range"]).send().await?.into_parts();
+    let (head, key) = (Head(answer.headers), visit.parameter("key"));
+    let disposition = format!("attachment; filename*=UTF-8''{}", encode(&printable(file_name(key))));
+    let own = [
+        ("content-type", preview::picture_type(key, &head).unwrap_or("application/octet-stream")),
+        ("content-disposition", &disposition),
+        ("content-security-policy", "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"),
+    ];
+    let mut response = (answer.status, own, body).into_response();
+    for (name, value) in head.0.iter().filter(|(name, _)| PASSED_ON.contains(&name.as_str())) {
+        response.headers_mut().insert(name, value.clone());
+    }
+    Ok(response)
+}

@@ -1,0 +1,122 @@
+//! One object, or one version of it.
+
+pub(super) mod download;
+pub(super) mod lock;
+pub(super) mod metadata;
+mod preview;
+pub(super) mod share;
+pub(crate) mod upload;
+pub(super) mod versions;
+
+use axum::response::Response;
+use http::{HeaderMap, Method};
+use maud::{Markup, html};
+use s3_client::{count, printable, size};
+
+use super::{bucket, tags};
+use crate::api::Call;
+use crate::failure::{Result, optional};
+use crate::view::text::{date, short};
+use crate::view::{card, form, hint, snippet, url};
+use crate::visit::Visit;
+
+/// Headers that are shown where an object has them.
+const DETAILS: [(&str, &str); 6] = [
+    ("Type", "content-type"),
+    ("Encoding", "content-encoding"),
+    ("ETag", "etag"),
+    ("Version", "x-amz-version-id"),
+    ("Encryption", "x-amz-server-side-encryption"),
+    ("Storage class", "x-amz-storage-class"),
+];
+
+/// The answer to HeadObject.
+struct Head(HeaderMap);
+
+impl Head {
+    async fn read(call: Call<'_>) -> Result<Self> {
+        Ok(Self(call.send().await?.into_parts().0.headers))
+    }
+
+    /// Empty for a header that is not there.
+    fn get(&self, name: &str) -> &str {
+        self.0.get(name).and_then(|value| str::from_utf8(value.as_bytes()).ok()).unwrap_or_default()
+    }
+
+    fn size(&self) -> u64 {
+        self.get("content-length").parse().unwrap_or_default()
+    }
+
+    /// Adds to `call` those of these headers that the object has.
+    fn keep<'a>(&self, names: &[&str], call: Call<'a>) -> Call<'a> {
+        names
+            .iter()
+            .filter(|name| self.0.contains_key(**name))
+            .fold(call, |call, name| call.header(name, self.get(name)))
+    }
+}
+
+/// The address of `page` for the same object and version.
+fn link(visit: &Visit, page: &str) -> String {
+    url(page, &["bucket", "key", "version"].map(|name| (name, visit.parameter(name))))
+}
+
+fn file_name(key: &str) -> &str {
+    key.rsplit('/').find(|name| !name.trim().is_empty()).unwrap_or("unnamed")
+}
+
+pub(super) async fn show(visit: &Visit) -> Result<Response> {
+    let (name, key) = (visit.required("bucket")?, visit.required("key")?);
+    let versions = versions::card(visit).await?;
+    let is_current = bucket::snapshot_of(visit).is_none() && visit.parameter("version").is_empty();
+    let (tools, content) = match optional(Head::read(visit.object(Method::HEAD)?).await) {
+        Ok(Some(head)) => {
+            let tools = html! {
+                @if is_current { (form::action(visit, "delete", "Delete", &[])) }
+                (share::dialog(visit))
+                a.button.primary href=(link(visit, "download")) { "Download" }
+            };
+            (tools, content(visit, &head).await?)
+        }
+        Ok(None) if versions.is_none() => return Err(super::missing("object")),
+        Ok(None) => (
+            html! { @if is_current { (form::post(visit, form::primary("undelete", "Undelete"))) } },
+            html! { p.notice.fair { "This object is deleted." } },
+        ),
+        Err(failure) => (html! {}, hint(&format!("This object cannot be read. {}", failure.message))),
+    };
+    Ok(bucket::page(visit).render(html! {
+        .split { div { (bucket::crumbs(name, key)) h2.title { (short(file_name(key), 1024)) } } .tools { (tools) } }
+        (content)
+        (versions.unwrap_or_default())
+    }))
+}
+
+async fn content(visit: &Visit, head: &Head) -> Result<Markup> {
+    Ok(html! {
+        .columns {
+            (card("Preview", preview::of(visit, head).await.unwrap_or_else(|failure| hint(&failure.message))))
+            (card("Details", details(visit, head)))
+            (tags::editor(visit, visit.object(Method::GET)?.flag("tagging")).await)
+            (card("Metadata", metadata::editor(visit, head)))
+        }
+        (lock::card(visit, head).await?)
+    })
+}
+
+fn details(visit: &Visit, head: &Head) -> Markup {
+    let address = format!("s3://{}/{}", visit.parameter("bucket"), visit.parameter("key"));
+    html! {
+        dl {
+            dt { "Size" } dd { (size(head.size())) " (" (count(head.size(), "byte")) ")" }
+            dt { "Modified" } dd { (date(head.get("last-modified"))) }
+            @if let Some(day) = head.get("x-amz-expiration").split('"').nth(1) { dt { "Expires" } dd { (date(day)) } }
+            @for (label, name) in DETAILS {
+                @if !head.get(name).is_empty() { dt { (label) } dd { (short(head.get(name), 200)) } }
+            }
+        }
+        @if visit.parameter("version").is_empty() && printable(&address) == address {
+            (snippet("aws CLI", &format!("aws s3 cp '{}' .", address.replace('\'', r"'\''"))))
+        }
+    }
+}

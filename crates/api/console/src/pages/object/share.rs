@@ -1,0 +1,49 @@
+//! Links with which anybody can download an object for a while.
+
+use std::time::Duration;
+
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::Service;
+
+use crate::api::endpoint;
+use crate::failure::{Failure, Result};
+use crate::view::text::{moment, short};
+use crate::view::{Page, form, hint, snippet};
+use crate::visit::Visit;
+
+/// As Signature Version 4 has it.
+const SECONDS_MAX: u64 = 7 * 86_400;
+
+pub(super) fn dialog(visit: &Visit) -> Markup {
+    let periods = [("600", "10 minutes"), ("3600", "1 hour"), ("86400", "1 day"), ("604800", "7 days")];
+    form::dialog(
+        visit,
+        "share",
+        ["Share", "Make a link"],
+        form::select("The link works for", "period", "3600", &periods),
+    )
+}
+
+pub(crate) async fn create(visit: &Visit) -> Result<Response> {
+    let seconds = visit.number("period")?.filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
+    let seconds = seconds.ok_or_else(|| Failure::invalid("A link works for 7 days at most."))?;
+    visit.object(Method::HEAD)?.run().await?;
+    let (env, key, version) = (&visit.console.env, visit.required("key")?, visit.query.get_non_empty("version"));
+    let (url, region, keys) = (visit.s3_url(), visit.console.config.region.clone(), visit.session()?.keys.clone());
+    let end = match keys.session_token {
+        Some(_) => "The link ends with your login at the latest, which lasts an hour.",
+        None => "It ends earlier if the access key that you logged in with is disabled.",
+    };
+    let service = Service::new(env, env.blocking(move || endpoint(&url, &region, Some(&keys))).await?);
+    let link = service.link(Method::GET, visit.required("bucket")?, key, version, Duration::from_secs(seconds))?;
+    Ok(Page::new(visit, "Link to share").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
+        p {
+            "Anybody with this link can download " strong { (short(key, 200)) }
+            " until " (moment(env.clock.now().0 + 1000 * seconds)) "."
+        }
+        (snippet("Link", &link))
+        (hint(end))
+    }))
+}

@@ -1,0 +1,59 @@
+//! The policy editor: JSON on one side, and on the other what it allows and to whom.
+
+mod sentence;
+pub(super) mod template;
+
+use iam::{Policy, PolicyError};
+use maud::{Markup, html};
+use s3_client::printable_json;
+use serde_json::Value;
+
+use crate::view::table::fitting;
+use crate::view::text::short;
+use crate::view::{Tone, card, form, hint};
+use crate::visit::Visit;
+
+/// Most bytes of a policy that is indented for the editor, and of its sentences.
+const INDENTED_SIZE_MAX: usize = 16 << 10;
+const SENTENCES_SIZE_MAX: usize = 16 << 10;
+
+/// Shows `document` with `controls` below it. `parsed` is what the server's own parser makes of it.
+pub(super) fn editor(visit: &Visit, document: &str, parsed: Result<Policy, PolicyError>, controls: Markup) -> Markup {
+    let value: Value = serde_json::from_str(document).unwrap_or_default();
+    let indented = format!("{value:#}");
+    let is_indented = parsed.is_ok() && !document.contains('\n') && indented.len() <= INDENTED_SIZE_MAX;
+    let shown = if is_indented { indented } else { document.replace('\r', "").replace('\t', "  ") };
+    let meaning = match parsed {
+        _ if document.is_empty() => hint("There is no policy, so it allows and denies nothing."),
+        Err(error) => html! { p.notice.bad { "This is not a valid policy: " (short(&error.to_string(), 500)) } },
+        Ok(policy) => meaning(&policy, &value),
+    };
+    let fields = html! {
+        (form::editor("Policy (JSON)", &printable_json(&shown)))
+        (controls)
+        noscript { (form::button("explain", "Explain")) }
+    };
+    html! {
+        .columns {
+            section.card { (form::post(visit, fields)) }
+            (card("What it means", html! { .stack id="meaning" aria-live="polite" { (meaning) } }))
+        }
+    }
+}
+
+fn meaning(policy: &Policy, document: &Value) -> Markup {
+    let statements = sentence::list(&document["Statement"]);
+    let item = |statement: &Value| {
+        html! {
+            @if statement["Effect"] == "Deny" { (Tone::Bad.badge("Deny")) } @else { (Tone::Good.badge("Allow")) }
+            (short(&sentence::of(statement), 2000))
+        }
+    };
+    let items = fitting(statements.iter().map(item), SENTENCES_SIZE_MAX);
+    html! {
+        @if policy.is_public() { p.notice.fair { "This policy makes the bucket public." } }
+        ul.sentences { @for item in &items { li { (item) } } }
+        @if items.len() < statements.len() { p { (statements.len() - items.len()) " more statements are not shown." } }
+        (hint("A denial wins over every permission, also over those of other policies."))
+    }
+}

@@ -1,0 +1,305 @@
+//! [`Error`]: why a request fails, and what each error of the crates below becomes.
+
+use std::borrow::Cow;
+
+use http::HeaderName;
+use http::header::{ALLOW, LAST_MODIFIED};
+use identity::LookUpError;
+pub use s3_wire::ErrorCode;
+use s3_wire::timestamp;
+use store::bucket::{SNAPSHOT_COUNT_MAX, SNAPSHOT_TOTAL_MAX};
+use store::{BodyError, DeleteMarker};
+
+use crate::response::{DELETE_MARKER, VERSION_ID};
+
+/// Result of decoding and answering a request.
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// Why a request fails, as its answer tells it.
+#[derive(Debug, thiserror::Error)]
+#[error("{document}")]
+pub struct Error {
+    document: s3_wire::Error,
+    headers: Vec<(HeaderName, String)>,
+}
+
+impl Error {
+    /// The error `code` with its usual message.
+    pub(crate) fn new(code: ErrorCode) -> Self {
+        s3_wire::Error::new(code).into()
+    }
+
+    /// The error `code` with a message of its own.
+    pub(crate) fn with_message(code: ErrorCode, message: impl Into<Cow<'static, str>>) -> Self {
+        s3_wire::Error::with_message(code, message).into()
+    }
+
+    /// `InvalidArgument` that names the argument and the value it had.
+    pub(crate) fn invalid_argument(
+        message: impl Into<Cow<'static, str>>,
+        name: &'static str,
+        value: impl Into<String>,
+    ) -> Self {
+        s3_wire::Error::invalid_argument(message, name, value).into()
+    }
+
+    /// `NotImplemented` for a header whose meaning this server does not act on, so that it is never kept and ignored.
+    pub(crate) fn header_not_implemented(name: impl Into<String>) -> Self {
+        Self::with_message(
+            ErrorCode::NotImplemented,
+            "A header you provided implies functionality that is not implemented",
+        )
+        .detail("Header", name)
+    }
+
+    /// `NotImplemented` for what needs a level of the data that an upgrade has yet to raise it to.
+    fn upgrade_unfinished() -> Self {
+        Self::with_message(ErrorCode::NotImplemented, store::Error::UpgradeUnfinished.to_string())
+    }
+
+    /// Adds an element to the XML of the error.
+    pub(crate) fn detail(mut self, name: &'static str, value: impl Into<String>) -> Self {
+        self.document = self.document.detail(name, value);
+        self
+    }
+
+    /// Adds a header to the response; `value` is visible ASCII.
+    pub(crate) fn header(mut self, name: HeaderName, value: impl Into<String>) -> Self {
+        self.headers.push((name, value.into()));
+        self
+    }
+
+    /// The code, which clients decide by.
+    pub fn code(&self) -> ErrorCode {
+        self.document.code()
+    }
+
+    /// The sentence for people.
+    pub fn message(&self) -> &str {
+        self.document.message()
+    }
+
+    /// Elements that only some errors have.
+    pub(crate) fn details(&self) -> &[(&'static str, String)] {
+        self.document.details()
+    }
+
+    /// Headers that only some errors have.
+    pub(crate) fn headers(&self) -> &[(HeaderName, String)] {
+        &self.headers
+    }
+
+    /// The document alone.
+    pub(crate) fn into_document(self) -> s3_wire::Error {
+        self.document
+    }
+
+    /// Adds what is told of a delete marker that was met.
+    fn delete_marker(self, marker: &DeleteMarker) -> Self {
+        self.header(DELETE_MARKER, "true").header(VERSION_ID, marker.version.to_string())
+    }
+}
+
+impl From<s3_wire::Error> for Error {
+    fn from(document: s3_wire::Error) -> Self {
+        Self { document, headers: Vec::new() }
+    }
+}
+
+impl From<ErrorCode> for Error {
+    fn from(code: ErrorCode) -> Self {
+        Self::new(code)
+    }
+}
+
+impl From<store::Error> for Error {
+    fn from(error: store::Error) -> Self {
+        use store::Error as Store;
+        match error {
+            Store::NoSuchBucket => ErrorCode::NoSuchBucket.into(),
+            Store::NoSuchKey => ErrorCode::NoSuchKey.into(),
+            Store::KeyDeleted(marker) => Self::new(ErrorCode::NoSuchKey).delete_marker(&marker),
+            Store::NoSuchVersion(version) => {
+                Self::new(ErrorCode::NoSuchVersion).detail("VersionId", version.to_string())
+            }
+            Store::IsDeleteMarker(marker) => Self::new(ErrorCode::MethodNotAllowed)
+                .detail("ResourceType", "DeleteMarker")
+                .delete_marker(&marker)
+                .header(ALLOW, "DELETE")
+                .header(LAST_MODIFIED, timestamp::http_date(marker.modified)),
+            Store::NoSuchUpload => ErrorCode::NoSuchUpload.into(),
+            Store::BucketExists => ErrorCode::BucketAlreadyOwnedByYou.into(),
+            Store::BucketNotEmpty => ErrorCode::BucketNotEmpty.into(),
+            Store::HasSnapshots => {
+                let message = "The bucket you tried to delete has snapshots. Delete them first.";
+                Self::with_message(ErrorCode::BucketNotEmpty, message)
+            }
+            Store::IsSnapshot => Self::with_message(ErrorCode::MethodNotAllowed, "A snapshot does not change."),
+            Store::SnapshotLocked => {
+                Self::with_message(ErrorCode::AccessDenied, "The snapshot is locked, and nobody can shorten its lock.")
+            }
+            Store::NoSuchSnapshot => {
+                Self::with_message(ErrorCode::NoSuchBucket, "The bucket has no snapshot of this name.")
+            }
+            Store::TooManySnapshots => {
+                let message =
+                    format!("A bucket has at most {SNAPSHOT_COUNT_MAX} snapshots, and a cluster {SNAPSHOT_TOTAL_MAX}.");
+                Self::with_message(ErrorCode::TooManyBuckets, message)
+            }
+            Store::InvalidPart { number } => Self::new(ErrorCode::InvalidPart).detail("PartNumber", number.to_string()),
+            Store::InvalidPartOrder => ErrorCode::InvalidPartOrder.into(),
+            Store::EntityTooSmall { number, size } => Self::new(ErrorCode::EntityTooSmall)
+                .detail("ProposedSize", size.to_string())
+                .detail("MinSizeAllowed", MULTIPART_PART_SIZE_MIN.to_string())
+                .detail("PartNumber", number.to_string()),
+            Store::EntityTooLarge { size, limit } => Self::new(ErrorCode::EntityTooLarge)
+                .detail("ProposedSize", size.to_string())
+                .detail("MaxSizeAllowed", limit.to_string()),
+            Store::NoSuchPart { count } => {
+                Self::new(ErrorCode::InvalidPart).detail("ActualPartCount", count.to_string())
+            }
+            Store::PartMissing { number } => Self::new(ErrorCode::NoSuchPart).detail("PartNumber", number.to_string()),
+            Store::PreconditionFailed { condition } => {
+                Self::new(ErrorCode::PreconditionFailed).detail("Condition", condition)
+            }
+            Store::NotModified(_) => ErrorCode::NotModified.into(),
+            Store::InvalidRange { size } => {
+                Self::new(ErrorCode::InvalidRange).detail("ActualObjectSize", size.to_string())
+            }
+            Store::BadDigest => ErrorCode::BadDigest.into(),
+            Store::ChecksumMismatch { algorithm } => Self::with_message(
+                ErrorCode::BadDigest,
+                format!(
+                    "The {} you specified did not match the calculated checksum.",
+                    crate::header::checksum::name(algorithm)
+                ),
+            ),
+            Store::InvalidRequest(reason) => Self::with_message(ErrorCode::InvalidRequest, reason),
+            Store::Key(error) => error.into(),
+            Store::Locked => {
+                let message = "Access Denied because object protected by object lock.";
+                Self::with_message(ErrorCode::AccessDenied, message)
+            }
+            Store::QuotaExceeded => ErrorCode::BucketQuotaExceeded.into(),
+            Store::NoObjectLock => {
+                Self::with_message(ErrorCode::InvalidRequest, "Bucket is missing Object Lock Configuration")
+            }
+            Store::InvalidWriteOffset => ErrorCode::InvalidWriteOffset.into(),
+            Store::TooManyParts => ErrorCode::TooManyParts.into(),
+            Store::EncryptionTypeMismatch => ErrorCode::EncryptionTypeMismatch.into(),
+            Store::ConcurrentChange => ErrorCode::OperationAborted.into(),
+            Store::TokenReused => ErrorCode::IdempotencyParameterMismatch.into(),
+            Store::NoSuchAnnotation => ErrorCode::NoSuchAnnotation.into(),
+            Store::TooManyAnnotations => ErrorCode::AnnotationLimitExceeded.into(),
+            Store::NotText => ErrorCode::UnsupportedMediaType.into(),
+            Store::InvalidBucketState(reason) => Self::with_message(ErrorCode::InvalidBucketState, reason),
+            Store::UpgradeUnfinished => Self::upgrade_unfinished(),
+            Store::Body(error) => error.into(),
+            Store::SlowDown => ErrorCode::SlowDown.into(),
+            Store::DiskFull => ErrorCode::StorageFull.into(),
+            error @ Store::TooFewDisks { .. } => {
+                Self::with_message(ErrorCode::ServiceUnavailable, format!("Please try again later: {error}."))
+            }
+            Store::OldStore(reason) => {
+                tracing::warn!(reason, "the old store of a shadow fails");
+                Self::with_message(ErrorCode::ServiceUnavailable, "Please try again later: the old store fails.")
+            }
+            Store::Unavailable { .. } | Store::Superseded => ErrorCode::ServiceUnavailable.into(),
+        }
+    }
+}
+
+impl From<LookUpError> for Error {
+    fn from(error: LookUpError) -> Self {
+        match error {
+            LookUpError::UnknownKey => ErrorCode::InvalidAccessKeyId.into(),
+            LookUpError::BadToken => ErrorCode::InvalidToken.into(),
+            LookUpError::Expired => ErrorCode::ExpiredToken.into(),
+            LookUpError::Failed(error) => error.into(),
+        }
+    }
+}
+
+impl From<replication::Error> for Error {
+    fn from(error: replication::Error) -> Self {
+        match error {
+            replication::Error::Store(error) => error.into(),
+            replication::Error::Identity(error) => error.into(),
+            replication::Error::Peer(error) => {
+                Self::with_message(ErrorCode::InvalidRequest, format!("at the site: {error}"))
+            }
+            error => Self::with_message(ErrorCode::InvalidRequest, error.to_string()),
+        }
+    }
+}
+
+impl From<replication_wire::message::Malformed> for Error {
+    fn from(error: replication_wire::message::Malformed) -> Self {
+        Self::with_message(ErrorCode::InvalidRequest, error.to_string())
+    }
+}
+
+impl From<identity::Error> for Error {
+    /// Of look-ups: S3's operations change no identities.
+    fn from(error: identity::Error) -> Self {
+        match error {
+            identity::Error::Meta(meta::Error::UpgradeUnfinished) => Self::upgrade_unfinished(),
+            identity::Error::Meta(_) | identity::Error::Contended => ErrorCode::ServiceUnavailable.into(),
+            error => {
+                tracing::error!(%error, "an identity cannot be read");
+                ErrorCode::InternalError.into()
+            }
+        }
+    }
+}
+
+impl From<encryption::Error> for Error {
+    fn from(error: encryption::Error) -> Self {
+        use encryption::Error as Key;
+        let (code, message) = match error {
+            Key::NoSuchKey { name } => {
+                return Self::with_message(ErrorCode::KmsNotFound, format!("Invalid keyId {name}"));
+            }
+            Key::KeyRefused { name } => {
+                let message = format!("The key service does not let this server use the key {name}");
+                return Self::with_message(ErrorCode::AccessDenied, message);
+            }
+            Key::CustomerKeyMissing => (
+                ErrorCode::InvalidRequest,
+                "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to \
+                 retrieve the object.",
+            ),
+            Key::CustomerKeyWrong => (
+                ErrorCode::InvalidRequest,
+                "The provided encryption parameters did not match the ones used originally.",
+            ),
+            Key::CustomerKeyUnexpected => {
+                (ErrorCode::InvalidRequest, "The encryption parameters are not applicable to this object.")
+            }
+            Key::ServiceUnavailable { reason } => {
+                tracing::error!(reason, "the key service is unavailable");
+                (ErrorCode::ServiceUnavailable, "Please try again later: the key service does not answer.")
+            }
+            error @ (Key::Damaged { .. } | Key::Setting { .. }) => {
+                tracing::error!(%error, "an encrypted object cannot be opened");
+                (ErrorCode::InternalError, "The object cannot be decrypted: its key was replaced, or it is damaged.")
+            }
+        };
+        Self::with_message(code, message)
+    }
+}
+
+impl From<BodyError> for Error {
+    fn from(error: BodyError) -> Self {
+        match error {
+            BodyError::Incomplete => ErrorCode::IncompleteBody.into(),
+            BodyError::TooSlow => ErrorCode::RequestTimeout.into(),
+            BodyError::ChunkSignature => ErrorCode::SignatureDoesNotMatch.into(),
+            BodyError::Malformed(reason) => Self::with_message(ErrorCode::InvalidRequest, reason),
+            BodyError::ContentSha256Mismatch => ErrorCode::XAmzContentSha256Mismatch.into(),
+        }
+    }
+}
+
+/// Smallest part of a multipart upload that is not the last, as S3 documents it.
+const MULTIPART_PART_SIZE_MIN: u64 = 5 * 1024 * 1024;

@@ -1,0 +1,464 @@
+//! [`Frontend`]: one request from its head to its answer.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use bucket_config::CorsRequest;
+use env::Env;
+use http::header::{CONTENT_LENGTH, DATE, HOST, ORIGIN, SERVER, TRANSFER_ENCODING};
+use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use iam::Account;
+use iam_api::IamApi;
+use identity::{Directory, Found, Known, LookUpError};
+use oidc::Issuers;
+use replication::Sites;
+use s3_wire::timestamp;
+use s3_wire::uri::Query;
+use store::Store;
+use tracing::Instrument;
+
+use crate::access::Authorization;
+use crate::access_log::AccessLog;
+use crate::auth::{self, Authenticated, Authenticator, Payload, Service};
+use crate::body::{BodyFraming, BufferedBodies, Received, RequestBody};
+use crate::bucket_logs::BucketLogs;
+use crate::caller::Caller;
+use crate::config::Config;
+use crate::delayed_response::DelayedResponse;
+use crate::error::{Error, ErrorCode, Result};
+use crate::form::{self, Form};
+use crate::header::checksum;
+use crate::iam_call;
+use crate::observer::Observer;
+use crate::operation::{self, Call, Operation};
+use crate::queries::Queries;
+use crate::remote::{Peer, Remote};
+use crate::request::{Origin, Request};
+use crate::response::{self, ErrorContext, Response};
+use crate::settings::{Settings, SettingsCache};
+use crate::signed::Signer;
+use crate::storage_full::Insight;
+use crate::target::{Target, is_accelerated, name_of_host};
+use crate::trace::RequestTrace;
+
+/// Most bytes in the names and values of the headers and in the request target. Behind a larger limit of the
+/// connection, so that the client gets an S3 error.
+const HEADER_SECTION_SIZE_MAX: usize = 16 * 1024;
+
+/// The S3 API over one [`Store`].
+pub struct Frontend {
+    pub(crate) store: Store,
+    pub(crate) config: Config,
+    pub(crate) env: Env,
+    pub(crate) settings: SettingsCache,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) iam_api: IamApi,
+    /// Where buckets are replicated to. Whoever serves requests also runs it.
+    pub sites: Arc<Sites>,
+    pub(crate) authenticator: Authenticator,
+    /// What the logs of buckets are to get.
+    pub(crate) logs: Arc<BucketLogs>,
+    trace: Arc<RequestTrace>,
+    pub(crate) observers: Vec<Arc<dyn Observer>>,
+    /// The memory for bodies that are read whole.
+    pub(crate) buffered_bodies: BufferedBodies,
+    pub(crate) queries: Queries,
+    /// Held by who changes the tags of a bucket by what they are: of those on this node each waits for the one before.
+    pub(crate) tag_changes: tokio::sync::Mutex<()>,
+    /// The same for inventory configurations.
+    pub(crate) inventory_changes: tokio::sync::Mutex<()>,
+    /// Names this server in `x-amz-id-2`.
+    pub(crate) host_id: String,
+}
+
+impl Frontend {
+    /// Serves `store` to whoever holds a key of `directory`.
+    pub fn new(env: Env, store: Store, directory: Arc<Directory>, config: Config) -> Self {
+        let host_id = new_host_id(&env);
+        let logs = Arc::new(BucketLogs::new(env.clock.clone(), &host_id, config.limits.bucket_log_bytes_max));
+        let authenticator = Authenticator::new(&config, env.clock.clone());
+        let trace = Arc::new(RequestTrace::new(env.clock.clone()));
+        let limits = &config.limits;
+        let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_patience, env.clock.clone());
+        let queries = Queries::new(limits);
+        let settings = SettingsCache::default();
+        let check = |record: &_| operation::check_record(record).map_err(|error| error.message().to_owned());
+        let sites = Sites::new(env.clone(), store.clone(), directory.clone(), &config.authorities, check);
+        let sites = Arc::new(sites.with_pair_failures_max(config.pair_failures_max));
+        let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
+        let iam_api = IamApi::new(env.clone(), directory.clone(), issuers, config.region.clone());
+        let tag_changes = tokio::sync::Mutex::default();
+        Self {
+            store,
+            config,
+            env,
+            settings,
+            directory,
+            iam_api,
+            sites,
+            authenticator,
+            logs,
+            trace,
+            observers: Vec::new(),
+            buffered_bodies,
+            queries,
+            tag_changes,
+            inventory_changes: tokio::sync::Mutex::default(),
+            host_id,
+        }
+    }
+
+    /// The same, which tells `observers` of every request.
+    #[must_use]
+    pub fn observed_by(self, observers: Vec<Arc<dyn Observer>>) -> Self {
+        Self { observers, ..self }
+    }
+
+    /// The same, which gives sessions to the users of `logins`, too.
+    #[must_use]
+    pub fn with_logins(self, logins: iam_api::Logins) -> Self {
+        Self { iam_api: self.iam_api.with_logins(logins), ..self }
+    }
+
+    /// Who has sent the request with this head, which gets back the `Host` that a trusted proxy was asked for.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidRequest` when the headers of proxies contradict each other.
+    pub fn remote(&self, head: &mut Parts) -> Result<Remote> {
+        Remote::find(head.extensions.get().copied(), head, &self.config.trusted_proxies)
+    }
+
+    /// What GetBucketPolicyStatus says of a bucket, if that can be read.
+    pub async fn is_public(&self, bucket: &str) -> Option<bool> {
+        Some(self.bucket_access(bucket).await.ok()?.settings.is_public())
+    }
+
+    /// The last requests, for operators who watch them.
+    pub fn trace(&self) -> Arc<RequestTrace> {
+        self.trace.clone()
+    }
+
+    /// Answers one request. Always answers: what goes wrong becomes an S3 error.
+    pub async fn handle(&self, peer: Option<Peer>, request: http::Request<Body>) -> Response {
+        let (mut head, body) = request.into_parts();
+        let found = Remote::find(peer, &mut head, &self.config.trusted_proxies);
+        let remote = *found.as_ref().unwrap_or(&Remote::direct(peer));
+        let request_id = new_request_id(&self.env);
+        let target = Target::parse(&head, &self.config.domains);
+        let mut log = AccessLog::new(self, &request_id, &head, remote);
+        log.set_target(target.as_ref().ok());
+        let website = name_of_host(&head, &self.config.website_domains);
+        let bucket = website.clone().or_else(|| target.as_ref().ok()?.bucket().map(str::to_owned));
+        let context = log.context();
+        let (method, path) = (head.method.clone(), head.uri.path().to_owned());
+        let cors_headers = head.headers.contains_key(ORIGIN).then(|| head.headers.clone());
+        let span = tracing::info_span!("request", request_id, bucket, operation = tracing::field::Empty);
+        let known = target.as_ref().ok().cloned();
+        let answer = match (found, website) {
+            (Err(error), _) => Err(error),
+            (_, Some(bucket)) => Ok(self.visit(&bucket, &head, remote, &request_id, &mut log).instrument(span).await),
+            (_, None) => self.answer(head, body, target, remote, &mut log).instrument(span).await,
+        };
+        let mut response = answer.unwrap_or_else(|error| {
+            log.set_error(&error);
+            let (target, request_id, host_id) = (known.as_ref(), request_id.as_str(), self.host_id.as_str());
+            response::error(&error, &ErrorContext { method: &method, path: &path, target, request_id, host_id })
+        });
+        if let Some(delayed) = response.extensions_mut().remove::<DelayedResponse>() {
+            let (context, request_id, host_id) = (context.clone(), request_id.clone(), self.host_id.clone());
+            let method = method.clone();
+            *response.body_mut() = delayed.into_body(self.env.clock.clone(), move |error| {
+                context.failure(&error);
+                let (target, request_id, host_id) = (known.as_ref(), request_id.as_str(), host_id.as_str());
+                response::error(&error, &ErrorContext { method: &method, path: &path, target, request_id, host_id })
+            });
+        }
+        if let Some(bucket) = bucket {
+            if context.lack_bucket()
+                && let Ok(access) = self.bucket_access(&bucket).await
+            {
+                context.bucket(&access);
+            }
+            if let Some(cors_headers) = cors_headers.filter(|_| method != Method::OPTIONS) {
+                allow_cors(&cors_headers, &method, context.settings().as_deref(), response.headers_mut());
+            }
+        }
+        let headers = response.headers_mut();
+        response::set(headers, HeaderName::from_static("x-amz-request-id"), &request_id);
+        response::set(headers, HeaderName::from_static("x-amz-id-2"), &self.host_id);
+        headers.insert(SERVER, HeaderValue::from_static("Stonecrop"));
+        response::set(headers, DATE, &timestamp::http_date(self.env.clock.now()));
+        log.attach(response)
+    }
+
+    async fn answer(
+        &self,
+        head: Parts,
+        body: Body,
+        target: Result<Target>,
+        remote: Remote,
+        log: &mut AccessLog,
+    ) -> Result<Response> {
+        check_head(&head)?;
+        if head.method == Method::OPTIONS {
+            return operation::preflight(self, &head, &target?, &log.context()).await;
+        }
+        if let Ok(Target::Service) = &target
+            && iam_call::is_call(&head)
+        {
+            return Ok(self.answer_call(head, body, remote, log).await);
+        }
+        let is_accelerated = is_accelerated(&head, &self.config.domains)?;
+        let origin = Origin { remote, is_accelerated, context: log.context(), seen_at: None };
+        if let Ok(Target::Bucket(bucket)) = &target
+            && form::is_form(&head)
+        {
+            return self.post_form(bucket, &head, body, origin, log).await;
+        }
+        let query = Query::parse(head.uri.query().unwrap_or_default())?;
+        let known_target = target.as_ref().ok();
+        let (Authenticated { signature, payload }, seen_at) = self.authenticate(&head, &query, known_target).await?;
+        let origin = Origin { seen_at, ..origin };
+        let mut headers = head.headers;
+        if signature.as_ref().is_some_and(|signature| signature.presigned) {
+            hoist(&query, &mut headers);
+        }
+        let target = target?;
+        let copies = headers.contains_key("x-amz-copy-source");
+        let operation = Operation::choose(&Call { method: &head.method, target: &target, query: &query, copies })?;
+        let caller = Caller::of(signature.as_ref());
+        log.set_operation(operation.name(), &caller);
+        tracing::Span::current().record("operation", operation.name());
+        let body = self.body(body, payload, &headers, log.received())?;
+        let request = Request { query, headers, ..Request::new(operation, target, body, caller, origin) };
+        self.perform(request, Some(log)).await
+    }
+
+    /// Answers an upload by a form as the PutObject that it stands for.
+    async fn post_form(
+        &self,
+        bucket: &str,
+        head: &Parts,
+        body: Body,
+        mut origin: Origin,
+        log: &mut AccessLog,
+    ) -> Result<Response> {
+        tracing::Span::current().record("operation", form::OPERATION);
+        let body = self.body(body, Payload::Unsigned, &head.headers, log.received())?;
+        let mut form = Form::read(bucket, head, origin.remote, body).await?;
+        let claimed = form.claim()?.map(|claim| self.authenticator.form_access_key(&claim)).transpose()?;
+        let signature = match claimed {
+            Some(access_key) => {
+                let Found { known, found_at } = self.find(&access_key, form.token()).await?;
+                origin.seen_at = found_at;
+                Some(form.verify(&self.authenticator, known, self.env.clock.now())?)
+            }
+            None => None,
+        };
+        let caller = Caller::of(signature.as_ref());
+        log.set_operation(form::OPERATION, &caller);
+        let (sent, put) = form.open();
+        let body = self.body(put.body, Payload::Unsigned, &put.headers, Arc::default())?;
+        log.set_target(Some(&put.target));
+        let request = Request::new(Operation::PutObject, put.target, body, caller, origin);
+        sent.answer(self.perform(Request { headers: put.headers, ..request }, Some(log)).await)
+    }
+
+    /// Decides about `request`, and does what it asks for. Events tell what `log` knows of it.
+    pub(crate) async fn perform(&self, mut request: Request, log: Option<&AccessLog>) -> Result<Response> {
+        let operation = request.operation;
+        request.context.operation(operation);
+        let Authorization { may_list, charged } = self.authorize(&mut request).await?;
+        request.may_list = may_list;
+        if let Some(access) = request.access.as_mut().filter(|access| access.bucket.has_consumers) {
+            access.bucket.cause = log.map(|log| Arc::new(log.cause(operation)));
+        }
+        let insight = Insight::of(&request);
+        let mut answer = match operation.run(self, request).await {
+            Err(error) if error.code() == ErrorCode::StorageFull => return Err(insight.storage_full(self).await),
+            answer => answer.map_err(|error| hide_missing(error, may_list))?,
+        };
+        if charged {
+            response::set(answer.headers_mut(), HeaderName::from_static("x-amz-request-charged"), "requester");
+        }
+        Ok(answer)
+    }
+
+    /// Finds out who sent the request with this head, and whether they signed all of it; with the index of the state
+    /// that was read for it, if one was. `target` is what it is about, where that is a part of S3.
+    async fn authenticate(
+        &self,
+        head: &Parts,
+        query: &Query,
+        target: Option<&Target>,
+    ) -> Result<(Authenticated, Option<u64>)> {
+        let Some(claim) = self.authenticator.claim(head, query, &[Service::S3], target)? else {
+            return Ok((auth::unsigned(head, query)?, None));
+        };
+        let Found { known, found_at } = self.find(claim.access_key(), claim.token()).await?;
+        let region = claim.region().to_owned();
+        let authenticated = self.authenticator.verify(claim, head, query, known.clone())?;
+        self.note_use(&known, Service::S3, &region);
+        Ok((authenticated, found_at))
+    }
+
+    /// Whose access key it is.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidAccessKeyId`, `InvalidToken`, `ExpiredToken`.
+    async fn find(&self, access_key: &str, token: Option<&str>) -> Result<Found> {
+        self.directory.find(access_key, token).await.map_err(|error| match error {
+            LookUpError::UnknownKey => Error::new(ErrorCode::InvalidAccessKeyId).detail("AWSAccessKeyId", access_key),
+            error => error.into(),
+        })
+    }
+
+    /// Notes that a lasting key was used; the one that the server was started with is always in use.
+    pub(crate) fn note_use(&self, known: &Known, service: Service, region: &str) {
+        let access_key = known.credential.access_key.as_str();
+        if !known.is_temporary() && access_key != self.directory.root_key().as_str() {
+            self.directory.note_use(access_key, service.name(), region);
+        }
+    }
+
+    /// The account with this canonical id, if it is one of this server's.
+    ///
+    /// # Errors
+    ///
+    /// `ServiceUnavailable` when the metadata does not answer.
+    pub(crate) async fn known_account(&self, canonical_id: &str) -> Result<Option<Account>> {
+        let root = self.directory.root();
+        let root = &root.credential.account;
+        if root.canonical_id() == canonical_id {
+            return Ok(Some(root.clone()));
+        }
+        Ok(self.directory.accounts().find(canonical_id).await?)
+    }
+
+    /// The account with this canonical id.
+    ///
+    /// # Errors
+    ///
+    /// `ServiceUnavailable` when the metadata does not answer.
+    pub(crate) async fn account(&self, canonical_id: &str) -> Result<Account> {
+        let known = self.known_account(canonical_id).await?;
+        Ok(known.unwrap_or_else(|| Account::nameless(canonical_id)))
+    }
+
+    /// Checks that the request with this head is signed by the root user of the cluster's own account. Returns how its
+    /// body is protected.
+    ///
+    /// # Errors
+    ///
+    /// As the signature fails; `AccessDenied` for anybody else.
+    pub(crate) async fn check_signature(&self, head: &Parts) -> Result<Payload> {
+        check_head(head)?;
+        let mut head = head.clone();
+        Remote::find(head.extensions.get().copied(), &mut head, &self.config.trusted_proxies)?;
+        let query = Query::parse(head.uri.query().unwrap_or_default())?;
+        let Authenticated { signature, payload } = self.authenticate(&head, &query, None).await?.0;
+        if let Some((signer, signature)) = head.extensions.get::<Signer>().zip(signature.as_ref()) {
+            signer.set(&signature.known.credential.access_key);
+        }
+        let is_operator = |known: &Known| known.principal.is_root() && known.credential.account == Account::root();
+        let by_operator = signature.is_some_and(|signature| is_operator(&signature.known));
+        if by_operator { Ok(payload) } else { Err(ErrorCode::AccessDenied.into()) }
+    }
+
+    /// The body of a request with these headers, whose bytes `received` counts.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with what the headers say about it.
+    pub(crate) fn body(
+        &self,
+        body: Body,
+        payload: Payload,
+        headers: &HeaderMap,
+        received: Arc<Received>,
+    ) -> Result<RequestBody> {
+        let chunked = headers.contains_key(TRANSFER_ENCODING);
+        let content_length = if chunked { None } else { Some(content_length(headers)?.unwrap_or(0)) };
+        let checksum_trailer = checksum::announced_trailer(headers)?;
+        let trailers_allowed = matches!(payload, Payload::Chunked { trailers: true, .. });
+        if checksum_trailer.is_some() && !trailers_allowed {
+            let message = "x-amz-trailer needs an x-amz-content-sha256 that ends in -TRAILER";
+            return Err(Error::with_message(ErrorCode::InvalidRequest, message));
+        }
+        let framing =
+            BodyFraming { payload, content_length, checksum_trailer, patience: self.config.limits.body_patience };
+        Ok(RequestBody::new(body, framing, self.env.clock.clone(), received))
+    }
+}
+
+/// Sixteen hexadecimal digits, as AWS forms them.
+pub(crate) fn new_request_id(env: &Env) -> String {
+    let mut bytes = [0; 8];
+    env.entropy.fill(&mut bytes);
+    format!("{:016X}", u64::from_le_bytes(bytes))
+}
+
+/// Names a server in `x-amz-id-2`.
+pub(crate) fn new_host_id(env: &Env) -> String {
+    let mut bytes = [0; 24];
+    env.entropy.fill(&mut bytes);
+    STANDARD.encode(bytes)
+}
+
+/// Who may not list must not learn by asking which keys there are.
+pub(crate) fn hide_missing(error: Error, may_list: bool) -> Error {
+    match error.code() {
+        ErrorCode::NoSuchKey if !may_list => ErrorCode::AccessDenied.into(),
+        _ => error,
+    }
+}
+
+/// Tells the browser whose page of another origin has sent a request what that page may see of the answer.
+fn allow_cors(sent: &HeaderMap, method: &Method, settings: Option<&Settings>, answer: &mut HeaderMap) {
+    let cors = settings.and_then(|settings| settings.cors.as_ref());
+    let allowed = cors.zip(CorsRequest::of(sent, method)).and_then(|(cors, request)| cors.allow(&request));
+    if let Some(allowed) = allowed {
+        operation::write_allowed(answer, &allowed);
+    }
+}
+
+/// Checks what HTTP leaves open.
+pub(crate) fn check_head(head: &Parts) -> Result<()> {
+    let headers: usize = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum();
+    let target = head.uri.path_and_query().map_or(0, |target| target.as_str().len());
+    if HEADER_SECTION_SIZE_MAX < headers + target {
+        return Err(Error::new(ErrorCode::RequestHeaderSectionTooLarge)
+            .detail("MaxSizeAllowed", HEADER_SECTION_SIZE_MAX.to_string()));
+    }
+    if head.headers.get_all(HOST).iter().nth(1).is_some() {
+        return Err(Error::invalid_argument("Only one Host header is allowed", "Host", ""));
+    }
+    Ok(())
+}
+
+/// The declared size of the body on the wire.
+pub(crate) fn content_length(headers: &http::HeaderMap) -> Result<Option<u64>> {
+    let Some(value) = headers.get(CONTENT_LENGTH) else { return Ok(None) };
+    let size = value.to_str().ok().and_then(|text| text.parse().ok());
+    size.map(Some).ok_or_else(|| Error::invalid_argument("Content-Length is not a number", "Content-Length", ""))
+}
+
+/// SDKs put the `x-amz-*` headers of a presigned request into its query, where the signature covers them as well. The
+/// JavaScript SDK adds the checksum of the body that it has when it signs a link for an upload, which is none.
+fn hoist(query: &Query, headers: &mut http::HeaderMap) {
+    for (name, value) in query.pairs() {
+        // The parameters of the signature itself are written `X-Amz-...`.
+        let meant = name.starts_with("x-amz-") && !checksum::is_of_nothing(name, value);
+        if !meant || headers.contains_key(name.as_str()) {
+            continue;
+        }
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name.as_str()), HeaderValue::try_from(value.as_str())) {
+            headers.insert(name, value);
+        }
+    }
+}

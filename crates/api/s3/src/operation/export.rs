@@ -1,0 +1,139 @@
+//! What sites and backups ask of a bucket, and of the whole cluster (`docs/formats/canonical.md`).
+
+use bytes::Bytes;
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use iam::Action;
+use identity::Identities;
+use replication_wire::message;
+use replication_wire::protocol::{
+    BATCH_COUNT_MAX, Cluster, Excerpt, Export, Hold, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, Secrets, Settings,
+};
+use serde::Serialize;
+use store::Store;
+use store::bucket::{Bucket, NewBucket, SNAPSHOT_SEPARATOR};
+
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::request::Request;
+use crate::response::Response;
+use crate::settings::inherited::Heir;
+use crate::settings::rights;
+
+const EXPORT_SIZE_MAX: usize = 256 * 1024;
+const READS_AT_ONCE: usize = 8;
+const BUCKET_PAGE_SIZE: usize = 1000;
+
+/// `GET /?stonecrop-hello`.
+pub(super) async fn greet_peer(_: &Frontend, _: Request) -> Result<Response> {
+    Ok(answer(&()))
+}
+
+/// `POST ?stonecrop-export`.
+pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let export = message::decode(&request.body.read_whole(&frontend.buffered_bodies, EXPORT_SIZE_MAX).await?)?;
+    if matches!(export, Export::Read(..)) && !request.caller.is_operator() {
+        frontend.check_reads_all(&request, request.access())?;
+    }
+    // Who could take such a snapshot anew, under its old name, could have the replication delete what has come since.
+    if let Export::Hold(Hold { holder, .. }, _) | Export::Release(holder, _) = export
+        && !request.caller.is_operator()
+        && frontend.sites.is_holder(request.found(), holder).await?
+    {
+        frontend.check_bucket(&request, request.access(), Action::ReceiveReplica)?;
+    }
+    let (records, bucket) = (frontend.store.records(), request.found());
+    Ok(match export {
+        Export::Describe => answer(&records.describe(bucket).await?),
+        Export::Settings => answer(&records.offer(bucket).await?.settings),
+        Export::Hold(hold, millis) => answer(&records.hold(bucket, hold, millis).await?),
+        Export::Release(holder, kept) => answer(&records.release(bucket, holder, kept).await?),
+        Export::Changes(span) => answer(&records.changes(bucket, span).await?),
+        Export::Sum(span) => answer(&records.sum(bucket, span).await?),
+        Export::Read(hold, excerpts) => read_all(&frontend.store, bucket, hold, excerpts).await?,
+        Export::Pairing => {
+            records.require_pairs()?;
+            answer(&records.pairing(bucket).await?)
+        }
+        Export::Find(_, names) if BATCH_COUNT_MAX < names.len() => {
+            return Err(ErrorCode::MaxMessageLengthExceeded.into());
+        }
+        Export::Find(snapshot, names) => answer(&records.look_up(bucket, snapshot, names).await?),
+        Export::Inspect(position, depth) => answer(&records.inspect(bucket, &position, depth).await?),
+        Export::Readability => answer(&records.readability(bucket).await?),
+        Export::Current(_, keys) if BATCH_COUNT_MAX < keys.len() => {
+            return Err(ErrorCode::MaxMessageLengthExceeded.into());
+        }
+        Export::Current(snapshot, keys) => answer(&records.current(bucket, snapshot, keys).await?),
+        Export::SettableKinds => answer(&rights::replaceable_kinds(frontend, &request)),
+        Export::CompareSettings => answer(&Heir::load(frontend, bucket).await?.compare().boxed().await),
+    })
+}
+
+/// `POST /?stonecrop-cluster`.
+pub(super) async fn ask_cluster(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let asked = message::decode(&request.body.read_whole(&frontend.buffered_bodies, MESSAGE_SIZE_MAX).await?)?;
+    let Frontend { store, directory, .. } = frontend;
+    Ok(match asked {
+        Cluster::Buckets(after) => {
+            let buckets = store.buckets().list("", Some(&after), BUCKET_PAGE_SIZE).await?;
+            answer(&buckets.into_iter().map(|bucket| bucket.name).collect::<Vec<_>>())
+        }
+        Cluster::CreateBucket(name, settings) => answer(&create_bucket(store, &name, settings).await?),
+        Cluster::Identities(Secrets::With) => answer(&directory.export().await?.text()),
+        Cluster::Identities(Secrets::Without) => answer(&directory.export().await?.without_keys().text()),
+        Cluster::ReceivedIdentities(source) => answer(&directory.received_from(source).await?.hash()),
+        Cluster::PutIdentities(source, text) => {
+            let own_sources = frontend.sites.identity_sources().await?;
+            let receive = async {
+                let identities = Identities::parse(&text)?;
+                identities.refuse_circle(&own_sources)?;
+                directory.receive(source, identities).await
+            };
+            match receive.await {
+                Err(identity::Error::Validation(reason)) => {
+                    return Err(Error::with_message(ErrorCode::InvalidRequest, reason));
+                }
+                received => answer(&received?),
+            }
+        }
+    })
+}
+
+pub(super) fn answer(value: &impl Serialize) -> Response {
+    Response::new(message::encode(value).into())
+}
+
+async fn create_bucket(store: &Store, name: &str, Settings { owner, region, .. }: Settings) -> Result<()> {
+    store.records().require_level()?;
+    if !s3_wire::is_valid_bucket_name(name) || name.contains(SNAPSHOT_SEPARATOR) {
+        return Err(ErrorCode::InvalidBucketName.into());
+    }
+    match store.buckets().create(NewBucket { region, ..NewBucket::new(name, &owner) }).await {
+        Err(store::Error::BucketExists) if store.buckets().find(name).await?.owner == owner => Ok(()),
+        Err(store::Error::BucketExists) => Err(ErrorCode::BucketAlreadyExists.into()),
+        created => Ok(created.map(drop)?),
+    }
+}
+
+async fn read_all(store: &Store, bucket: &Bucket, hold: Hold, excerpts: Vec<Excerpt>) -> Result<Response> {
+    if BATCH_COUNT_MAX < excerpts.len()
+        || READ_SIZE_MAX < excerpts.iter().map(Excerpt::size).fold(0, u64::saturating_add)
+    {
+        return Err(ErrorCode::MaxMessageLengthExceeded.into());
+    }
+    let snapshot = store.past().find(bucket, &hold.name()).await?.bucket;
+    let reads: Vec<_> = excerpts.into_iter().map(|excerpt| read(store, &snapshot, excerpt)).collect();
+    let read: Vec<_> = stream::iter(reads).buffered(READS_AT_ONCE).collect().await;
+    let outcomes: Outcomes = read.iter().map(|read| read.as_ref().err().map(store::Error::to_string)).collect();
+    let payload: Vec<Bytes> = read.into_iter().flatten().collect();
+    Ok(Response::new(message::encode_with(&outcomes, &payload).into()))
+}
+
+async fn read(store: &Store, snapshot: &Bucket, excerpt: Excerpt) -> store::Result<Bytes> {
+    let (size, mut bytes) = (excerpt.size(), Vec::new());
+    let mut body = store.records().read(snapshot, excerpt).await?;
+    while let Some(chunk) = body.try_next().await? {
+        bytes.extend_from_slice(&chunk);
+    }
+    if bytes.len() as u64 == size { Ok(bytes.into()) } else { Err(store::Error::InvalidRequest("it has another size")) }
+}

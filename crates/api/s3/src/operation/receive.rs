@@ -1,0 +1,162 @@
+//! What the source of a replica, or a restore, sends to a bucket (`docs/formats/canonical.md`).
+
+use bucket_config::{BucketEncryption, acl, tags};
+use bytes::Bytes;
+use futures_util::{FutureExt, StreamExt, stream};
+use replication_wire::Record;
+use replication_wire::message::{self, Malformed};
+use replication_wire::protocol::{BATCH_COUNT_MAX, Binding, Claim, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
+use store::bucket::Hlc;
+use store::records::Payload;
+
+use crate::access::BucketAccess;
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::header::metadata;
+use crate::operation::export::answer;
+use crate::request::Request;
+use crate::response::Response;
+use crate::settings::backup;
+use crate::settings::inherited::{Heir, Trust};
+use crate::settings::rights::{check_replaces_all, is_shut_out_by, settable_kinds};
+
+/// The record of 10,000 parts and 1000 annotations fits.
+const HEAD_SIZE_MAX: u64 = 2 << 20;
+const WRITES_AT_ONCE: usize = 64;
+/// How far ahead a version id may be, unless the operator sends it: the log's clock follows it, for all accounts.
+const AHEAD_MILLIS_MAX: u64 = 3_600_000;
+
+/// Who writes into which bucket.
+struct Receiver<'a> {
+    frontend: &'a Frontend,
+    access: BucketAccess,
+    is_operator: bool,
+}
+
+/// `POST ?stonecrop-receive`.
+pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let body = request.body.read_whole(&frontend.buffered_bodies, MESSAGE_SIZE_MAX).await?;
+    let (order, payload) = message::decode_with(&body)?;
+    let (store, bucket) = (&frontend.store, request.found());
+    let trust = if request.caller.is_operator() { Trust::Operator } else { Trust::Limited };
+    match order {
+        Receive::Write(binding, writes) => {
+            return Ok(answer(&Receiver::of(frontend, &request).write_all(binding, writes, payload).await?));
+        }
+        Receive::Claim(claim) if claim.overwrites => {
+            check_claim(frontend, &request, &claim)?;
+            let settable = settable_kinds(frontend, &request);
+            Heir::load(frontend, bucket).await?.claim(claim, &settable).boxed().await?;
+        }
+        Receive::Claim(claim) => {
+            check_claim(frontend, &request, &claim)?;
+            store.records().claim(bucket, claim).await?;
+        }
+        Receive::Pair(claim) => {
+            let goes_on = claim.expected.is_some_and(|expected| expected.source == claim.binding.source);
+            if !(goes_on && store.records().pairing(bucket).await?.is_paired) {
+                check_replaces_all(frontend, &request)?;
+            }
+            store.records().pair(bucket, claim).await?;
+        }
+        Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
+        // The client of an older release shows no settings, so it must not make any take effect.
+        Receive::Promote => drop(Heir::load(frontend, bucket).await?.promote(Trust::Limited).boxed().await?),
+        Receive::PromoteWithSettings => {
+            return Ok(answer(&Heir::load(frontend, bucket).await?.promote(trust).boxed().await?));
+        }
+        Receive::Offer(binding, offer) => {
+            let settable = settable_kinds(frontend, &request);
+            let shuts_out = is_shut_out_by(frontend, &request, &offer);
+            Heir::load(frontend, bucket).await?.receive(binding, offer, trust, settable, shuts_out).boxed().await?;
+        }
+        Receive::ClaimForRestore(claim, offer, rules) => {
+            request.caller.require_operator()?;
+            Heir::load(frontend, bucket).await?.claim_for_restore(claim, offer, rules).boxed().await?;
+        }
+        Receive::Protect(settings) => {
+            request.caller.require_operator()?;
+            backup::protect(store, bucket, &settings).await?;
+        }
+        Receive::Finish(settings, rules) => {
+            request.caller.require_operator()?;
+            Heir::load(frontend, bucket).await?.finish(&settings, rules).boxed().await?;
+        }
+    }
+    Ok(answer(&()))
+}
+
+/// `POST ?stonecrop-version`: one write, of any size.
+pub(super) async fn receive_version(frontend: &Frontend, request: Request) -> Result<Response> {
+    let receiver = Receiver::of(frontend, &request);
+    let payload = Payload::new(request.into_body());
+    let size = payload.read(8).await?.try_into().map(u64::from_be_bytes).ok().filter(|size| *size <= HEAD_SIZE_MAX);
+    let (binding, write) = message::decode(&payload.read(size.ok_or(Malformed)?).await?)?;
+    Box::pin(receiver.write(binding, write, payload)).await?;
+    Ok(answer(&()))
+}
+
+fn check_claim(frontend: &Frontend, request: &Request, claim: &Claim) -> Result<()> {
+    let has_default = request.found().lock.is_some_and(|lock| lock.default.is_some());
+    if has_default && claim.expected.is_none() && !claim.overwrites {
+        let message = "The target has a default retention, but a replica has only the retentions of its source.";
+        return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
+    }
+    if claim.overwrites { check_replaces_all(frontend, request) } else { Ok(()) }
+}
+
+impl<'a> Receiver<'a> {
+    fn of(frontend: &'a Frontend, request: &Request) -> Self {
+        Self { frontend, access: request.access().clone(), is_operator: request.caller.is_operator() }
+    }
+
+    async fn write_all(&self, binding: Binding, writes: Vec<Write>, mut payload: &[u8]) -> Result<Outcomes> {
+        if BATCH_COUNT_MAX < writes.len() {
+            return Err(ErrorCode::MaxMessageLengthExceeded.into());
+        }
+        let mut work = Vec::new();
+        for write in writes {
+            let own = usize::try_from(write.size()).ok().and_then(|size| payload.split_off(..size)).ok_or(Malformed)?;
+            work.push(self.write(binding, write, Payload::new(Box::new(Bytes::copy_from_slice(own)))).boxed());
+        }
+        let written: Vec<_> = stream::iter(work).buffered(WRITES_AT_ONCE).collect().await;
+        Ok(written.into_iter().map(|written| Some(written.err()?.message().to_owned())).collect())
+    }
+
+    async fn write(&self, binding: Binding, write: Write, payload: Payload) -> Result<()> {
+        match &write {
+            // A repair changes no record, so no command checks the binding.
+            Write::Repair(..) if self.is_operator => {}
+            Write::Repair(..) => {
+                if self.frontend.store.records().describe(&self.access.bucket).await?.binding != Some(binding) {
+                    let message = "Only the source of a replica, or the root user, may repair a version.";
+                    return Err(Error::with_message(ErrorCode::AccessDenied, message));
+                }
+            }
+            _ => write.record().into_iter().try_for_each(|record| self.check(record))?,
+        }
+        let protection = self.access.settings.encryption.as_ref().and_then(BucketEncryption::protection);
+        Ok(self.frontend.store.records().receive((&self.access.bucket, binding), &write, protection, payload).await?)
+    }
+
+    /// Refuses what no PutObject of this sender could have stored.
+    fn check(&self, record: &Record) -> Result<()> {
+        let place = Hlc::from_bits(record.name.id.map(|(time, _)| time).or(record.place).unwrap_or_default());
+        let is_ahead = self.frontend.env.clock.now().0 + AHEAD_MILLIS_MAX < place.millis().0;
+        if (is_ahead || record.local.acl.is_some()) && !self.is_operator {
+            let message = "Only the root user may send an ACL, or a version id that is more than an hour ahead.";
+            return Err(Error::with_message(ErrorCode::AccessDenied, message));
+        }
+        check_record(record)
+    }
+}
+
+/// Refuses what no PutObject could have stored.
+pub(crate) fn check_record(record: &Record) -> Result<()> {
+    record.local.acl.as_deref().map(acl::of_object).transpose()?;
+    let Some(object) = &record.object else { return Ok(()) };
+    if tags::OBJECT_SIZE_MAX < object.tags.iter().map(|(name, value)| 1 + name.len() + value.len()).sum() {
+        return Err(ErrorCode::MetadataTooLarge.into());
+    }
+    metadata::check_received(&object.content)
+}

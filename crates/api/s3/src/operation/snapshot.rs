@@ -1,0 +1,186 @@
+//! Taking, listing, locking and scheduling snapshots. Any client takes one by the name of a bucket: whoever creates
+//! `photos--at-before-deploy` keeps `photos` as it is.
+
+use http::StatusCode;
+use http::header::LOCATION;
+use iam::Action;
+use replication_wire::protocol::Hold;
+use s3_wire::past::{self, SnapshotList};
+use s3_wire::timestamp::iso_8601;
+use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
+use store::past::{
+    KeySelection, Schedule, Snapshot, SnapshotKind, SnapshotSize, SnapshotTerm, TakeSnapshot, is_time_name, time_name,
+};
+
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::request::Request;
+use crate::response::{self, Response};
+use crate::target::snapshot_name;
+
+/// Longest lock and expiry: a hundred years.
+const SECONDS_MAX: u64 = 36_500 * 86_400;
+/// Snapshots of a bucket that can be called after the same second.
+const NAMESAKES_MAX: u32 = 20;
+
+/// CreateBucket with the name of a snapshot.
+pub(super) async fn create_snapshot(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let full_name = request.bucket().to_owned();
+    let (bucket, name) = snapshot_name(&full_name).ok_or(ErrorCode::InvalidBucketName)?;
+    let access = frontend.authorize_other(&mut request, bucket, Action::CreateSnapshot).await?;
+    let snapshot = TakeSnapshot::manual(access.bucket.id, chosen_name(bucket, name)?);
+    frontend.store.past().take(snapshot).await.map_err(taken(name))?;
+    let mut created = response::empty(StatusCode::OK);
+    response::set(created.headers_mut(), LOCATION, &format!("/{full_name}"));
+    Ok(created)
+}
+
+/// `POST ?stonecrop-snapshots`.
+pub(super) async fn take_snapshot(frontend: &Frontend, request: Request) -> Result<Response> {
+    request.check_parameters(&["name", "lock", "expire"])?;
+    let span = |name| request.query.get(name).map(|text| millis(name, text)).transpose();
+    let (lock_millis, expiry_millis) = (span("lock")?, span("expire")?);
+    if lock_millis.is_some() {
+        frontend.check_bucket(&request, request.access(), Action::LockSnapshot)?;
+    }
+    let chosen = request.query.get("name").map(|name| chosen_name(request.bucket(), name)).transpose()?;
+    let (bucket, time) = (request.found().clone(), time_name(frontend.env.clock.now()));
+    let (mut name, mut number) = (chosen.clone().unwrap_or_else(|| time.clone()), 1);
+    loop {
+        let snapshot = TakeSnapshot { expiry_millis, lock_millis, ..TakeSnapshot::manual(bucket.id, name.clone()) };
+        match frontend.store.past().take(snapshot).await {
+            Err(store::Error::BucketExists) if chosen.is_none() && number < NAMESAKES_MAX => number += 1,
+            outcome => break outcome.map_err(taken(&name))?,
+        }
+        name = format!("{time}-{number}");
+    }
+    Ok(response::json(&encode(frontend, &frontend.store.past().find(&bucket, &name).await?, None)))
+}
+
+/// `GET ?stonecrop-snapshots`.
+pub(super) async fn list_snapshots(frontend: &Frontend, request: Request) -> Result<Response> {
+    request.check_parameters(&["sizes", "undo-key", "undo-prefix"])?;
+    let (past, bucket) = (frontend.store.past(), request.found());
+    let snapshots = if request.flag("sizes")? {
+        past.list_with_sizes(bucket)
+            .await?
+            .iter()
+            .map(|(snapshot, size)| encode(frontend, snapshot, Some(*size)))
+            .collect()
+    } else {
+        past.list(bucket).await?.iter().map(|snapshot| encode(frontend, snapshot, None)).collect()
+    };
+    let schedule = past.schedule(bucket).await?.map(|schedule| schedule.text().to_owned());
+    let text = |name| request.query.get(name).map(str::to_owned);
+    let folder = KeySelection::Page { prefix: text("undo-prefix").unwrap_or_default(), after: None, limit: 0 };
+    let undo = past.undo_target(bucket, &text("undo-key").map_or(folder, KeySelection::Key)).await?;
+    Ok(response::json(&SnapshotList { snapshots, schedule, undo }))
+}
+
+/// `POST ?stonecrop-lock`.
+pub(super) async fn lock_snapshot(frontend: &Frontend, request: Request) -> Result<Response> {
+    let term = SnapshotTerm::Lock(millis("seconds", request.required("seconds")?)?);
+    set_term(frontend, request, term).await
+}
+
+/// `POST ?stonecrop-expiry`.
+pub(super) async fn put_snapshot_expiry(frontend: &Frontend, request: Request) -> Result<Response> {
+    let span = match request.required("seconds")? {
+        "never" => None,
+        text => Some(millis("seconds", text)?),
+    };
+    set_term(frontend, request, SnapshotTerm::Expiry(span)).await
+}
+
+async fn set_term(frontend: &Frontend, request: Request, term: SnapshotTerm) -> Result<Response> {
+    request.check_parameters(&["name", "seconds"])?;
+    let (past, bucket, name) = (frontend.store.past(), request.found(), request.required("name")?);
+    let (snapshot, expires) = (past.find(bucket, name).await?.bucket, matches!(term, SnapshotTerm::Expiry(Some(_))));
+    past.set_term(&snapshot, term).await?;
+    if expires {
+        log_if_pinned(&request, &snapshot, "given an expiry");
+    }
+    Ok(response::json(&encode(frontend, &past.find(bucket, name).await?, None)))
+}
+
+/// Logs a warning if `changed` is a snapshot that a replication or a backup has pinned. Those release their own
+/// snapshots by other requests.
+pub(super) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
+    let name = changed.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default();
+    if changed.snapshot_of.is_some() && Hold::is_name(name) {
+        tracing::warn!(
+            snapshot = changed.name,
+            caller = request.caller.principal.caller_arn(),
+            "a snapshot that a replication or a backup has pinned was {change}: without it, the next run compares all \
+             objects, and a two-way replication brings back those that only one site has deleted"
+        );
+    }
+}
+
+/// `POST ?stonecrop-schedule`.
+pub(super) async fn put_snapshot_schedule(frontend: &Frontend, request: Request) -> Result<Response> {
+    request.check_parameters(&["rules"])?;
+    let schedule = match request.required("rules")? {
+        "off" => None,
+        rules => Some(Schedule::parse(rules)?),
+    };
+    if schedule.as_ref().is_some_and(Schedule::locks) {
+        frontend.check_bucket(&request, request.access(), Action::LockSnapshot)?;
+    }
+    frontend.store.past().set_schedule(request.found(), schedule.as_ref()).await?;
+    Ok(response::empty(StatusCode::NO_CONTENT))
+}
+
+/// A name that a client has chosen for a snapshot of `bucket`.
+pub(super) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
+    let message = if snapshot_name(&format!("{bucket}{SNAPSHOT_SEPARATOR}{name}")) != Some((bucket, name)) {
+        "The name of a snapshot has 1 to 40 of a-z, 0-9 and '-', with no '-' at an end and no two in a row."
+    } else if is_time_name(name) {
+        "Only the server calls a snapshot after a time. Choose another name."
+    } else if Hold::is_name(name) {
+        "Only replication and backup call a snapshot so. Choose another name."
+    } else {
+        return Ok(name.to_owned());
+    };
+    Err(Error::with_message(ErrorCode::InvalidBucketName, message))
+}
+
+/// The error of taking the snapshot `name`. Unlike a bucket, which is the same whoever asks for it again, a second one
+/// would be of another moment.
+pub(super) fn taken(name: &str) -> impl FnOnce(store::Error) -> Error {
+    move |error| match error {
+        store::Error::BucketExists => {
+            let message = format!("The bucket has a snapshot {name}. Take one with another name.");
+            Error::with_message(ErrorCode::BucketAlreadyOwnedByYou, message)
+        }
+        error => error.into(),
+    }
+}
+
+/// Reads a number of seconds.
+fn millis(name: &'static str, text: &str) -> Result<u64> {
+    let seconds = text.parse::<u64>().ok().filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
+    let refused = || Error::invalid_argument("A time is from one second to a hundred years, in seconds", name, text);
+    Ok(seconds.ok_or_else(refused)? * 1000)
+}
+
+fn encode(frontend: &Frontend, snapshot: &Snapshot, size: Option<SnapshotSize>) -> past::Snapshot {
+    let kind = match snapshot.kind {
+        SnapshotKind::Manual => "manual",
+        SnapshotKind::Scheduled => "scheduled",
+        SnapshotKind::Undo => past::UNDO,
+        SnapshotKind::ForkBase => "fork-base",
+    };
+    past::Snapshot {
+        name: snapshot.name().to_owned(),
+        bucket: snapshot.bucket.name.clone(),
+        taken: iso_8601(snapshot.bucket.created),
+        kind: kind.to_owned(),
+        expires: snapshot.expires.map(iso_8601),
+        locked_until: snapshot.locked_until.filter(|until| frontend.env.clock.now() < *until).map(iso_8601),
+        objects: size.map(|size| size.usage.objects),
+        bytes: size.map(|size| size.usage.bytes),
+        frees: size.and_then(|size| size.frees),
+        holds: size.map(|size| size.holds),
+    }
+}

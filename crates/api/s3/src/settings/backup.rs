@@ -1,0 +1,109 @@
+//! The settings of a bucket as a backup keeps them, and in which order a restore brings them back.
+
+use bucket_config::{
+    Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, LoggingStatus,
+    Payer, Tags, Website,
+};
+use iam::acl::Acl;
+use iam::{ObjectOwnership, PublicAccessBlock};
+use replication_wire::protocol::{LifecycleRules, Settings};
+use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod};
+use store::object::RetentionMode;
+use store::past::Schedule;
+use store::{Store, lifecycle};
+
+use super::kind;
+use crate::error::{ErrorCode, Result};
+use crate::frontend::Frontend;
+
+/// A kind of configuration, and what checks one for the bucket with some name.
+type Checked = (ConfigurationKind, fn(&str, &str) -> Result<()>);
+
+fn checked<D: Document>() -> Checked {
+    (kind::<D>(), |text, bucket| Ok(D::parse(text.as_bytes(), bucket).map(drop)?))
+}
+
+/// What decides who has access.
+fn protecting() -> [Checked; 7] {
+    [
+        checked::<PublicAccessBlock>(),
+        checked::<ObjectOwnership>(),
+        checked::<Tags>(),
+        checked::<Abac>(),
+        checked::<Payer>(),
+        checked::<BucketPolicy>(),
+        checked::<Acl>(),
+    ]
+}
+
+/// All others but the lifecycle rules. The default encryption is among them: its key may be lost with the cluster.
+fn finishing() -> [Checked; 7] {
+    [
+        checked::<Cors>(),
+        checked::<BucketEncryption>(),
+        checked::<LoggingStatus>(),
+        checked::<Website>(),
+        checked::<Acceleration>(),
+        checked::<DefaultStorageClass>(),
+        (Schedule::KIND, |text, _| if text == Schedule::OFF { Ok(()) } else { Ok(Schedule::parse(text).map(drop)?) }),
+    ]
+}
+
+/// Refuses a configuration that the bucket with this name could not have been given.
+pub(super) fn check(kind: u8, text: &str, bucket: &str) -> Result<()> {
+    let all = [&protecting()[..], &finishing(), &[checked::<Lifecycle>()]].concat();
+    let (_, check) = all.into_iter().find(|(known, _)| known.0.get() == kind).ok_or(ErrorCode::NotImplemented)?;
+    check(text, bucket)
+}
+
+/// Object lock with a default retention as in [`Settings::retention`].
+pub(super) fn lock((is_compliance, counts_years, count): (bool, bool, u32)) -> BucketLock {
+    let mode = if is_compliance { RetentionMode::Compliance } else { RetentionMode::Governance };
+    let period = if counts_years { RetentionPeriod::Years(count) } else { RetentionPeriod::Days(count) };
+    BucketLock { default: Some(DefaultRetention { mode, period }) }
+}
+
+/// Has a bucket that is not bound follow `document`.
+pub(super) async fn set_lifecycle(frontend: &Frontend, bucket: &Bucket, document: &Lifecycle) -> Result<()> {
+    let rules = lifecycle::rules(frontend.config.lifecycle_day, document.enabled());
+    let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
+    Ok(frontend.store.buckets().set_lifecycle(bucket, Some(lifecycle)).await?)
+}
+
+/// Before the first object.
+pub(crate) async fn protect(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
+    set(store, bucket, settings, &protecting()).await
+}
+
+/// After the last one. Makes the bucket writable.
+pub(crate) async fn finish(
+    frontend: &Frontend,
+    bucket: &Bucket,
+    settings: &Settings,
+    rules: LifecycleRules,
+) -> Result<()> {
+    let store = &frontend.store;
+    set(store, bucket, settings, &finishing()).await?;
+    if let Some(retention) = settings.retention {
+        store.buckets().set_lock(bucket, lock(retention)).await?;
+    }
+    if let Some((bytes, objects)) = settings.quota.filter(|quota| *quota != (None, None)) {
+        store.buckets().set_quota(bucket, Some(Quota { bytes, objects })).await?;
+    }
+    store.records().promote(bucket).await?;
+    let Some(text) = settings.configurations.get(&Lifecycle::KIND) else { return Ok(()) };
+    let mut document = Lifecycle::parse(text.as_bytes(), &bucket.name)?;
+    if rules == LifecycleRules::Disabled {
+        document.disable();
+    }
+    set_lifecycle(frontend, bucket, &document).await
+}
+
+async fn set(store: &Store, bucket: &Bucket, settings: &Settings, kinds: &[Checked]) -> Result<()> {
+    for (kind, check) in kinds {
+        let Some(text) = settings.configurations.get(&kind.0.get()) else { continue };
+        check(text, &bucket.name)?;
+        store.buckets().set_configuration(bucket, *kind, Some(text.clone().into_bytes())).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,441 @@
+//! [`Heir`]: a replica, or a bucket that is being restored, with the settings that it inherits.
+//!
+//! The replica stores the last offer of its source, so a promotion needs no source. Three rules decide the rest:
+//!
+//! 1. A value that somebody has set at the replica stays. Only a takeover replaces it, and never a public access block.
+//! 2. Nothing that grants access or deletes data applies before the promotion (`translation`).
+//! 3. A request of the operator applies all offered values. Another one applies those that its caller may set
+//!    (`rights`), during a takeover or where the bucket already has a value of the source.
+
+use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
+use iam::PublicAccessBlock;
+use iam::acl::Acl;
+use replication_wire::message;
+use replication_wire::protocol::{Binding, Claim, LifecycleRules, Settings};
+use replication_wire::settings::{
+    Comparison, DENIALS_DEFERRED, DENIALS_MISSING, Difference, INHERITANCE, Inheritance, KINDS, Offer, QUOTA,
+    RETENTION, Value, Values,
+};
+use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
+
+use super::{backup, translation};
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+
+/// The configuration that holds the [`Inheritance`].
+const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("not zero");
+
+/// Whether a request may apply offered values.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trust {
+    /// It may.
+    Operator,
+    /// It may store an offer, and reinstate the bucket's own values. Anything else needs the right to set the value.
+    Limited,
+}
+
+/// A bucket with its settings and its inheritance.
+pub(crate) struct Heir<'a> {
+    frontend: &'a Frontend,
+    bucket: Bucket,
+    /// `None` for an ordinary or paired bucket.
+    binding: Option<Binding>,
+    current: Values,
+    state: Inheritance,
+    /// The state as it is stored.
+    saved: Inheritance,
+}
+
+/// A setting after the promotion.
+struct Outcome {
+    value: Option<Value>,
+    /// Why that is not the value of the source.
+    note: Option<String>,
+}
+
+/// New values by kind; `None` removes a setting.
+type Changes = Vec<(u8, Option<Value>)>;
+
+impl<'a> Heir<'a> {
+    /// Reads `bucket` as it is now.
+    pub(crate) async fn load(frontend: &'a Frontend, bucket: &Bucket) -> Result<Self> {
+        let (buckets, records) = (frontend.store.buckets(), frontend.store.records());
+        let bucket = Some(buckets.find(&bucket.name).await?).filter(|found| found.id == bucket.id);
+        let bucket = bucket.ok_or(ErrorCode::NoSuchBucket)?;
+        let pairing = records.pairing(&bucket).await?;
+        let binding = pairing.description.binding.filter(|_| !pairing.is_paired);
+        let stored = buckets.configuration(&bucket, KIND).await?;
+        // An older release leaves the record behind when it promotes the bucket or binds it to another source.
+        let is_valid = |state: &Inheritance| binding.map_or(state.outlasts_binding, |it| it.source == state.source);
+        let empty = Inheritance { source: binding.map_or(0, |it| it.source), ..Inheritance::default() };
+        let state = stored.and_then(|stored| message::decode(&stored).ok()).filter(is_valid).unwrap_or(empty);
+        let current = records.offer(&bucket).await?.settings.values();
+        Ok(Self { frontend, bucket, binding, current, saved: state.clone(), state })
+    }
+
+    /// Takes the offer of the source with this binding, and applies what a replica may have of the `settable` kinds.
+    /// A policy that `shuts_out` the source waits for the promotion.
+    pub(crate) async fn receive(
+        mut self,
+        binding: Binding,
+        offer: Offer,
+        trust: Trust,
+        mut settable: Vec<u8>,
+        shuts_out: bool,
+    ) -> Result<()> {
+        self.require_binding(binding).await?;
+        let store = &self.frontend.store;
+        store.records().follow_versioning(&self.bucket, offer.versioning).await?;
+        self.bucket.lock = store.buckets().find(&self.bucket.name).await?.lock;
+        (self.state.offer, self.state.outlasts_binding) = (Some(offer), false);
+        // The source has been the primary since these rules were set aside, so they may delete what it keeps.
+        if let Some(Value::Document(text)) = self.state.set_aside.get_mut(&Lifecycle::KIND) {
+            *text = translation::disabled(text, &self.bucket.name)?;
+        }
+        if self.state.is_takeover {
+            // Access that the source does not grant must end, even if the source has no policy or ACL at all.
+            for kind in [BucketPolicy::KIND, Acl::KIND].into_iter().filter(|kind| settable.contains(kind)) {
+                self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
+            }
+        } else if trust == Trust::Limited {
+            // A new Deny statement could shut this key out, and nobody has asked for it.
+            settable.retain(|kind| self.current.contains_key(kind));
+        }
+        if shuts_out && settable.contains(&BucketPolicy::KIND) {
+            settable.retain(|kind| *kind != BucketPolicy::KIND);
+            if self.state.is_takeover {
+                self.apply(vec![(BucketPolicy::KIND, None)]).await?;
+            }
+        }
+        self.take_over(&settable).await;
+        self.restrict(&settable).await?;
+        self.save().await
+    }
+
+    /// Binds a bucket that may have settings of its own to a new source. Its lifecycle rules are set aside if they
+    /// are `settable`, and refuse the claim otherwise.
+    pub(crate) async fn claim(self, claim: Claim, settable: &[u8]) -> Result<()> {
+        let obstacles = settable.contains(&Lifecycle::KIND).then_some(Lifecycle::KIND);
+        self.claim_without(claim, None, obstacles.as_slice(), LifecycleRules::Kept).await
+    }
+
+    /// Binds a bucket for a restore. Sets aside its lifecycle rules, its quota, and a default encryption whose key
+    /// does not exist.
+    pub(crate) async fn claim_for_restore(
+        self,
+        claim: Claim,
+        mut offer: Option<Offer>,
+        rules: LifecycleRules,
+    ) -> Result<()> {
+        let offered = offer.as_mut().and_then(|offer| offer.settings.configurations.get_mut(&Lifecycle::KIND));
+        if let Some(text) = offered.filter(|_| rules == LifecycleRules::Disabled) {
+            *text = translation::disabled(text, &self.bucket.name)?;
+        }
+        let mut obstacles = vec![Lifecycle::KIND, QUOTA];
+        if let Some(Value::Document(text)) = self.current.get(&BucketEncryption::KIND) {
+            let protection = BucketEncryption::parse(text.as_bytes(), &self.bucket.name)?.protection();
+            match self.frontend.store.records().check_protection(&self.bucket, protection.as_ref()).await {
+                Err(store::Error::Key(encryption::Error::NoSuchKey { .. })) => obstacles.push(BucketEncryption::KIND),
+                checked => checked?,
+            }
+        }
+        self.claim_without(claim, offer, &obstacles, rules).await
+    }
+
+    /// Ends a complete restore. Own values come back where the backup has none.
+    pub(crate) async fn finish(mut self, settings: &Settings, rules: LifecycleRules) -> Result<()> {
+        backup::finish(self.frontend, &self.bucket, settings, rules).await?;
+        let restored = settings.values();
+        for (kind, value) in self.state.set_aside.iter().filter(|(kind, _)| !restored.contains_key(kind)) {
+            self.write(*kind, Some(value), None).await?;
+        }
+        self.forget().await
+    }
+
+    /// Makes the bucket an ordinary one. Returns what has changed, and what still differs from the source.
+    pub(crate) async fn promote(mut self, trust: Trust) -> Result<Comparison> {
+        let mut comparison = self.compare().await;
+        if self.state.offer.is_some() || !self.state.set_aside.is_empty() {
+            self.state.outlasts_binding = true;
+            self.save().await?;
+        }
+        let applies_offer = trust == Trust::Operator && self.state.offer.is_some();
+        // The first write after the promotion must get its encryption and its retention.
+        if applies_offer && self.binding.is_some() {
+            self.restrict(&all_kinds()).await?;
+        }
+        self.frontend.store.records().promote(&self.bucket).await?;
+        self.binding = None;
+        let mut changes = self.reinstated();
+        if applies_offer {
+            changes.clear();
+            for (kind, _) in KINDS {
+                changes.push((kind, self.outcome(kind).await.value));
+            }
+        }
+        self.apply(changes).await?;
+        if applies_offer || self.state.offer.is_none() {
+            self.forget().await?;
+            return Ok(comparison);
+        }
+        // A reinstated value is the bucket's own again, unless the offer is still to replace it.
+        let offered = self.state.offer.as_ref().map(|offer| offer.settings.values()).unwrap_or_default();
+        for kind in std::mem::take(&mut self.state.set_aside).into_keys().filter(|kind| !offered.contains_key(kind)) {
+            let stamp = self.current.get(&kind).map(|value| value.stamp(kind));
+            self.state.adopted.retain(|adopted| Some(*adopted) != stamp);
+        }
+        for difference in comparison.differences.iter_mut().filter(|difference| difference.is_pending) {
+            let note = "the root user applies it by repeating the promotion".to_owned();
+            (difference.is_pending, difference.note) = (false, note);
+        }
+        self.save().await?;
+        Ok(comparison)
+    }
+
+    /// Lists the settings that the operator's promotion would change, and those that would still differ.
+    pub(crate) async fn compare(&self) -> Comparison {
+        let differing = |setting: &str, note: &str| Difference {
+            setting: setting.to_owned(),
+            is_pending: false,
+            note: note.to_owned(),
+        };
+        let Some(offer) = &self.state.offer else {
+            let unknown = differing("all settings", "the source has sent none, so this bucket has only its own");
+            let aside = KINDS.into_iter().filter(|(kind, _)| self.state.set_aside.contains_key(kind));
+            let pending = aside.map(|(_, name)| Difference { is_pending: true, ..differing(name, "the bucket's own") });
+            return Comparison { stamp: None, differences: pending.chain(self.binding.map(|_| unknown)).collect() };
+        };
+        let mut differences = Vec::new();
+        for (kind, name) in KINDS {
+            let Outcome { value, note } = self.outcome(kind).await;
+            if let Some(note) = note {
+                let lacks_denials = kind == BucketPolicy::KIND
+                    && !translation::has_denials(value.as_ref(), self.renamed(kind).as_ref());
+                let note = if lacks_denials { format!("{note}; {DENIALS_MISSING}") } else { note };
+                differences.push(differing(name, &note));
+            } else if value.as_ref() != self.current.get(&kind) {
+                let defers =
+                    kind == BucketPolicy::KIND && !translation::has_denials(self.current.get(&kind), value.as_ref());
+                let note = value.map(|value| translation::consequence(kind, &value, &self.bucket.name));
+                let note = note.map(|note| if defers { format!("{note}; {DENIALS_DEFERRED}") } else { note });
+                differences.push(Difference { is_pending: true, ..differing(name, note.as_deref().unwrap_or("none")) });
+            }
+        }
+        differences.extend(offer.omitted.iter().map(|name| differing(name, "they are not replicated")));
+        Comparison { stamp: Some(offer.stamp()), differences }
+    }
+
+    /// The values that were set aside, except lifecycle rules that an offer supersedes.
+    fn reinstated(&self) -> Changes {
+        let has_rules = |offer: &Offer| offer.settings.configurations.contains_key(&Lifecycle::KIND);
+        let is_superseded = |kind| kind == Lifecycle::KIND && self.state.offer.as_ref().is_some_and(has_rules);
+        let aside = self.state.set_aside.iter().filter(|(kind, _)| !self.is_own(**kind) && !is_superseded(**kind));
+        aside.map(|(kind, value)| (*kind, Some(value.clone()))).collect()
+    }
+
+    async fn claim_without(
+        mut self,
+        claim: Claim,
+        offer: Option<Offer>,
+        obstacles: &[u8],
+        rules: LifecycleRules,
+    ) -> Result<()> {
+        self.frontend.store.records().require_level()?;
+        let (previous, mut changes, mut undo) = (self.state.clone(), Changes::new(), Changes::new());
+        let source = claim.binding.source;
+        // Values that are set aside must outlast a crash before the bucket is bound, and one after it is released.
+        self.state = Inheritance { source, offer, is_takeover: true, outlasts_binding: true, ..previous.clone() };
+        for &kind in obstacles {
+            let Some(value) = self.current.get(&kind).cloned() else { continue };
+            let harmless = match kind {
+                Lifecycle::KIND => translation::restricted(kind, value.clone(), &self.bucket.name)?,
+                BucketEncryption::KIND => Some(Value::Document(translation::SSE_S3.to_owned())),
+                _ => None,
+            };
+            if self.is_own(kind) {
+                let disabled =
+                    harmless.clone().filter(|_| kind == Lifecycle::KIND && rules == LifecycleRules::Disabled);
+                self.state.set_aside.insert(kind, disabled.unwrap_or_else(|| value.clone()));
+            }
+            changes.push((kind, harmless));
+            undo.push((kind, Some(value)));
+        }
+        self.take_over(&all_kinds()).await;
+        self.save().await?;
+        self.apply(changes).await?;
+        let records = self.frontend.store.records();
+        let claimed = records.claim(&self.bucket, claim).await;
+        if claimed.is_err() && records.describe(&self.bucket).await?.binding == claim.expected {
+            self.apply(undo).await?;
+            self.state = previous;
+            self.save().await?;
+        }
+        Ok(claimed?)
+    }
+
+    /// Lets the first offer of a takeover replace the bucket's own values of these kinds.
+    async fn take_over(&mut self, kinds: &[u8]) {
+        if !self.state.is_takeover || self.state.offer.is_none() {
+            return;
+        }
+        for &kind in kinds {
+            if kind != PublicAccessBlock::KIND
+                && let Some(Ok(_)) = self.offered(kind).await
+            {
+                self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
+            }
+        }
+        self.state.is_takeover = false;
+    }
+
+    /// Applies what a replica may have of these kinds before its promotion.
+    async fn restrict(&mut self, kinds: &[u8]) -> Result<()> {
+        let mut changes = Changes::new();
+        for (kind, _) in KINDS {
+            if !kinds.contains(&kind) || self.is_own(kind) || translation::is_deferred(kind, &self.current) {
+                continue;
+            }
+            let value = self.outcome(kind).await.value;
+            let restricted = value.map(|value| translation::restricted(kind, value, &self.bucket.name));
+            changes.push((kind, restricted.transpose()?.flatten()));
+        }
+        self.apply(changes).await
+    }
+
+    fn is_own(&self, kind: u8) -> bool {
+        self.current.get(&kind).is_some_and(|value| !self.state.adopted.contains(&value.stamp(kind)))
+    }
+
+    /// The value of the source, with the name of this bucket.
+    fn renamed(&self, kind: u8) -> Option<Value> {
+        let offer = self.state.offer.as_ref()?;
+        Some(translation::renamed(kind, &offer.settings.values().remove(&kind)?, offer, &self.bucket))
+    }
+
+    /// The value of the source for this bucket, or why the bucket cannot have it.
+    async fn offered(&self, kind: u8) -> Option<Result<Value>> {
+        let (offer, value) = (self.state.offer.as_ref()?, self.renamed(kind)?);
+        if self.current.get(&kind) == Some(&value) {
+            return Some(Ok(value));
+        }
+        if self.blocks(kind) && translation::is_public(kind, &value, &self.bucket.name) {
+            let message = "the public access block of this bucket forbids it";
+            return Some(Err(Error::with_message(ErrorCode::AccessDenied, message)));
+        }
+        let checked = translation::check(self.frontend, &self.bucket, (kind, &value), &offer.settings.owner).await;
+        Some(checked.map(|()| value))
+    }
+
+    /// Whether the bucket's own public access block refuses a public policy, or else a public ACL.
+    fn blocks(&self, kind: u8) -> bool {
+        let Some(Value::Document(text)) = self.current.get(&PublicAccessBlock::KIND) else { return false };
+        let blocks = |block: PublicAccessBlock| {
+            if kind == BucketPolicy::KIND { block.block_public_policy } else { block.block_public_acls }
+        };
+        self.is_own(PublicAccessBlock::KIND)
+            && PublicAccessBlock::parse(text.as_bytes(), &self.bucket.name).ok().is_none_or(blocks)
+    }
+
+    async fn outcome(&self, kind: u8) -> Outcome {
+        let (current, aside) = (self.current.get(&kind).cloned(), self.state.set_aside.get(&kind).cloned());
+        let kept = |value: Option<Value>, reason: &str| {
+            let is_public = value.as_ref().is_some_and(|value| translation::is_public(kind, value, &self.bucket.name));
+            let public = if is_public { ", which allows public access" } else { "" };
+            let note = value.as_ref().map(|_| format!("this bucket keeps its own{public}; {reason}"));
+            Outcome { value, note }
+        };
+        match (self.offered(kind).await, self.is_own(kind)) {
+            (Some(Ok(value)), is_own) if !is_own || current.as_ref() == Some(&value) => {
+                Outcome { value: Some(value), note: None }
+            }
+            (Some(_), true) => kept(current, "the source has another value"),
+            (None, true) => kept(current, "the source has none"),
+            (None | Some(Ok(_)), false) => kept(aside, "the source has none"),
+            (Some(Err(error)), false) => {
+                // Without the key of the source, new objects must still not be stored as plain text.
+                let is_encryption = kind == BucketEncryption::KIND;
+                let fallback = is_encryption.then(|| Value::Document(translation::SSE_S3.to_owned()));
+                let note = format!("the value of the source cannot be used here: {}", error.message());
+                // A policy that is refused for what it allows must still deny.
+                let policy = self.renamed(kind).filter(|_| kind == BucketPolicy::KIND);
+                let denials = policy.and_then(|policy| translation::valid_denials(&policy, &self.bucket.name));
+                Outcome { value: denials.or(aside).or(current).or(fallback), note: Some(note) }
+            }
+        }
+    }
+
+    /// Writes the values that differ. They are recorded as adopted first, so that a crash makes none the bucket's own.
+    async fn apply(&mut self, mut changes: Changes) -> Result<()> {
+        changes.retain(|(kind, value)| value.as_ref() != self.current.get(kind));
+        if changes.is_empty() {
+            return Ok(());
+        }
+        self.state.adopted.extend(changes.iter().filter_map(|(kind, value)| Some(value.as_ref()?.stamp(*kind))));
+        // The new offer is stored last: the source takes its stamp as the sign that it was applied.
+        self.store(Inheritance { adopted: self.state.adopted.clone(), ..self.saved.clone() }).await?;
+        for (kind, value) in changes {
+            self.write(kind, value.as_ref(), self.binding).await?;
+            self.current.remove(&kind);
+            self.current.extend(value.map(|value| (kind, value)));
+        }
+        let stamps: Vec<_> = self.current.iter().map(|(kind, value)| value.stamp(*kind)).collect();
+        self.state.adopted.retain(|stamp| stamps.contains(stamp));
+        Ok(())
+    }
+
+    /// Sets or removes one setting. A replica must still have `binding`.
+    async fn write(&self, kind: u8, value: Option<&Value>, binding: Option<Binding>) -> Result<()> {
+        let (buckets, bucket) = (self.frontend.store.buckets(), &self.bucket);
+        if let Some(binding) = binding {
+            self.require_binding(binding).await?;
+        }
+        let number = ConfigurationKind::new(kind).expect("kinds are not zero");
+        match (kind, value) {
+            (_, Some(Value::Retention(retention))) => buckets.set_lock(bucket, backup::lock(*retention)).await?,
+            (RETENTION, None) => buckets.set_lock(bucket, BucketLock::default()).await?,
+            (_, Some(Value::Quota((bytes, objects)))) => {
+                buckets.set_quota(bucket, Some(Quota { bytes: *bytes, objects: *objects })).await?;
+            }
+            (QUOTA, None) => buckets.set_quota(bucket, None).await?,
+            (Lifecycle::KIND, None) => buckets.set_lifecycle(bucket, None).await?,
+            // A bound bucket follows no rules. It only shows their document.
+            (Lifecycle::KIND, Some(Value::Document(text))) if binding.is_none() => {
+                backup::set_lifecycle(self.frontend, bucket, &Lifecycle::parse(text.as_bytes(), &bucket.name)?).await?;
+            }
+            (_, Some(Value::Document(text))) => {
+                buckets.set_configuration(bucket, number, Some(text.clone().into_bytes())).await?;
+            }
+            (_, None) => buckets.set_configuration(bucket, number, None).await?,
+        }
+        Ok(())
+    }
+
+    async fn require_binding(&self, binding: Binding) -> Result<()> {
+        let now = self.frontend.store.records().describe(&self.bucket).await?.binding;
+        if self.binding == Some(binding) && now.is_some_and(|now| now.source == binding.source) {
+            return Ok(());
+        }
+        Err(Error::with_message(ErrorCode::InvalidBucketState, "The bucket was promoted, or has another source now"))
+    }
+
+    async fn save(&mut self) -> Result<()> {
+        self.store(self.state.clone()).await
+    }
+
+    async fn store(&mut self, state: Inheritance) -> Result<()> {
+        if state != self.saved {
+            self.frontend.store.buckets().set_configuration(&self.bucket, KIND, Some(message::encode(&state))).await?;
+            self.saved = state;
+        }
+        Ok(())
+    }
+
+    async fn forget(&mut self) -> Result<()> {
+        Ok(self.frontend.store.buckets().set_configuration(&self.bucket, KIND, None).await?)
+    }
+}
+
+/// The numbers of all [`KINDS`].
+pub(super) fn all_kinds() -> Vec<u8> {
+    KINDS.map(|(kind, _)| kind).to_vec()
+}

@@ -1,0 +1,84 @@
+//! The rights that a source needs to take a bucket over, and to replace each of its settings.
+
+use std::sync::Arc;
+
+use bucket_config::{
+    Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, LoggingStatus,
+    Payer, Tags, Website,
+};
+use iam::acl::Acl;
+use iam::{Action, ObjectOwnership, PublicAccessBlock};
+use replication_wire::settings::{Offer, RETENTION, Value};
+use store::past::Schedule;
+
+use super::inherited::all_kinds;
+use super::{Settings, translation};
+use crate::access::BucketAccess;
+use crate::error::Result;
+use crate::frontend::Frontend;
+use crate::request::Request;
+
+/// The actions that set and remove each kind of setting. Only the operator sets a quota.
+const ACTIONS: [(u8, &[Action]); 16] = [
+    (PublicAccessBlock::KIND, &[Action::PutBucketPublicAccessBlock]),
+    (ObjectOwnership::KIND, &[Action::PutBucketOwnershipControls]),
+    (Tags::KIND, &[Action::PutBucketTagging]),
+    (Abac::KIND, &[Action::PutBucketAbac]),
+    (Payer::KIND, &[Action::PutBucketRequestPayment]),
+    (BucketPolicy::KIND, &[Action::PutBucketPolicy, Action::DeleteBucketPolicy]),
+    (Acl::KIND, &[Action::PutBucketAcl]),
+    (BucketEncryption::KIND, &[Action::PutEncryptionConfiguration]),
+    (RETENTION, &[Action::PutBucketObjectLockConfiguration]),
+    (Cors::KIND, &[Action::PutBucketCors]),
+    (LoggingStatus::KIND, &[Action::PutBucketLogging]),
+    (Website::KIND, &[Action::PutBucketWebsite, Action::DeleteBucketWebsite]),
+    (Acceleration::KIND, &[Action::PutAccelerateConfiguration]),
+    (DefaultStorageClass::KIND, &[Action::PutBucketDefaultStorageClass]),
+    (Schedule::KIND.0.get(), &[Action::PutSnapshotSchedule]),
+    (Lifecycle::KIND, &[Action::PutLifecycleConfiguration]),
+];
+
+/// The kinds of settings that the caller may set and remove with ordinary requests.
+pub(crate) fn settable_kinds(frontend: &Frontend, request: &Request) -> Vec<u8> {
+    if request.caller.is_operator() {
+        return all_kinds();
+    }
+    let may = |action: &Action| frontend.check_bucket(request, request.access(), *action).is_ok();
+    ACTIONS.into_iter().filter(|(_, actions)| actions.iter().all(may)).map(|(kind, _)| kind).collect()
+}
+
+/// The kinds of settings that a takeover by the caller replaces. An existing public access block is not among them.
+pub(crate) fn replaceable_kinds(frontend: &Frontend, request: &Request) -> Vec<u8> {
+    if check_replaces_all(frontend, request).is_err() {
+        return Vec::new();
+    }
+    let mut kinds = settable_kinds(frontend, request);
+    kinds.retain(|kind| *kind != PublicAccessBlock::KIND || request.settings().public_access.is_none());
+    kinds
+}
+
+/// Whether the Deny statements of `offer` would refuse the requests by which the caller replicates to the bucket.
+pub(crate) fn is_shut_out_by(frontend: &Frontend, request: &Request, offer: &Offer) -> bool {
+    let BucketAccess { bucket, settings } = request.access();
+    let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| !request.caller.is_operator());
+    let renamed = offered.map(|value| translation::renamed(BucketPolicy::KIND, &value, offer, bucket));
+    let Some(Value::Document(text)) = renamed.and_then(|value| translation::valid_denials(&value, &bucket.name)) else {
+        return false;
+    };
+    let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name).ok();
+    let settings = Settings { policy, tags: settings.tags.clone(), abac: settings.abac, ..Settings::default() };
+    let access = BucketAccess { bucket: bucket.clone(), settings: Arc::new(settings) };
+    let is_refused = |action| frontend.check_bucket(request, &access, action).is_err();
+    [Action::ExportBucket, Action::ReceiveReplica].into_iter().any(is_refused)
+}
+
+/// Who takes a bucket over, or pairs it, can replace all that it holds, and lift what locks can be lifted.
+pub(crate) fn check_replaces_all(frontend: &Frontend, request: &Request) -> Result<()> {
+    if request.caller.is_operator() {
+        return Ok(());
+    }
+    if request.found().lock.is_some() {
+        request.caller.require_operator()?;
+    }
+    frontend.check_bucket(request, request.access(), Action::RestoreBucket)
+}

@@ -1,0 +1,170 @@
+//! Validates a setting of a source for its replica, and restricts it until the promotion.
+
+use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, Lifecycle, LoggingStatus, Payer, Tags};
+use iam::ObjectOwnership;
+use iam::acl::Acl;
+use replication_wire::settings::{Offer, QUOTA, RETENTION, Value, Values};
+use serde_json::Value as Json;
+use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
+use store::past::Schedule;
+
+use super::{backup, wildcards};
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+
+/// The default encryption of a replica that lacks the key of its source.
+pub(super) const SSE_S3: &str = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>\
+    <SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>\
+    </ServerSideEncryptionConfiguration>";
+const RETENTION_YEARS_MAX: u32 = 100;
+
+/// The offered value as `bucket` would store it. Only a policy changes, because it names its bucket.
+pub(super) fn renamed(kind: u8, value: &Value, offer: &Offer, bucket: &Bucket) -> Value {
+    let (Value::Document(text), BucketPolicy::KIND) = (value, kind) else { return value.clone() };
+    let arn = |name: &str, end: &str| format!("arn:aws:s3:::{name}{end}");
+    let ends = ["\"", "/", "\\/", SNAPSHOT_SEPARATOR];
+    let rename = |text: String, end| text.replace(&arn(&offer.bucket, end), &arn(&bucket.name, end));
+    let expanded = if offer.bucket == bucket.name { None } else { wildcards::expand(text, &offer.bucket) };
+    Value::Document(ends.into_iter().fold(expanded.unwrap_or_else(|| text.clone()), rename))
+}
+
+/// Refuses a value that `bucket` cannot have, or that would mean something else in this cluster.
+pub(super) async fn check(
+    frontend: &Frontend,
+    bucket: &Bucket,
+    (kind, value): (u8, &Value),
+    owner: &str,
+) -> Result<()> {
+    let text = match (kind, value) {
+        (RETENTION, Value::Retention((_, counts_years, count))) => {
+            let count_max = if *counts_years { RETENTION_YEARS_MAX } else { 365 * RETENTION_YEARS_MAX };
+            require((1..=count_max).contains(count), "its period is out of range")?;
+            return require(bucket.lock.is_some(), "this bucket has no object lock");
+        }
+        (QUOTA, Value::Quota(_)) => return Ok(()),
+        (_, Value::Document(text)) => text,
+        (_, Value::Retention(_) | Value::Quota(_)) => return Err(ErrorCode::InvalidRequest.into()),
+    };
+    backup::check(kind, text, &bucket.name)?;
+    match kind {
+        Acl::KIND => require(owner == bucket.owner, "this bucket belongs to another account"),
+        BucketEncryption::KIND => check_key(frontend, bucket, text).await,
+        LoggingStatus::KIND => {
+            let LoggingStatus(Some(logging)) = LoggingStatus::parse(text.as_bytes(), &bucket.name)? else {
+                return Ok(());
+            };
+            let target = frontend.store.buckets().find(&logging.target).await;
+            require(target.is_ok_and(|it| it.owner == bucket.owner), "the owner has no bucket for the logs here")
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Refuses a default encryption whose key this cluster cannot use.
+async fn check_key(frontend: &Frontend, bucket: &Bucket, text: &str) -> Result<()> {
+    let protection = BucketEncryption::parse(text.as_bytes(), &bucket.name)?.protection();
+    Ok(frontend.store.records().check_protection(bucket, protection.as_ref()).await?)
+}
+
+/// Whether a setting waits for the promotion: it could grant access, delete snapshots, or obstruct the source.
+pub(super) fn is_deferred(kind: u8, current: &Values) -> bool {
+    let deferred = [ObjectOwnership::KIND, Abac::KIND, Payer::KIND, LoggingStatus::KIND, QUOTA];
+    let tags_decide = kind == Tags::KIND && current.contains_key(&Abac::KIND);
+    deferred.contains(&kind) || kind == Schedule::KIND.0.get() || tags_decide
+}
+
+/// Restricts a value until the promotion: no ACL, the Deny statements of a policy, and disabled
+/// lifecycle rules.
+pub(super) fn restricted(kind: u8, value: Value, bucket: &str) -> Result<Option<Value>> {
+    Ok(match (kind, value) {
+        (BucketPolicy::KIND, Value::Document(text)) => denials(&text)?.map(Value::Document),
+        (Lifecycle::KIND, Value::Document(text)) => Some(Value::Document(disabled(&text, bucket)?)),
+        (Acl::KIND, _) => None,
+        (_, value) => Some(value),
+    })
+}
+
+/// The same lifecycle rules, all disabled.
+pub(super) fn disabled(text: &str, bucket: &str) -> Result<String> {
+    let mut document = Lifecycle::parse(text.as_bytes(), bucket)?;
+    document.disable();
+    Ok(document.write())
+}
+
+/// Whether a policy or an ACL grants something to everybody.
+pub(super) fn is_public(kind: u8, value: &Value, bucket: &str) -> bool {
+    match (kind, value) {
+        (BucketPolicy::KIND, Value::Document(text)) => {
+            BucketPolicy::parse(text.as_bytes(), bucket).is_ok_and(|document| document.policy().is_public())
+        }
+        (Acl::KIND, Value::Document(text)) => Acl::parse(text.as_bytes(), bucket).is_ok_and(|acl| acl.is_public()),
+        _ => false,
+    }
+}
+
+/// Describes the effect of a value for the operator.
+pub(super) fn consequence(kind: u8, value: &Value, bucket: &str) -> String {
+    match (kind, value) {
+        _ if is_public(kind, value, bucket) => "it allows public access".to_owned(),
+        (BucketPolicy::KIND, _) => "its principals now mean the users of this site".to_owned(),
+        (Lifecycle::KIND, _) => "enabled rules delete what is due".to_owned(),
+        (_, Value::Retention((is_compliance, counts_years, count))) => {
+            let mode = if *is_compliance { "COMPLIANCE" } else { "GOVERNANCE" };
+            format!("{mode}, {count} {}", if *counts_years { "years" } else { "days" })
+        }
+        (_, Value::Document(rules)) if kind == Schedule::KIND.0.get() => rules.clone(),
+        _ => String::new(),
+    }
+}
+
+/// The Deny statements of a policy, if it has any and they are a valid policy of `bucket`.
+pub(super) fn valid_denials(policy: &Value, bucket: &str) -> Option<Value> {
+    let Value::Document(text) = policy else { return None };
+    denials(text).ok()?.filter(|text| BucketPolicy::parse(text.as_bytes(), bucket).is_ok()).map(Value::Document)
+}
+
+/// Whether `policy` contains each Deny statement of `source`.
+pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> bool {
+    let [present, wanted] = [policy, source].map(|value| {
+        let Some(Value::Document(text)) = value else { return Vec::new() };
+        let mut policy: Json = serde_json::from_str(text).unwrap_or_default();
+        let mut statements = policy.get_mut("Statement").map(wildcards::take_list).unwrap_or_default();
+        statements.iter_mut().for_each(normalize);
+        statements
+    });
+    wanted.iter().all(|statement| statement["Effect"] != "Deny" || present.contains(statement))
+}
+
+/// Removes from a statement what has no effect: its `Sid`, the order of lists, and the brackets around one value.
+fn normalize(json: &mut Json) {
+    match json {
+        Json::Object(members) => {
+            members.remove("Sid");
+            members.values_mut().for_each(normalize);
+        }
+        Json::Array(values) if values.len() == 1 => *json = values.remove(0),
+        Json::Array(values) => values.sort_by_cached_key(Json::to_string),
+        _ => {}
+    }
+}
+
+/// The policy with its Deny statements alone, if it has any.
+fn denials(text: &str) -> Result<Option<String>> {
+    let mut policy: Json = serde_json::from_str(text).map_err(|_| ErrorCode::MalformedPolicy)?;
+    let slot = policy.get_mut("Statement").ok_or(ErrorCode::MalformedPolicy)?;
+    let mut statements = wildcards::take_list(slot);
+    let count = statements.len();
+    statements.retain(|statement| statement["Effect"] == "Deny");
+    Ok(match statements.len() {
+        0 => None,
+        kept if kept == count => Some(text.to_owned()),
+        _ => {
+            *slot = statements.into();
+            Some(policy.to_string())
+        }
+    })
+}
+
+fn require(holds: bool, otherwise: &'static str) -> Result<()> {
+    if holds { Ok(()) } else { Err(Error::with_message(ErrorCode::InvalidRequest, otherwise)) }
+}

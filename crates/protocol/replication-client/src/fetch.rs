@@ -1,0 +1,56 @@
+//! Brings the bytes of writes from a peer's snapshot: those of small ones together, of a large one range by range.
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use replication_wire::protocol::{Excerpt, Hold, READ_SIZE_MAX, Write, batches};
+
+use crate::error::{Error, Result};
+use crate::mirror::Bytestream;
+use crate::peer::Peer;
+use crate::send::BATCH_SIZE_MAX;
+
+/// Ranges of one large write that are under way.
+const RANGES_AT_ONCE: usize = 2;
+
+impl Peer {
+    /// The pieces of each write of one of the [`write_batches`](crate::write_batches).
+    ///
+    /// # Errors
+    ///
+    /// As the peer refuses, or the link fails. What cannot be read there fails in its own stream.
+    pub async fn fetch(&self, hold: Hold, batch: &[Write]) -> Result<Vec<Bytestream>> {
+        if let [large] = batch
+            && BATCH_SIZE_MAX < large.size()
+        {
+            return Ok(vec![self.ranges(hold, large.excerpts())]);
+        }
+        let mut pieces = Vec::new();
+        for excerpts in batches(batch.iter().flat_map(Write::excerpts), READ_SIZE_MAX, Excerpt::size) {
+            pieces.extend(self.read(hold, &excerpts).await?.into_iter().map(readable));
+        }
+        let mut pieces = pieces.into_iter();
+        let own = |write: &Write| stream::iter(pieces.by_ref().take(write.pieces().len()).collect::<Vec<_>>()).boxed();
+        Ok(batch.iter().map(own).collect())
+    }
+
+    fn ranges(&self, hold: Hold, pieces: Vec<Excerpt>) -> Bytestream {
+        let ranges = pieces.into_iter().flat_map(|whole| {
+            let (size, count) = (whole.size(), whole.size().div_ceil(READ_SIZE_MAX));
+            let starts = (0..count).map(|number| number * READ_SIZE_MAX);
+            starts.map(move |start| Excerpt {
+                range: start..size.min(start.saturating_add(READ_SIZE_MAX)),
+                ..whole.clone()
+            })
+        });
+        let peer = self.clone();
+        let read = move |range: Excerpt| {
+            let peer = peer.clone();
+            async move { readable(peer.read(hold, &[range]).await?.pop().expect("an answer for each excerpt")) }
+        };
+        stream::iter(ranges).map(read).buffered(RANGES_AT_ONCE).boxed()
+    }
+}
+
+fn readable(piece: std::result::Result<Bytes, String>) -> Result<Bytes> {
+    piece.map_err(|reason| Error::Source(reason.into()))
+}

@@ -1,0 +1,194 @@
+//! [`Peer`]: the requests of `replication_wire::protocol`, sent.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Method;
+use replication_wire::message::{self, Malformed};
+use replication_wire::protocol::{
+    Cluster, Description, Excerpt, Export, Hold, Lookup, Outcomes, Pairing, Receive, Settings,
+};
+use replication_wire::readability::{Depth, Inspection, Position, Readability};
+use replication_wire::settings::Comparison;
+use replication_wire::{Name, Page, Span, Sum};
+use s3_client::{Endpoint, Service};
+use serde::de::DeserializeOwned;
+
+use crate::error::Result;
+
+/// A bucket of a Stonecrop.
+#[derive(Clone)]
+pub struct Peer {
+    /// Where it is.
+    pub service: Service,
+    /// Its name.
+    pub bucket: String,
+}
+
+#[expect(clippy::missing_errors_doc, reason = "all fail alike: as the peer refuses, or the link fails")]
+impl Peer {
+    /// The bucket as it is now.
+    pub async fn describe(&self) -> Result<Description> {
+        self.export(&Export::Describe).await
+    }
+
+    /// The same, with what a pair has in it.
+    pub async fn pairing(&self) -> Result<Pairing> {
+        self.export(&Export::Pairing).await
+    }
+
+    /// The first of some versions, at least one, in a snapshot or else in the bucket as it is.
+    pub async fn look_up(&self, snapshot: Option<Hold>, names: &[Name]) -> Result<Vec<Lookup>> {
+        let found: Vec<Lookup> = self.export(&Export::Find(snapshot, names.to_vec())).await?;
+        let is_asked = |(found, name): (&Lookup, &Name)| found.record.as_ref().is_none_or(|it| it.name == *name);
+        let fits = (1..=names.len()).contains(&found.len()) && found.iter().zip(names).all(is_asked);
+        if fits { Ok(found) } else { Err(Malformed.into()) }
+    }
+
+    /// Inspects the next versions; `None` if the peer is of an older release.
+    pub async fn inspect(&self, position: &Position, depth: Depth) -> Result<Option<Inspection>> {
+        let found: Option<Inspection> = self.export_if_known(&Export::Inspect(position.clone(), depth)).await?;
+        let advances = found.as_ref().and_then(|found| found.next.as_ref()).is_none_or(|next| position < next);
+        if advances { Ok(found) } else { Err(Malformed.into()) }
+    }
+
+    /// Whether all its versions can be read, at a bounded cost; `None` if the peer is of an older release.
+    pub async fn readability(&self) -> Result<Option<Readability>> {
+        self.export_if_known(&Export::Readability).await
+    }
+
+    /// For each key, the name of its current object in a snapshot; `None` if the peer is of an older release.
+    pub async fn current(&self, snapshot: Hold, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
+        let found: Option<Vec<_>> = self.export_if_known(&Export::Current(snapshot, keys.to_vec())).await?;
+        if found.as_ref().is_none_or(|found| found.len() == keys.len()) { Ok(found) } else { Err(Malformed.into()) }
+    }
+
+    /// What is configured for it.
+    pub async fn settings(&self) -> Result<Settings> {
+        self.export(&Export::Settings).await
+    }
+
+    /// Compares its settings with those of its source; `None` if the peer is of an older release.
+    pub async fn compare_settings(&self) -> Result<Option<Comparison>> {
+        self.export_if_known(&Export::CompareSettings).await
+    }
+
+    /// The kinds of its settings that this key may replace; `None` if the peer is of an older release.
+    pub async fn settable_kinds(&self) -> Result<Option<Vec<u8>>> {
+        self.export_if_known(&Export::SettableKinds).await
+    }
+
+    /// Promotes it, and applies the settings of its source.
+    pub async fn promote_with_settings(&self) -> Result<Comparison> {
+        Ok(message::decode(&self.post("receive", message::encode(&Receive::PromoteWithSettings)).await?)?)
+    }
+
+    /// Takes a snapshot that expires after `time`.
+    pub async fn hold(&self, hold: Hold, time: Duration) -> Result<()> {
+        self.export(&Export::Hold(hold, time.as_secs().saturating_mul(1000))).await
+    }
+
+    /// Deletes the snapshots of `holder`, but for the one that is `kept`.
+    pub async fn release(&self, holder: u64, kept: Option<Hold>) -> Result<()> {
+        self.export(&Export::Release(holder, kept.map(|hold| hold.tag))).await
+    }
+
+    /// The first changes of a span.
+    pub async fn changes(&self, span: &Span) -> Result<Page> {
+        let page: Page = self.export(&Export::Changes(span.clone())).await?;
+        check_progress(span, page.next.as_ref())?;
+        Ok(page)
+    }
+
+    /// Whether the bucket is as it was in a snapshot; `None` if either is gone.
+    pub async fn is_unchanged(&self, since: Hold) -> Result<Option<bool>> {
+        match self
+            .export::<(Sum, Option<Name>)>(&Export::Sum(Span { from: Some(since.name()), ..Span::default() }))
+            .await
+        {
+            Err(error) if error.has_code("NoSuchBucket") => Ok(None),
+            answer => Ok(Some(answer? == (Sum::default(), None))),
+        }
+    }
+
+    /// The sum of all changes of a span.
+    pub async fn sum(&self, mut span: Span) -> Result<Sum> {
+        let mut total = Sum::default();
+        loop {
+            let (sum, next): (Sum, Option<Name>) = self.export(&Export::Sum(span.clone())).await?;
+            check_progress(&span, next.as_ref())?;
+            total.add(&sum);
+            span.after = next;
+            if span.after.is_none() {
+                return Ok(total);
+            }
+        }
+    }
+
+    /// The bytes of each excerpt, or why they cannot be read.
+    pub async fn read(&self, hold: Hold, excerpts: &[Excerpt]) -> Result<Vec<std::result::Result<Bytes, String>>> {
+        let answer = self.post("export", message::encode(&Export::Read(hold, excerpts.to_vec()))).await?;
+        let (outcomes, mut payload): (Outcomes, _) = message::decode_with(&answer)?;
+        if outcomes.len() != excerpts.len() {
+            return Err(Malformed.into());
+        }
+        let cut = |(excerpt, failure): (&Excerpt, Option<String>)| match failure {
+            Some(reason) => Ok(Err(reason)),
+            None => {
+                let size = usize::try_from(excerpt.size()).map_err(|_| Malformed)?;
+                Ok(Ok(answer.slice_ref(payload.split_off(..size).ok_or(Malformed)?)))
+            }
+        };
+        excerpts.iter().zip(outcomes).map(cut).collect()
+    }
+
+    /// Sends a request that has neither a payload nor an answer.
+    pub async fn order(&self, request: &Receive) -> Result<()> {
+        Ok(message::decode(&self.post("receive", message::encode(request)).await?)?)
+    }
+
+    async fn export<T: DeserializeOwned>(&self, request: &Export) -> Result<T> {
+        Ok(message::decode(&self.post("export", message::encode(request)).await?)?)
+    }
+
+    async fn export_if_known<T: DeserializeOwned>(&self, request: &Export) -> Result<Option<T>> {
+        match self.export(request).await {
+            Err(error) if error.is_unknown_request() => Ok(None),
+            answer => answer.map(Some),
+        }
+    }
+
+    pub(crate) async fn post(&self, name: &str, message: Vec<u8>) -> Result<Bytes> {
+        Ok(self.service.administer(Method::POST, &self.path(name), message).await?)
+    }
+
+    pub(crate) fn path(&self, name: &str) -> String {
+        format!("{}?stonecrop-{name}", Endpoint::bucket_path(&self.bucket))
+    }
+}
+
+/// Sends a request about a whole cluster.
+///
+/// # Errors
+///
+/// As the peer refuses, or the link fails.
+pub async fn ask_cluster<T: DeserializeOwned>(service: &Service, request: &Cluster) -> Result<T> {
+    Ok(message::decode(&service.administer(Method::POST, "/?stonecrop-cluster", message::encode(request)).await?)?)
+}
+
+/// Whether a service knows these requests. Others take the question for ListBuckets.
+///
+/// # Errors
+///
+/// As the service refuses the keys, or the link fails.
+pub async fn is_stonecrop(service: &Service) -> Result<bool> {
+    match service.administer(Method::GET, "/?stonecrop-hello", Vec::new()).await {
+        Err(error) if error.has_code(&["AccessDenied"]) => Ok(false),
+        answer => Ok(message::decode::<()>(&answer?).is_ok()),
+    }
+}
+
+/// Refuses an answer after which the same would be asked for ever.
+fn check_progress(span: &Span, next: Option<&Name>) -> Result<()> {
+    if next.is_none() || span.after.as_ref() < next { Ok(()) } else { Err(Malformed.into()) }
+}

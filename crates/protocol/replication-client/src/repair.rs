@@ -1,0 +1,260 @@
+//! Finds the versions that a bucket cannot read, and repairs them from a good copy (decision 0036).
+
+use std::collections::BTreeMap;
+
+use env::Env;
+use replication_wire::protocol::{BATCH_COUNT_MAX, Write};
+use replication_wire::readability::{Cause, Depth, Inspection, Position, Readability};
+use replication_wire::{Name, Record};
+
+use crate::error::{Error, Failures, Result};
+use crate::mirror::{Mirror, Source};
+use crate::peer::Peer;
+use crate::send::{Failed, Sender};
+
+/// Requests with which one round advances an incomplete inspection.
+const REQUESTS_PER_ROUND_MAX: usize = 16;
+const NO_GOOD_COPY: &str = "there is no good copy of this version";
+const COMPLIANCE: &str = "a retention in compliance mode forbids replacing it";
+
+/// Whether the versions of a bucket can be read. Only [`Verdict::Readable`] may be called proven.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// All can be read.
+    Readable,
+    /// The inspection has not reached the end of the bucket.
+    Inspecting,
+    /// At least these cannot be read.
+    Unreadable {
+        /// The versions.
+        failures: Failures,
+        /// Whether a good copy could repair any of them.
+        is_repairable: bool,
+    },
+    /// The peer is of an older release, which cannot tell.
+    Unknown,
+}
+
+/// The result of a [`repair()`].
+#[derive(Debug)]
+pub struct Repaired {
+    /// How many versions were repaired.
+    pub count: u64,
+    /// The state afterwards.
+    pub verdict: Verdict,
+    /// Whether versions without their key were left, because they need a replacement under a binding.
+    pub needs_binding: bool,
+}
+
+/// A bucket together with the good copy that repairs it.
+pub trait Repair: Sync {
+    /// A failure that concerns more than one version.
+    type Error: Send;
+
+    /// Inspects the next versions of the bucket; `None` if it is of an older release.
+    fn inspect(
+        &self,
+        position: &Position,
+        depth: Depth,
+    ) -> impl Future<Output = std::result::Result<Option<Inspection>, Self::Error>> + Send;
+
+    /// For each name, the bucket's record and that of the good copy, if both have one.
+    fn find_both(
+        &self,
+        names: &[Name],
+    ) -> impl Future<Output = std::result::Result<Vec<Option<(Record, Record)>>, Self::Error>> + Send;
+
+    /// Sends `writes` to the bucket, with the bytes of the good copy.
+    fn rewrite(&self, writes: Vec<Write>) -> impl Future<Output = std::result::Result<Failed, Self::Error>> + Send;
+}
+
+/// The writes that a [`repair()`] may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Remedy {
+    /// Only lost shards are written.
+    Shards,
+    /// Versions whose key is missing are replaced too.
+    ShardsAndReplacements,
+}
+
+/// The versions whose repair was attempted, and why it has failed.
+type Attempts = BTreeMap<Name, Option<String>>;
+
+impl Verdict {
+    /// The verdict for an answer; `None` is that of an older release.
+    pub fn of(answer: Option<Readability>) -> Self {
+        match answer {
+            None => Self::Unknown,
+            Some(Readability::Readable) => Self::Readable,
+            Some(Readability::Inspecting) => Self::Inspecting,
+            Some(Readability::Unreadable(versions)) => {
+                let mut failures = Failures::default();
+                versions.iter().for_each(|(name, cause)| failures.add(&name.key, &reason(*cause, None)));
+                let is_repairable = versions.iter().any(|(_, cause)| *cause != Cause::Unavailable);
+                Self::Unreadable { failures, is_repairable }
+            }
+        }
+    }
+
+    /// Repeats a question until the inspection is complete, at a cost that suits every round.
+    ///
+    /// # Errors
+    ///
+    /// Those of `ask`.
+    pub async fn settled<E, F>(ask: impl Fn() -> F) -> std::result::Result<Self, E>
+    where
+        F: Future<Output = std::result::Result<Option<Readability>, E>>,
+    {
+        for _ in 0..REQUESTS_PER_ROUND_MAX {
+            match Self::of(ask().await?) {
+                Self::Inspecting => {}
+                verdict => return Ok(verdict),
+            }
+        }
+        Ok(Self::Inspecting)
+    }
+
+    /// Whether a [`repair()`] is worth its cost.
+    pub fn is_repairable(&self) -> bool {
+        matches!(self, Self::Unreadable { is_repairable: true, .. })
+    }
+
+    /// The versions that cannot be read.
+    pub fn into_failures(self) -> Failures {
+        if let Self::Unreadable { failures, .. } = self { failures } else { Failures::default() }
+    }
+}
+
+impl Peer {
+    /// Asks whether all versions can be read, at a cost that suits every round.
+    ///
+    /// # Errors
+    ///
+    /// As the peer refuses, or the link fails.
+    pub async fn verdict(&self) -> Result<Verdict> {
+        Verdict::settled(|| self.readability()).await
+    }
+}
+
+impl<S: Source> Mirror<'_, S> {
+    /// Inspects the whole replica, repairs what it cannot read, and inspects that again. Adds and removes no version.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the peer, the source or the link fails. The failures of single versions are in the result.
+    pub async fn repair(&self, depth: Depth) -> Result<Repaired> {
+        let is_bound = self.target.describe().await?.binding == Some(self.binding);
+        repair(self.env, self, depth, if is_bound { Remedy::ShardsAndReplacements } else { Remedy::Shards }).await
+    }
+}
+
+impl<S: Source> Repair for Mirror<'_, S> {
+    type Error = Error;
+
+    async fn inspect(&self, position: &Position, depth: Depth) -> Result<Option<Inspection>> {
+        self.target.inspect(position, depth).await
+    }
+
+    async fn find_both(&self, names: &[Name]) -> Result<Vec<Option<(Record, Record)>>> {
+        self.source.prepare(names).await?;
+        let mut both = Vec::new();
+        while both.len() < names.len() {
+            for found in self.target.look_up(None, &names[both.len()..]).await? {
+                let good = self.source.find(&names[both.len()]).await?;
+                both.push(found.record.zip(good));
+            }
+        }
+        Ok(both)
+    }
+
+    async fn rewrite(&self, writes: Vec<Write>) -> Result<Failed> {
+        let read = &|excerpt| self.source.read(excerpt);
+        Sender { target: self.target, binding: self.binding, read }.send(writes).await
+    }
+}
+
+/// Inspects a whole bucket, repairs what it cannot read, and inspects that again. Adds and removes no version.
+///
+/// # Errors
+///
+/// Those of `bucket`. The failures of single versions are in the result.
+pub async fn repair<R: Repair>(
+    env: &Env,
+    bucket: &R,
+    depth: Depth,
+    remedy: Remedy,
+) -> std::result::Result<Repaired, R::Error> {
+    let mut repaired = Repaired { count: 0, verdict: Verdict::Unknown, needs_binding: false };
+    let (mut position, mut attempts, mut failures) = (Position::default(), Attempts::new(), Failures::default());
+    while let Some(Inspection { unreadable, next }) = bucket.inspect(&position, depth).await? {
+        let is_new = |(name, cause): &&(Name, Cause)| *cause != Cause::Unavailable && !attempts.contains_key(name);
+        let new: Vec<_> = unreadable.iter().filter(is_new).take(BATCH_COUNT_MAX).cloned().collect();
+        if !new.is_empty() {
+            attempts.extend(new.iter().map(|(name, _)| (name.clone(), None)));
+            let (mut writes, mut failed) = plan(env, bucket, new).await?;
+            let planned = writes.len();
+            writes.retain(|write| remedy == Remedy::ShardsAndReplacements || matches!(write, Write::Repair(..)));
+            repaired.needs_binding |= writes.len() < planned;
+            let count = writes.len();
+            let refused = bucket.rewrite(writes).await?;
+            repaired.count += count.saturating_sub(refused.len()) as u64;
+            failed.extend(refused);
+            attempts.extend(failed.into_iter().map(|(name, reason)| (name, Some(reason))));
+            continue;
+        }
+        for (name, cause) in &unreadable {
+            failures.add(&name.key, &reason(*cause, attempts.get(name).and_then(Option::as_deref)));
+        }
+        let Some(next) = next else {
+            repaired.verdict = Verdict::Readable;
+            break;
+        };
+        attempts.retain(|name, _| next.after.as_ref() < Some(name));
+        position = next;
+    }
+    if 0 < failures.count {
+        repaired.verdict = Verdict::Unreadable { failures, is_repairable: false };
+    }
+    Ok(repaired)
+}
+
+/// The writes that repair these versions, and the versions that the good copy cannot repair.
+async fn plan<R: Repair>(
+    env: &Env,
+    bucket: &R,
+    unreadable: Vec<(Name, Cause)>,
+) -> std::result::Result<(Vec<Write>, Failed), R::Error> {
+    let names: Vec<_> = unreadable.iter().map(|(name, _)| name.clone()).collect();
+    let found = bucket.find_both(&names).await?;
+    let (mut writes, mut failed) = (Vec::new(), Failed::new());
+    for ((name, cause), both) in unreadable.into_iter().zip(found) {
+        match both.filter(|(_, good)| good.is_readable()).and_then(|(had, good)| write(had, &good, cause)) {
+            Some(Write::Put(had, _)) if is_irreplaceable(env, &had) => failed.push((name, COMPLIANCE.to_owned())),
+            Some(write) => writes.push(write),
+            None => failed.push((name, NO_GOOD_COPY.to_owned())),
+        }
+    }
+    Ok((writes, failed))
+}
+
+/// Whether the bucket would refuse a replacement, after receiving all its bytes.
+fn is_irreplaceable(env: &Env, had: &Record) -> bool {
+    let retention = had.object.as_ref().and_then(|object| object.retention);
+    retention.is_some_and(|retention| retention.is_compliance && env.clock.now().0 < retention.until)
+}
+
+/// The write that gives `had` the bytes of `good`. Tags, locks and the ACL stay those of `had`.
+fn write(had: Record, good: &Record, cause: Cause) -> Option<Write> {
+    let (mut pieces, lacking) = (had.pieces_beyond(None), had.pieces_beyond(Some(good)));
+    pieces.retain(|piece| !lacking.contains(piece));
+    match cause {
+        Cause::KeyMissing if lacking.is_empty() => Some(Write::Put(Box::new(had), pieces)),
+        Cause::ShardsLost if !pieces.is_empty() => Some(Write::Repair(Box::new(had), pieces)),
+        _ => None,
+    }
+}
+
+fn reason(cause: Cause, failure: Option<&str>) -> String {
+    let failure = failure.map(|failure| format!(", and the repair has failed: {failure}"));
+    format!("cannot be read: {cause}{}", failure.unwrap_or_default())
+}

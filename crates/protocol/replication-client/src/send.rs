@@ -1,0 +1,109 @@
+//! [`Sender`]: sends writes, small ones in batches, each large one as a stream.
+
+use std::io;
+
+use bytes::Bytes;
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use replication_wire::protocol::{Binding, Excerpt, Outcomes, Receive, Write, batches};
+use replication_wire::{Name, message};
+
+use crate::error::{Error, Result};
+use crate::mirror::Bytestream;
+use crate::peer::Peer;
+
+/// Most bytes of the pieces of a batch.
+pub(crate) const BATCH_SIZE_MAX: u64 = 2 << 20;
+/// Requests under way.
+const REQUESTS_AT_ONCE: usize = 4;
+/// Versions of one batch that are read at once.
+const READS_AT_ONCE: usize = 8;
+
+/// Versions, and why they have failed.
+pub type Failed = Vec<(Name, String)>;
+
+/// Sends writes to a bucket.
+pub struct Sender<'a> {
+    /// The bucket.
+    pub target: &'a Peer,
+    /// The binding that it has.
+    pub binding: Binding,
+    /// Opens a whole piece. Nothing is read before the stream is polled.
+    pub read: &'a (dyn Fn(Excerpt) -> Bytestream + Sync),
+}
+
+/// Cuts writes into what one request carries. A large one is alone.
+pub fn write_batches(writes: Vec<Write>) -> Vec<Vec<Write>> {
+    batches(writes, BATCH_SIZE_MAX, Write::size)
+}
+
+impl Sender<'_> {
+    /// Sends `writes`, in any order.
+    ///
+    /// # Errors
+    ///
+    /// What concerns more than one version.
+    pub async fn send(&self, writes: Vec<Write>) -> Result<Failed> {
+        let send = |batch: Vec<Write>| match &batch[..] {
+            [large] if BATCH_SIZE_MAX < large.size() => self.send_large(large.clone()).boxed(),
+            _ => self.send_batch(batch).boxed(),
+        };
+        let requests: Vec<_> = write_batches(writes).into_iter().map(send).collect();
+        stream::iter(requests).buffer_unordered(REQUESTS_AT_ONCE).try_concat().await
+    }
+
+    async fn send_batch(&self, batch: Vec<Write>) -> Result<Failed> {
+        let reads: Vec<_> = batch.iter().map(|write| gather(self.payload(write))).collect();
+        let read: Vec<_> = stream::iter(reads).buffered(READS_AT_ONCE).collect().await;
+        let (mut writes, mut payload, mut failed) = (Vec::new(), Vec::new(), Failed::new());
+        for (write, read) in batch.into_iter().zip(read) {
+            match read {
+                Ok(bytes) => {
+                    writes.push(write);
+                    payload.push(bytes);
+                }
+                Err(error) => failed.push((write.name().clone(), error.to_string())),
+            }
+        }
+        let names: Vec<_> = writes.iter().map(|write| write.name().clone()).collect();
+        let needs_binding = writes.iter().any(needs_binding);
+        let request = message::encode_with(&Receive::Write(self.binding, writes), &payload);
+        drop(payload);
+        let outcomes: Outcomes = message::decode(&self.target.post("receive", request).await?)?;
+        failed.extend(names.into_iter().zip(outcomes).filter_map(|(name, reason)| Some((name, reason?))));
+        if needs_binding { self.unless_fatal(failed).await } else { Ok(failed) }
+    }
+
+    async fn send_large(&self, write: Write) -> Result<Failed> {
+        let head = message::encode(&(self.binding, &write));
+        let head = Bytes::from([&(head.len() as u64).to_be_bytes()[..], &head].concat());
+        let size = head.len() as u64 + write.size();
+        let body = stream::iter([Ok(head)]).chain(self.payload(&write)).map_err(io::Error::other).boxed();
+        let sent = self.target.service.post_stream(&self.target.path("version"), size, body).await;
+        let failed = Vec::from_iter(sent.err().map(|error| (write.name().clone(), Error::from(error).to_string())));
+        if needs_binding(&write) { self.unless_fatal(failed).await } else { Ok(failed) }
+    }
+
+    /// Gives up if all other versions would fail as these have.
+    async fn unless_fatal(&self, failed: Failed) -> Result<Failed> {
+        let goes_on = failed.is_empty() || self.target.describe().await?.binding == Some(self.binding);
+        if goes_on { Ok(failed) } else { Err(Error::Unbound) }
+    }
+
+    fn payload(&self, write: &Write) -> Bytestream {
+        stream::iter(write.excerpts().into_iter().map(self.read).collect::<Vec<_>>()).flatten().boxed()
+    }
+}
+
+/// A restore also repairs buckets that are not bound.
+fn needs_binding(write: &Write) -> bool {
+    !matches!(write, Write::Repair(..))
+}
+
+/// Copies the chunks, which may hold a share of their store's memory.
+async fn gather(mut chunks: Bytestream) -> Result<Bytes> {
+    let mut bytes = Vec::new();
+    while let Some(chunk) = chunks.try_next().await? {
+        bytes.extend_from_slice(&chunk);
+    }
+    Ok(bytes.into())
+}

@@ -1,0 +1,48 @@
+//! What must hold for any bytes that clients send as XML, as a function that panics where it does not.
+//!
+//! `fuzz/` has libFuzzer look for bytes that break it; what it has kept is tried again by the test below.
+
+use crate::xml::{DEPTH_MAX, ELEMENTS_MAX, Element, Writer};
+
+/// A document in memory is not larger than its text, and has no more elements and depth than it may. What it says can
+/// be written and read back.
+pub fn xml(input: &[u8]) {
+    if let Some(element) = root(input).and_then(|root| Element::parse(input, root).ok()) {
+        check(&element, input.len());
+    }
+}
+
+/// What the first element seems to be called.
+fn root(body: &[u8]) -> Option<&str> {
+    let text = std::str::from_utf8(body).ok()?;
+    let tag = text.split('<').skip(1).find(|tag| !tag.starts_with(['?', '!']))?;
+    let name = tag.split(|letter: char| letter.is_ascii_whitespace() || "/>".contains(letter)).next()?;
+    Some(name.split_once(':').map_or(name, |(_, name)| name))
+}
+
+fn check(element: &Element, size: usize) {
+    let (mut count, mut text_size) = (0, 0);
+    element.visit(1, &mut |depth, element| {
+        count += 1;
+        text_size += element.text().len();
+        assert!(depth <= DEPTH_MAX);
+        let written = Writer::leaf("Text", element.text()).finish();
+        let read = Element::parse(written.as_bytes(), "Text").expect("what was written can be read");
+        assert_eq!(read.text(), element.text());
+    });
+    assert!(count <= ELEMENTS_MAX && text_size <= size);
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "reads the repository itself, not anybody's data")]
+    fn what_was_kept_holds() {
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../fuzz/corpus/xml");
+        for entry in std::fs::read_dir(folder).expect("the target has a corpus") {
+            let path = entry.unwrap().path();
+            println!("{}", path.display());
+            super::xml(&std::fs::read(path).unwrap());
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! [`Divergence`]: the keys of which a target serves another current version than its source.
+//!
+//! A target may keep a version that the source has deleted. If that version is the newest of its key, it hides the
+//! source's current object. Only a change of a key at the source can cause or end this, so a round compares the keys
+//! that have changed and those that were listed before.
+
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use replication_client::Peer;
+use replication_wire::protocol::{BATCH_COUNT_MAX, Hold};
+use replication_wire::{Name, Page, Span};
+use s3_client::ObjectName;
+use serde::{Deserialize, Serialize};
+use store::Store;
+
+use crate::error::Result;
+use crate::link::Link;
+use crate::plain::BINDING_KEY;
+use crate::source::Selection;
+use crate::stored::Stored;
+
+/// Most keys that are listed.
+const KEYS_MAX: usize = 100;
+const HEADS_AT_ONCE: usize = 16;
+
+/// The result for one base of a link. A link whose target has exactly the source's versions has none.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Divergence {
+    /// The source's snapshot of that base. An older release moves the base without updating this record.
+    pub(crate) base: Hold,
+    pub(crate) keys: Vec<String>,
+    /// Whether keys may have been left out.
+    pub(crate) has_more: bool,
+}
+
+impl Divergence {
+    /// The name of the document that belongs to the link with this name.
+    pub(crate) fn name(link: &str) -> String {
+        link.replacen(Link::PREFIX, "sites/divergence/", 1)
+    }
+
+    pub(crate) async fn find(store: &Store, link: &str) -> Result<Option<Stored<Self>>> {
+        Stored::find(store, &Self::name(link)).await
+    }
+
+    /// Whether `found` tells if any key diverges at `base`. If not, the next round compares from the beginning.
+    pub(crate) fn is_known(found: Option<&Self>, base: Hold, is_exact: bool) -> bool {
+        found.map_or(is_exact, |found| found.base == base && !(found.keys.is_empty() && found.has_more))
+    }
+
+    /// Compares the keys of `previous`, and those that `source` has changed, in the snapshots of both sides. Returns
+    /// `None` if the target cannot tell its current versions.
+    pub(crate) async fn compare(
+        source: &Selection<'_>,
+        target: &Peer,
+        (here, there): (Hold, Hold),
+        previous: Option<&Self>,
+    ) -> Result<Option<Self>> {
+        let records = source.store.records();
+        let mut found = Self { base: here, keys: Vec::new(), has_more: previous.is_some_and(|it| it.has_more) };
+        let mut keys = previous.map(|previous| previous.keys.clone()).unwrap_or_default();
+        let mut span = Some(source.span.clone());
+        loop {
+            for batch in keys.chunks(BATCH_COUNT_MAX) {
+                let Some(theirs) = current(target, there, batch).await? else { return Ok(None) };
+                let ours = records.current(source.bucket, here, batch.to_vec()).await?;
+                // A key that the source has deleted may stay at the target: the rules ask for that.
+                for (ours, theirs) in ours.into_iter().zip(theirs) {
+                    let Some(ours) = ours.filter(|ours| theirs.as_ref() != Some(ours)) else { continue };
+                    if found.keys.len() == KEYS_MAX {
+                        return Ok(Some(Self { has_more: true, ..found }));
+                    }
+                    if !found.keys.contains(&ours.key) {
+                        found.keys.push(ours.key);
+                    }
+                }
+            }
+            let Some(rest) = span else { return Ok(Some(found)) };
+            let Page { changes, next } = records.changes(source.bucket, rest.clone()).await?;
+            keys = changes.iter().filter_map(|change| Some(change.name()?.key.clone())).collect();
+            keys.dedup();
+            keys.retain(|key| source.rules.of_key(key).is_some());
+            span = next.map(|next| Span { after: Some(next), ..rest });
+        }
+    }
+}
+
+/// For each key, the name of its current object at a replica that is as in `snapshot`. An older release is asked by
+/// HeadObject. Returns `None` if the site's key may not use that.
+pub(crate) async fn current(target: &Peer, snapshot: Hold, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
+    if let Some(names) = target.current(snapshot, keys).await? {
+        return Ok(Some(names));
+    }
+    // Any key shows whether HeadObject is allowed.
+    match target.service.head(ObjectName { bucket: &target.bucket, key: BINDING_KEY, version: None }).await {
+        Err(error) if is_refused(&error) && !error.is_not_found() => return Ok(None),
+        Err(error) if !error.is_not_found() => return Err(error.into()),
+        _ => {}
+    }
+    let heads: Vec<_> = keys.iter().map(|key| head(target, key).boxed()).collect();
+    Ok(Some(stream::iter(heads).buffered(HEADS_AT_ONCE).try_collect().await?))
+}
+
+/// The name of the object that the target serves under `key`, if it serves one.
+async fn head(target: &Peer, key: &str) -> Result<Option<Name>> {
+    let found = match target.service.head(ObjectName { bucket: &target.bucket, key, version: None }).await {
+        Err(error) if is_refused(&error) => return Ok(None),
+        found => found?,
+    };
+    let id = found.headers.get("x-amz-version-id").and_then(|id| {
+        let (time, site) = id.to_str().ok()?.split_at_checked(16)?;
+        u64::from_str_radix(time, 16).ok().zip(u16::from_str_radix(site, 16).ok())
+    });
+    Ok(Some(Name { key: key.to_owned(), id }))
+}
+
+fn is_refused(error: &s3_client::Error) -> bool {
+    matches!(error, s3_client::Error::Refused { status, .. } if status.is_client_error())
+}

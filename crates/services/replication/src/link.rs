@@ -1,0 +1,240 @@
+//! [`Link`]: the replication of one bucket to one bucket of a site, and how rules become links.
+
+use std::collections::BTreeMap;
+
+use bucket_config::{Document, Replication, ReplicationRule};
+use replication_client::Failures;
+use replication_wire::Sum;
+use replication_wire::protocol::{Binding, Hold};
+use serde::{Deserialize, Serialize};
+use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
+
+use crate::error::{Error, Result};
+use crate::round::Target;
+use crate::site::Sites;
+use crate::stored::Stored;
+
+/// Most targets of one bucket.
+const TARGETS_MAX: usize = 16;
+/// How often rules are set again because a round has written their link meanwhile.
+pub(crate) const ATTEMPTS_MAX: usize = 8;
+
+/// What becomes of a target that holds objects of others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Existing {
+    /// It is left alone.
+    Refuse,
+    /// It is taken over, once.
+    Overwrite,
+}
+
+/// A link as it is stored. It outlives its rules, so that the target knows its source again.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Link {
+    pub(crate) bucket_id: BucketId,
+    pub(crate) bucket: String,
+    pub(crate) site: String,
+    pub(crate) target: String,
+    /// Its rules, as a `ReplicationConfiguration`.
+    pub(crate) configuration: Option<String>,
+    pub(crate) existing: Existing,
+    /// Of its snapshots here.
+    pub(crate) holder: u64,
+    /// Of the last round that has begun.
+    pub(crate) binding: Binding,
+    /// Whether the target has had a binding of this link.
+    pub(crate) has_claimed: bool,
+    /// The rules of the last round, if they have let the target keep what the source lacks.
+    pub(crate) kept_under: Option<String>,
+    pub(crate) base: Option<Base>,
+    /// Of the last round.
+    pub(crate) error: Option<String>,
+    pub(crate) failures: Failures,
+}
+
+/// The last state that has arrived whole.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Base {
+    pub(crate) here: Hold,
+    /// `None` at a plain S3 service.
+    pub(crate) there: Option<Hold>,
+    pub(crate) round: u64,
+    pub(crate) taken: u64,
+    pub(crate) checked: u64,
+    /// Of what the rules select.
+    pub(crate) sum: Sum,
+}
+
+impl Link {
+    pub(crate) const PREFIX: &str = "sites/link/";
+
+    pub(crate) fn replication(&self) -> Result<Replication> {
+        let Some(text) = &self.configuration else { return Ok(Replication::default()) };
+        Replication::parse(text.as_bytes(), &self.bucket).map_err(|_| Error::Invalid("the stored rules cannot be read"))
+    }
+
+    fn configure(&mut self, replication: Option<&Replication>) {
+        let configuration = replication.map(Document::write);
+        if self.configuration != configuration {
+            (self.configuration, self.base, self.existing) = (configuration, None, Existing::Refuse);
+        }
+        (self.error, self.failures) = (None, Failures::default());
+    }
+}
+
+impl Sites {
+    /// The rules of a bucket, if it has any.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`].
+    pub async fn rules(&self, bucket: &Bucket) -> Result<Option<Replication>> {
+        let mut all = Replication::default();
+        for link in self.links(bucket).await? {
+            let Replication { role, rules } = link.value.replication()?;
+            all.role = all.role.max(role);
+            all.rules.extend(rules);
+        }
+        Ok((!all.rules.is_empty()).then_some(all))
+    }
+
+    /// Replaces all rules of a bucket. Targets that no rule names any more keep what they have.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoSite`], [`Error::Invalid`], [`Error::Store`].
+    pub async fn set_rules(&self, bucket: &Bucket, Replication { role, rules }: Replication) -> Result<()> {
+        let (sites, mut by_target) = (self.all().await?, BTreeMap::new());
+        for mut rule in rules {
+            if rule.site.is_empty() {
+                let only = sites.keys().next().filter(|_| sites.len() == 1);
+                let unclear =
+                    Error::Invalid("unless there is one site, name it: arn:stonecrop:replication::SITE:BUCKET");
+                rule.site.clone_from(only.ok_or(unclear)?);
+            }
+            sites.get(&rule.site).ok_or_else(|| Error::NoSite { name: rule.site.clone() })?;
+            let empty = || Replication { role: role.clone(), rules: Vec::new() };
+            by_target.entry((rule.site.clone(), rule.bucket.clone())).or_insert_with(empty).rules.push(rule);
+        }
+        let change = |link: &mut Link| link.configure(by_target.get(&(link.site.clone(), link.target.clone())));
+        self.change_links(bucket, by_target.keys().cloned().collect(), change).await
+    }
+
+    /// Makes `rule` the only one for its target, once that has answered and can be taken. Both sides are then
+    /// compared from the beginning.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Occupied`], [`Error::Peer`], and as [`Sites::set_rules`].
+    pub async fn start(&self, bucket: &Bucket, rule: ReplicationRule, existing: Existing) -> Result<()> {
+        let (site, target) = (rule.site.clone(), rule.bucket.clone());
+        if self.pair_of(bucket).await?.is_some_and(|pair| (&pair.value.site, &pair.value.target) == (&site, &target)) {
+            return Err(Error::Invalid("the bucket is replicated with this one both ways: stop that first"));
+        }
+        let new = self.new_link(bucket, &site, &target)?;
+        let removes_others = existing == Existing::Overwrite && rule.removes;
+        let replication = Replication { role: String::new(), rules: vec![rule] };
+        let change = |link: &mut Link| {
+            if (&link.site, &link.target) == (&site, &target) {
+                link.configure(Some(&replication));
+                (link.existing, link.base) = (existing, None);
+            }
+        };
+        let mut link = Stored::find(&self.store, &new.name).await?.unwrap_or(new).value;
+        change(&mut link);
+        let there = Target::of(&*self.connect(&site).await?, &link);
+        self.in_time(there.inspect(bucket, &link)).await?;
+        if there.is_plain && removes_others {
+            self.check_plain_takeover(bucket, &there.peer).await?;
+        }
+        self.change_links(bucket, vec![(site.clone(), target.clone())], change).await
+    }
+
+    /// Removes the rules of a bucket that name `site`, and ends its pair with a bucket there.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Invalid`] if it has neither.
+    pub async fn stop(&self, bucket: &Bucket, site: &str) -> Result<()> {
+        let was_paired = self.stop_pair(bucket, site).await?;
+        if self.rules(bucket).await?.is_none_or(|all| all.rules.iter().all(|rule| rule.site != site)) {
+            return if was_paired { Ok(()) } else { Err(Error::Invalid("the bucket is not replicated to this site")) };
+        }
+        let change = |link: &mut Link| {
+            if link.site == site {
+                link.configure(None);
+            }
+        };
+        self.change_links(bucket, Vec::new(), change).await
+    }
+
+    /// Whether a replication from or to `bucket` keeps snapshots of it under this holder. Those of conflicts have the
+    /// upper half of their pair's.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`].
+    pub async fn is_holder(&self, bucket: &Bucket, holder: u64) -> Result<bool> {
+        let bound = self.store.records().describe(bucket).await?.binding.map(Binding::holder);
+        let mut holders = self.links(bucket).await?.into_iter().map(|link| link.value.holder).chain(bound);
+        Ok(holders.any(|known| known >> 32 == holder >> 32))
+    }
+
+    pub(crate) async fn links(&self, bucket: &Bucket) -> Result<Vec<Stored<Link>>> {
+        Stored::list(&self.store, &format!("{}{}/", Link::PREFIX, bucket.id.0)).await
+    }
+
+    /// Changes all links of a bucket in one step, those to `targets` included.
+    async fn change_links(
+        &self,
+        bucket: &Bucket,
+        targets: Vec<(String, String)>,
+        change: impl Fn(&mut Link),
+    ) -> Result<()> {
+        self.store.records().require_level()?;
+        for _ in 0..ATTEMPTS_MAX {
+            let mut links = self.links(bucket).await?;
+            for (site, target) in &targets {
+                let new = self.new_link(bucket, site, target)?;
+                if links.iter().all(|link| link.name != new.name) {
+                    links.push(new);
+                }
+            }
+            links.iter_mut().for_each(|link| change(&mut link.value));
+            if TARGETS_MAX < links.iter().filter(|link| link.value.configuration.is_some()).count() {
+                return Err(Error::Invalid("a bucket is replicated to at most 16 others"));
+            }
+            match self.store.documents().replace(links.iter().map(Stored::document).collect()).await {
+                Err(store::Error::ConcurrentChange) => {}
+                replaced => return Ok(replaced?),
+            }
+        }
+        Err(store::Error::ConcurrentChange.into())
+    }
+
+    fn new_link(&self, bucket: &Bucket, site: &str, target: &str) -> Result<Stored<Link>> {
+        check_target_name(target)?;
+        let binding = Binding { source: self.env.random_u128(), round: 0 };
+        let link = Link {
+            bucket_id: bucket.id,
+            bucket: bucket.name.clone(),
+            site: site.to_owned(),
+            target: target.to_owned(),
+            configuration: None,
+            existing: Existing::Refuse,
+            holder: binding.holder(),
+            binding,
+            has_claimed: false,
+            kept_under: None,
+            base: None,
+            error: None,
+            failures: Failures::default(),
+        };
+        Ok(Stored::new(format!("{}{}/{site}/{target}", Link::PREFIX, bucket.id.0), link))
+    }
+}
+
+pub(crate) fn check_target_name(target: &str) -> Result<()> {
+    let is_valid = s3_wire::is_valid_bucket_name(target) && !target.contains(SNAPSHOT_SEPARATOR);
+    if is_valid { Ok(()) } else { Err(Error::Invalid("no bucket can have the name of this target")) }
+}

@@ -1,0 +1,268 @@
+//! [`Buckets`]: both buckets of a pair, asked alike: this cluster's by calls, the site's by requests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bucket_config::{BucketEncryption, Document};
+use futures_util::future::join_all;
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
+use replication_client::{Bytestream, Failed, Peer, Sender, write_batches};
+use replication_wire::protocol::{
+    BATCH_COUNT_MAX, Binding, Excerpt, Hold, Lookup, PairClaim, Pairing, Receive, Versioning, Write,
+};
+use replication_wire::{Name, Page, Span, Sum};
+use store::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
+use store::object::RetentionMode;
+use store::records::{Payload, Records};
+use store::{BodyError, StreamBody};
+
+use super::{BySide, Pair, Side};
+use crate::error::{Error, Result};
+use crate::losses::{Losses, Origin};
+use crate::site::{Connection, Sites};
+use crate::source;
+
+/// Requests to the site that are under way for one page.
+const REQUESTS_AT_ONCE: usize = 4;
+
+/// Both buckets of a pair.
+pub(super) struct Buckets<'a> {
+    pub(super) sites: &'a Sites,
+    pub(super) here: &'a Bucket,
+    pub(super) there: Peer,
+    pub(super) connection: Arc<Connection>,
+}
+
+/// How both buckets were found, if they can be a pair.
+pub(super) struct Found {
+    /// `None` if there is no such bucket.
+    pub(super) pairings: BySide<Option<Pairing>>,
+    /// What both are to have.
+    pub(super) versioning: Versioning,
+}
+
+impl Found {
+    pub(super) fn binding(&self, side: Side) -> Option<Binding> {
+        self.pairings[side].as_ref()?.description.binding
+    }
+
+    pub(super) fn has(&self, side: Side, snapshot: Hold) -> bool {
+        self.pairings[side].as_ref().is_some_and(|pairing| pairing.holds.contains(&snapshot.tag))
+    }
+}
+
+impl<'a> Buckets<'a> {
+    pub(super) async fn open(sites: &'a Sites, here: &'a Bucket, pair: &Pair) -> Result<Self> {
+        let connection = sites.connect(&pair.site).await?;
+        if connection.site.options.plain {
+            return Err(Error::Invalid("only a Stonecrop replicates both ways"));
+        }
+        Ok(Self { sites, here, there: connection.peer(&pair.target), connection })
+    }
+
+    /// Decides whether both can be `pair`. Changes nothing.
+    pub(super) async fn inspect(&self, pair: &Pair) -> Result<Found> {
+        let here = self.pairing(Side::Here).await?;
+        let there = match self.pairing(Side::There).await {
+            Err(Error::Peer(error)) if error.has_code("NoSuchBucket") => None,
+            Err(Error::Peer(error)) if error.has_code("InvalidRequest") || error.has_code("NotImplemented") => {
+                return Err(Error::Invalid("the site needs an upgrade, finished, before it can replicate both ways"));
+            }
+            there => Some(there?),
+        };
+        let fingerprint = there.as_ref().map(|there| &there.description.fingerprint);
+        if fingerprint == Some(&here.description.fingerprint) && pair.target == pair.bucket {
+            return Err(Error::Invalid("a bucket cannot be replicated to itself"));
+        }
+        check_binding(pair, &here, || pair.bucket.clone())?;
+        there.iter().try_for_each(|there| check_binding(pair, there, || format!("{}/{}", pair.site, pair.target)))?;
+        let versioning = match (here.description.versioning, there.as_ref().map(|there| there.description.versioning)) {
+            (Versioning::Suspended, _) => return Err(Error::Invalid("versioning is suspended: enable it first")),
+            (Versioning::Never, Some(there)) if there != Versioning::Never => {
+                return Err(Error::Invalid("the bucket at the site has versioning: enable it here first"));
+            }
+            (here, there) => here.max(there.unwrap_or(here)),
+        };
+        Ok(Found { pairings: BySide::new(Some(here), there), versioning })
+    }
+
+    pub(super) async fn pairing(&self, side: Side) -> Result<Pairing> {
+        Ok(match side {
+            Side::Here => self.records().pairing(self.here).await?,
+            Side::There => self.there.pairing().await?,
+        })
+    }
+
+    pub(super) fn losses(&self, side: Side) -> Losses<'_> {
+        Losses::of(match side {
+            Side::Here => Origin::Here(&self.sites.store, self.here),
+            Side::There => Origin::There(&self.there),
+        })
+    }
+
+    /// The current default retention of a bucket.
+    pub(super) async fn default_retention(&self, side: Side) -> Result<Option<DefaultRetention>> {
+        if side == Side::Here {
+            return Ok(self.sites.store.buckets().find(&self.here.name).await?.lock.and_then(|lock| lock.default));
+        }
+        Ok(self.there.settings().await?.retention.map(|(is_compliance, counts_years, count)| DefaultRetention {
+            mode: if is_compliance { RetentionMode::Compliance } else { RetentionMode::Governance },
+            period: if counts_years { RetentionPeriod::Years(count) } else { RetentionPeriod::Days(count) },
+        }))
+    }
+
+    pub(super) async fn claim(&self, side: Side, claim: PairClaim) -> Result<()> {
+        match side {
+            Side::Here => Ok(self.records().pair(self.here, claim).await?),
+            Side::There => Ok(self.there.order(&Receive::Pair(claim)).await?),
+        }
+    }
+
+    pub(super) async fn hold(&self, side: Side, hold: Hold, seconds: u64) -> Result<()> {
+        match side {
+            Side::Here => Ok(self.records().hold(self.here, hold, seconds * 1000).await?),
+            Side::There => Ok(self.there.hold(hold, Duration::from_secs(seconds)).await?),
+        }
+    }
+
+    /// Deletes all snapshots of `holder`.
+    pub(super) async fn release(&self, side: Side, holder: u64) -> Result<()> {
+        match side {
+            Side::Here => Ok(self.records().release(self.here, holder, None).await?),
+            Side::There => Ok(self.there.release(holder, None).await?),
+        }
+    }
+
+    /// Deletes the snapshots of passes but for those with these tags, unless another round has begun.
+    pub(super) async fn keep(&self, side: Side, binding: Binding, tags: Vec<u64>) -> Result<()> {
+        match side {
+            Side::Here => Ok(self.records().keep(self.here, binding, &tags).await?),
+            Side::There => Ok(self.there.order(&Receive::Keep(binding, tags)).await?),
+        }
+    }
+
+    pub(super) async fn changes(&self, side: Side, span: Span) -> Result<Page> {
+        Ok(match side {
+            Side::Here => self.records().changes(self.here, span).await?,
+            Side::There => self.there.changes(&span).await?,
+        })
+    }
+
+    /// The sum of all changes of a span.
+    pub(super) async fn sum(&self, side: Side, mut span: Span) -> Result<Sum> {
+        if side == Side::There {
+            return Ok(self.there.sum(span).await?);
+        }
+        let mut total = Sum::default();
+        loop {
+            let (sum, next) = self.records().sum(self.here, span.clone()).await?;
+            total.add(&sum);
+            span.after = next;
+            if span.after.is_none() {
+                return Ok(total);
+            }
+        }
+    }
+
+    /// Whether a bucket is as it was in a snapshot that it still has.
+    pub(super) async fn is_unchanged(&self, side: Side, since: Hold) -> Result<bool> {
+        Ok(match side {
+            Side::Here => self.sites.is_unchanged(self.here, since).await?,
+            Side::There => self.there.is_unchanged(since).await?,
+        } == Some(true))
+    }
+
+    /// What a snapshot has under each name, or else the bucket as it is.
+    pub(super) async fn look_up(&self, side: Side, snapshot: Option<Hold>, names: &[Name]) -> Result<Vec<Lookup>> {
+        let look_up = async |names: &[Name]| {
+            let mut found = Vec::new();
+            while found.len() < names.len() {
+                let rest = &names[found.len()..];
+                found.extend(match side {
+                    Side::Here => self.records().look_up(self.here, snapshot, rest.to_vec()).await?,
+                    Side::There => self.there.look_up(snapshot, rest).await?,
+                });
+            }
+            Ok(found)
+        };
+        let requests: Vec<_> = names.chunks(BATCH_COUNT_MAX).map(|names| look_up(names).boxed()).collect();
+        stream::iter(requests).buffered(REQUESTS_AT_ONCE).try_concat().await
+    }
+
+    /// Makes `writes` at the other side, with the bytes that a snapshot of `source` has.
+    pub(super) async fn send(
+        &self,
+        source: Side,
+        snapshot: Hold,
+        binding: Binding,
+        writes: Vec<Write>,
+    ) -> Result<Failed> {
+        if writes.is_empty() {
+            return Ok(Failed::new());
+        }
+        if source == Side::There {
+            let batches = write_batches(writes).into_iter();
+            let requests: Vec<_> = batches.map(|batch| self.receive(snapshot, binding, batch).boxed()).collect();
+            return stream::iter(requests).buffer_unordered(REQUESTS_AT_ONCE).try_concat().await;
+        }
+        let snapshot = self.sites.store.past().find(self.here, &snapshot.name()).await?.bucket;
+        let read = |excerpt: Excerpt| {
+            self.connection.limiter.clone().slow(source::read(&self.sites.store, &snapshot, excerpt))
+        };
+        Ok(Sender { target: &self.there, binding, read: &read }.send(writes).await?)
+    }
+
+    async fn receive(&self, snapshot: Hold, binding: Binding, batch: Vec<Write>) -> Result<Failed> {
+        let (payloads, encryption) = (self.there.fetch(snapshot, &batch).await?, self.encryption().await?);
+        let writes = batch.iter().zip(payloads).map(|(write, chunks)| self.write(binding, write, chunks, &encryption));
+        let outcomes = batch.iter().zip(join_all(writes).await);
+        Ok(outcomes.filter_map(|(write, outcome)| Some((write.name().clone(), outcome.err()?))).collect())
+    }
+
+    async fn write(
+        &self,
+        binding: Binding,
+        write: &Write,
+        chunks: Bytestream,
+        encryption: &Option<BucketEncryption>,
+    ) -> std::result::Result<(), String> {
+        write.record().into_iter().try_for_each(self.sites.check_record)?;
+        // The store would only say that the body has ended early.
+        let cause = Arc::new(Mutex::new(None));
+        let noted = cause.clone();
+        let chunks = self.connection.limiter.clone().slow_received(chunks).map_err(move |error| {
+            *noted.lock() = Some(error.to_string());
+            BodyError::Incomplete
+        });
+        let payload = Payload::new(Box::new(StreamBody(chunks)));
+        let protection = encryption.as_ref().and_then(BucketEncryption::protection);
+        let received = Box::pin(self.records().receive((self.here, binding), write, protection, payload)).await;
+        received.map_err(|error| cause.lock().take().unwrap_or_else(|| error.to_string()))
+    }
+
+    /// The default encryption of the bucket here, as it is now.
+    async fn encryption(&self) -> Result<Option<BucketEncryption>> {
+        let (buckets, kind) = (self.sites.store.buckets(), ConfigurationKind::new(BucketEncryption::KIND));
+        let bucket = buckets.find(&self.here.name).await?;
+        let stored = buckets.configuration(&bucket, kind.expect("kinds are not zero")).await?;
+        let parsed = stored.map(|stored| BucketEncryption::parse(&stored, &bucket.name)).transpose();
+        parsed.map_err(|_| Error::Invalid("the default encryption of the bucket cannot be read"))
+    }
+
+    fn records(&self) -> Records<'a> {
+        self.sites.store.records()
+    }
+}
+
+fn check_binding(pair: &Pair, found: &Pairing, name: impl Fn() -> String) -> Result<()> {
+    let problem = match found.description.binding {
+        Some(_) if !found.is_paired => "is a read-only replica: `stonecrop replicate promote` ends that",
+        Some(binding) if binding.source != pair.source => {
+            "is paired with another bucket: if that is gone, `stonecrop replicate promote` ends that"
+        }
+        None if pair.is_made => "was promoted or replaced: `stonecrop replicate --two-way` pairs both again",
+        _ => return Ok(()),
+    };
+    Err(Error::Unpaired { bucket: name(), problem })
+}

@@ -1,0 +1,490 @@
+//! [`Pass`]: finds how a snapshot of one side differs from the base, and merges that into the other side.
+//!
+//! The base is a snapshot of the target, so the two lie in different clusters. They can differ where the source has
+//! changed since its last pass, or where the target had changed before the base: there it may have undone what that
+//! pass brought. Sums show whether that was all.
+//!
+//! A *return pass* runs against a pass that has too many failures to end (decision 0037). It compares with the snapshot
+//! of that pass. For the names that the pass has not written, the previous base still applies. If the return pass
+//! has too many failures as well, a second run [carries](Pass::carrying) those bases over to the pass that answers it.
+
+use std::collections::BTreeMap;
+
+use env::Bug;
+use replication_wire::protocol::{Binding, Hold, Lookup, Swap, Write};
+use replication_wire::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge};
+
+use super::buckets::Buckets;
+use super::failures::Failures;
+use super::order::{self, Rise};
+use super::retention::Defaults;
+use super::{BySide, Pair, Side, Undelivered, conflicts};
+use crate::error::{Error, Result};
+use crate::losses::{KEPT, Losses};
+use crate::stored::Stored;
+
+/// How often a version is merged anew because the target's has changed meanwhile.
+const ATTEMPTS_MAX: usize = 4;
+
+/// Names, and what the snapshot of each side has under them, as far as that is known.
+type Candidates = BTreeMap<Name, BySide<Option<Option<Record>>>>;
+
+/// Which names are looked at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Changed,
+    All,
+}
+
+/// What a run does with the names that differ.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Task {
+    Deliver,
+    Carry,
+}
+
+/// A version that the source has changed.
+struct News {
+    name: Name,
+    base: Option<Record>,
+    source: Option<Record>,
+    /// What the target was expected to have when it failed, and why it did.
+    failure: Option<(Option<[u8; 16]>, String)>,
+}
+
+/// The planned change of one version at the target.
+struct Step {
+    news: News,
+    /// The target's current version.
+    had: Option<Record>,
+    merged: Merged,
+}
+
+/// An open pass with too many failures to end.
+#[derive(Clone)]
+pub(super) struct Unfinished {
+    pub(super) snapshot: Hold,
+    pub(super) sum: Sum,
+    /// The round of its target. The receipts do not change while that bucket has this round.
+    pub(super) binding: Binding,
+}
+
+/// One attempt at a pass.
+pub(super) struct Pass<'a> {
+    buckets: &'a Buckets<'a>,
+    pair: &'a mut Stored<Pair>,
+    task: Task,
+    source: Side,
+    snapshot: Hold,
+    base: Option<Hold>,
+    /// The snapshot that each side had before the one that is compared, if both still exist.
+    previous: Option<BySide<Hold>>,
+    /// In a return pass, the [round](Unfinished::binding) of the source.
+    returns: Option<Binding>,
+    /// Of the target.
+    binding: Binding,
+    /// The names that have failed in the last two passes; with their own base, those of the last one.
+    retried: BTreeMap<Name, Option<Option<Record>>>,
+    /// The base's sum, with the differences that were found so far.
+    reached: Sum,
+    written: u64,
+    failed: Failures,
+    /// Of the source.
+    losses: Losses<'a>,
+}
+
+impl<'a> Pass<'a> {
+    pub(super) fn new(buckets: &'a Buckets<'a>, pair: &'a mut Stored<Pair>, snapshot: Hold, binding: Binding) -> Self {
+        let progress = &pair.value.progress;
+        let mut retried: BTreeMap<_, _> = progress.failed().map(|it| (it.name.clone(), None)).collect();
+        if let Some(last) = progress.base().filter(|_| !Bug::FailuresForgotten.is_planted()) {
+            retried.extend(last.failed.iter().map(|it| (it.name.clone(), Some(it.base.clone()))));
+        }
+        let (source, base) = (progress.turn, progress.base().map(|base| base.snapshot));
+        let reached = progress.base().map(|base| base.sum.clone()).unwrap_or_default();
+        let last = progress.last[source].as_ref().map(|last| last.snapshot);
+        let previous = last.zip(progress.earlier).map(|(own, other)| match source {
+            Side::Here => BySide::new(own, other),
+            Side::There => BySide::new(other, own),
+        });
+        let (returns, written, failed) = (None, 0, Failures::new(buckets));
+        Self {
+            buckets,
+            pair,
+            task: Task::Deliver,
+            source,
+            snapshot,
+            base,
+            previous,
+            returns,
+            binding,
+            retried,
+            reached,
+            written,
+            failed,
+            losses: buckets.losses(source),
+        }
+    }
+
+    /// Makes this the return pass of `unfinished`.
+    pub(super) fn against(self, unfinished: Unfinished) -> Self {
+        let last = |side: Side| self.pair.value.progress.last[side].as_ref().map(|last| last.snapshot);
+        let previous = last(Side::Here).zip(last(Side::There)).map(|(here, there)| BySide::new(here, there));
+        let (source, base, returns) = (self.source.other(), Some(unfinished.snapshot), Some(unfinished.binding));
+        let losses = self.buckets.losses(source);
+        Self { source, base, previous, returns, reached: unfinished.sum, losses, ..self }
+    }
+
+    /// Makes a return pass record, instead of delivering, each base that the unfinished pass's snapshot does not have.
+    /// A receipt records that the base is in this pass's snapshot. All other bases are returned as failures.
+    pub(super) fn carrying(self) -> Self {
+        Self { task: Task::Carry, ..self }
+    }
+
+    /// Merges all of the snapshot, which has this sum. Returns how many versions were written, and which have failed.
+    pub(super) async fn run(mut self, sum: &Sum) -> Result<(u64, Failures)> {
+        if self.previous.is_some() {
+            self.compare(Scope::Changed).await?;
+            if self.reached.readable() == sum.readable() {
+                return Ok((self.written, self.failed));
+            }
+            self.failed = Failures::new(self.buckets);
+        }
+        self.compare(Scope::All).await?;
+        Ok((self.written, self.failed))
+    }
+
+    /// Goes through the changes of both sides. Each page of those here is a range of names.
+    async fn compare(&mut self, scope: Scope) -> Result<()> {
+        self.examine(self.retried.keys().map(|name| (name.clone(), BySide::default())).collect()).await?;
+        let mut spans = self.spans(scope);
+        loop {
+            let Page { changes, next } = self.buckets.changes(Side::Here, spans[Side::Here].clone()).await?;
+            let range =
+                Span { after: spans[Side::Here].after.take(), until: next.clone(), ..spans[Side::There].clone() };
+            if scope == Scope::Changed || self.differs(&range, changes.clone()).await? {
+                self.range(scope, range, changes).await?;
+            }
+            if next.is_none() {
+                return Ok(());
+            }
+            spans[Side::Here].after = next;
+        }
+    }
+
+    /// Without a base the target is looked at as it is, so that what it has already is not asked for name by name.
+    fn spans(&self, scope: Scope) -> BySide<Span> {
+        let mut spans = BySide::<Span>::default();
+        for (side, to) in [(self.source, Some(self.snapshot)), (self.source.other(), self.base)] {
+            let from = self.previous.filter(|_| scope == Scope::Changed).map(|previous| previous[side].name());
+            spans[side] = Span { from, to: to.map(Hold::name), ..Span::default() };
+        }
+        spans
+    }
+
+    /// Whether the site has other versions in a range than `ours`. None of them crosses the link for that.
+    async fn differs(&self, range: &Span, ours: Vec<Change>) -> Result<bool> {
+        let ours = self.buckets.sites.env.blocking(move || Sum::of(&ours)).await;
+        Ok(self.buckets.sum(Side::There, range.clone()).await?.readable() != ours.readable())
+    }
+
+    /// Goes through the site's changes in one range, page by page, each with `ours` that belong to it.
+    async fn range(&mut self, scope: Scope, mut range: Span, mut ours: Vec<Change>) -> Result<()> {
+        // Among all names, one that a side does not list is one that it lacks.
+        let unlisted = (scope == Scope::All).then_some(None);
+        loop {
+            let Page { changes: theirs, next } = self.buckets.changes(Side::There, range.clone()).await?;
+            let rest = ours.split_off(ours.partition_point(|change| next.is_none() || change.name() <= next.as_ref()));
+            let mut candidates = Candidates::new();
+            for (side, changes) in [(Side::Here, ours), (Side::There, theirs)] {
+                for change in changes {
+                    let Some(name) = change.name().filter(|name| !self.retried.contains_key(name)) else { continue };
+                    let new = || BySide::new(unlisted.clone(), unlisted.clone());
+                    candidates.entry(name.clone()).or_insert_with(new)[side] = Some(change.after.clone());
+                }
+            }
+            self.examine(candidates).await?;
+            (ours, range.after) = (rest, next);
+            if range.after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Delivers those candidates that the source has changed.
+    async fn examine(&mut self, candidates: Candidates) -> Result<()> {
+        let (mut news, differences) = self.find_news(candidates).await?;
+        self.reached.add(&self.buckets.sites.env.blocking(move || Sum::of(&differences)).await);
+        if self.task == Task::Carry {
+            return self.carry(news).await;
+        }
+        let mut attempt = 0;
+        while !news.is_empty() {
+            (news, attempt) = (self.deliver(news, attempt).await?, attempt + 1);
+        }
+        Ok(())
+    }
+
+    /// Returns the candidates that the source has changed, and the differences between the two snapshots.
+    async fn find_news(&self, mut candidates: Candidates) -> Result<(Vec<News>, Vec<Change>)> {
+        let (source, target) = (self.source, self.source.other());
+        self.complete(&mut candidates, source, self.snapshot).await?;
+        match self.base {
+            Some(base) => self.complete(&mut candidates, target, base).await?,
+            None => candidates.values_mut().for_each(|sides| sides[target] = None),
+        }
+        let (mut differences, mut news) = (Vec::new(), Vec::new());
+        for (name, mut sides) in candidates {
+            let [before, after] = [target, source].map(|side| sides[side].take().flatten().filter(Record::is_readable));
+            let own_base = self.own_base(&name).filter(|_| self.returns.is_none());
+            let base = own_base.unwrap_or_else(|| before.clone());
+            if !is_same(&base, &after) {
+                news.push(News { name, base, source: after.clone(), failure: None });
+            }
+            differences.extend((!is_same(&before, &after)).then_some(Change { before, after }));
+        }
+        if let Some(binding) = self.returns.filter(|_| !news.is_empty()) {
+            self.restore_bases(&mut news, binding).await?;
+        }
+        Ok((news, differences))
+    }
+
+    /// The base of a version that has failed in the last pass that ended.
+    fn own_base(&self, name: &Name) -> Option<Option<Record>> {
+        self.retried.get(name).cloned().flatten()
+    }
+
+    /// Gives the previous base to the versions that the unfinished pass has not written. Removes those that need no
+    /// work with that base.
+    async fn restore_bases(&self, news: &mut Vec<News>, binding: Binding) -> Result<()> {
+        let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
+        let found = self.buckets.look_up(self.source, None, &names).await?;
+        // A receipt of a later round would name a write that the snapshot lacks, which would look like a deletion.
+        if self.buckets.pairing(self.source).await?.description.binding != Some(binding) {
+            return Err(Error::Unsettled);
+        }
+        let previous = match self.pair.value.progress.base().map(|base| base.snapshot) {
+            Some(base) => self.buckets.look_up(self.source, Some(base), &names).await?,
+            None => Vec::new(),
+        };
+        let mut previous = previous.into_iter();
+        for (mut it, found) in std::mem::take(news).into_iter().zip(found) {
+            let (previous, before) = (previous.next().and_then(|it| it.record), it.base.clone());
+            if !found.has_receipt {
+                it.base = self.own_base(&it.name).unwrap_or(previous.filter(Record::is_readable));
+            }
+            if !is_same(&it.base, if self.task == Task::Carry { &before } else { &it.source }) {
+                news.push(it);
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the bases of `news`. A write that changes nothing leaves the receipt.
+    async fn carry(&mut self, news: Vec<News>) -> Result<()> {
+        let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
+        let found = self.buckets.look_up(self.source.other(), None, &names).await?;
+        let (mut writes, mut sent) = (Vec::new(), BTreeMap::new());
+        for (news, Lookup { record: had, has_receipt }) in news.into_iter().zip(found) {
+            if has_receipt {
+                continue;
+            }
+            // A delete marker would be written anew, with an event.
+            let stays = had.as_ref().is_none_or(|had| had.is_readable() && had.object.is_some());
+            if stays && is_same(&news.base, &news.source) {
+                writes.push(swap(news.name.clone(), had.as_ref(), had.clone()));
+                sent.insert(news.name.clone(), news);
+            } else {
+                self.failed.add(news.undelivered("the two sides differ, and neither change has arrived".to_owned()));
+            }
+        }
+        for (name, reason) in self.buckets.send(self.source, self.snapshot, self.binding, writes).await? {
+            sent.remove(&name).into_iter().for_each(|news| self.failed.add(news.undelivered(reason.clone())));
+        }
+        self.written += sent.len() as u64;
+        Ok(())
+    }
+
+    async fn complete(&self, candidates: &mut Candidates, side: Side, snapshot: Hold) -> Result<()> {
+        let unknown = candidates.iter_mut().filter(|(_, sides)| sides[side].is_none());
+        let (names, sides): (Vec<_>, Vec<_>) = unknown.map(|(name, sides)| (name.clone(), sides)).unzip();
+        for (sides, found) in sides.into_iter().zip(self.buckets.look_up(side, Some(snapshot), &names).await?) {
+            sides[side] = Some(found.record);
+        }
+        Ok(())
+    }
+
+    /// Merges each into what the target has now, and writes the result. Returns those that this has failed for.
+    async fn deliver(&mut self, mut news: Vec<News>, attempt: usize) -> Result<Vec<News>> {
+        news.sort_by(|one, other| one.name.cmp(&other.name));
+        let mut steps = self.plan(news, attempt).await?;
+        self.apply_default_retention(&mut steps).await?;
+        order::limit(self.buckets, self.source.other(), rises(&mut steps)).await?;
+        self.lower_null_versions(&steps).await?;
+        let (mut contested, plain): (Vec<_>, Vec<_>) = steps.into_iter().partition(|it| !it.merged.losers.is_empty());
+        let mut failed = self.write(plain).await?;
+        while !contested.is_empty() {
+            let rest = contested.split_off(contested.len().min(conflicts::UNWRITTEN_MAX));
+            failed.extend(self.write(std::mem::replace(&mut contested, rest)).await?);
+        }
+        Ok(failed)
+    }
+
+    /// Merges each version with the target's current one, and records those that cannot be delivered.
+    async fn plan(&mut self, news: Vec<News>, attempt: usize) -> Result<Vec<Step>> {
+        let (target, names) = (self.source.other(), Vec::from_iter(news.iter().map(|it| it.name.clone())));
+        let (mut steps, mut undelivered) = (Vec::new(), Vec::new());
+        for (mut news, found) in news.into_iter().zip(self.buckets.look_up(target, None, &names).await?) {
+            if found.has_receipt {
+                // What seemed to fail has happened after all. Other receipts are of earlier attempts at the pass.
+                self.written += u64::from(news.failure.is_some());
+                continue;
+            }
+            let (had, failure) = (found.record, news.failure.take());
+            let expected = had.as_ref().map(Record::stamp);
+            let merged = merge(news.trusted_base(had.as_ref()), news.source.as_ref(), had.as_ref());
+            let is_as_tried = failure.as_ref().is_some_and(|(tried, _)| *tried == expected);
+            let failure = failure.filter(|_| is_as_tried || attempt == ATTEMPTS_MAX).map(|it| it.1);
+            let both = news.source.as_ref().zip(had.as_ref());
+            let mut obstacle = both.and_then(|both| conflicts::obstacle(&self.pair.value, both, &merged.losers));
+            if let (None, Some(had)) = (obstacle, &had) {
+                obstacle = self.losses.forbid(had, merged.record.as_ref()).await?.then_some(KEPT);
+            }
+            let has_other_body = news.source.as_ref().zip(had.as_ref()).is_some_and(|(it, had)| !it.has_same_body(had));
+            if is_as_tried && has_other_body && !merged.losers.is_empty() {
+                // The conflict is decided and counted, and only its write has failed. The loser becomes the base.
+                news.base = if merged.losers.contains(&Loser::Target) { had.clone() } else { news.source.clone() };
+            }
+            match failure.or(obstacle.map(str::to_owned)) {
+                Some(reason) => undelivered.push(news.undelivered(reason)),
+                None => steps.push(Step { news, had, merged }),
+            }
+        }
+        self.fail_all(undelivered).await?;
+        Ok(steps)
+    }
+
+    /// Gives new versions the target's default retention, and removes the steps for which that fails.
+    async fn apply_default_retention(&mut self, steps: &mut Vec<Step>) -> Result<()> {
+        if !steps.iter().any(Step::is_new) {
+            return Ok(());
+        }
+        let Some(defaults) = Defaults::read(self.buckets, self.source).await? else { return Ok(()) };
+        let mut undelivered = Vec::new();
+        steps.retain_mut(|step| {
+            let is_new = step.is_new();
+            let refusal = step.merged.record.as_mut().filter(|_| is_new).and_then(|new| defaults.apply(new).err());
+            undelivered.extend(refusal.map(|reason| step.news.undelivered(reason.to_owned())));
+            refusal.is_none()
+        });
+        self.fail_all(undelivered).await
+    }
+
+    /// Moves null versions of the target below the later versions that `steps` add. Otherwise lifecycle rules could
+    /// expire those as noncurrent before the next pass corrects the order.
+    async fn lower_null_versions(&mut self, steps: &[Step]) -> Result<()> {
+        let mut arriving = BTreeMap::<Name, Vec<&Record>>::new();
+        for step in steps {
+            if let (Some(record), None) = (&step.merged.record, &step.had) {
+                arriving.entry(Name { key: record.name.key.clone(), id: None }).or_default().push(record);
+            }
+        }
+        for step in steps {
+            arriving.remove(&step.news.name);
+        }
+        let (names, mut moves) = (Vec::from_iter(arriving.keys().cloned()), BTreeMap::new());
+        let found = self.buckets.look_up(self.source.other(), None, &names).await?;
+        for ((name, versions), found) in arriving.into_iter().zip(found) {
+            if let Lookup { record: Some(null), has_receipt: false } = found
+                && let Some(lowered) = order::lowered(&null, &versions)
+            {
+                moves.insert(name.clone(), swap(name, Some(&null), Some(lowered)));
+            }
+        }
+        // The receipt of a move would mark the source's own change of that null version as delivered.
+        let candidates: Candidates = moves.keys().map(|name| (name.clone(), BySide::default())).collect();
+        for news in self.find_news(candidates).await?.0 {
+            moves.remove(&news.name);
+        }
+        let writes = Vec::from_iter(moves.into_values());
+        let count = writes.len();
+        let failed = self.buckets.send(self.source, self.snapshot, self.binding, writes).await?;
+        self.written += count.saturating_sub(failed.len()) as u64;
+        Ok(())
+    }
+
+    /// Keeps the losers of conflicts, then writes the steps. Returns the versions whose writes have failed.
+    async fn write(&mut self, steps: Vec<Step>) -> Result<Vec<News>> {
+        let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
+        for Step { news, had, merged: Merged { record, losers } } in steps {
+            lost[self.source].extend(losers.contains(&Loser::Source).then(|| news.source.clone()).flatten());
+            lost[self.source.other()].extend(losers.contains(&Loser::Target).then(|| had.clone()).flatten());
+            // A conflict that changes nothing is written too. Its receipt keeps a repeated pass from counting it again.
+            if !is_same(&record, &had) || !losers.is_empty() {
+                writes.push(swap(news.name.clone(), had.as_ref(), record));
+                sent.insert(news.name.clone(), (news, had.as_ref().map(Record::stamp)));
+            }
+        }
+        conflicts::keep(self.buckets, self.pair, lost).await?;
+        let failed = self.buckets.send(self.source, self.snapshot, self.binding, writes).await?;
+        let again =
+            |(name, reason)| sent.remove(&name).map(|(it, tried)| News { failure: Some((tried, reason)), ..it });
+        let failed = failed.into_iter().filter_map(again).collect();
+        self.written += sent.len() as u64;
+        Ok(failed)
+    }
+
+    /// Notes versions that have failed, but for new ones that the source has deleted meanwhile: so deleting what cannot
+    /// be sent lets a pass end.
+    async fn fail_all(&mut self, versions: Vec<Undelivered>) -> Result<()> {
+        let names = Vec::from_iter(versions.iter().map(|version| version.name.clone()));
+        let now = self.buckets.look_up(self.source, None, &names).await?;
+        for (version, now) in versions.into_iter().zip(now) {
+            if version.base.is_some() || now.record.is_some() {
+                self.failed.add(version);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl News {
+    /// The base, unless it would let one body replace a locked one. No client can do that, so the base is the loser of
+    /// a conflict that a client has locked since. That conflict is decided again.
+    fn trusted_base(&self, had: Option<&Record>) -> Option<&Record> {
+        let base = self.base.as_ref()?;
+        let Some((source, had)) = self.source.as_ref().zip(had) else { return Some(base) };
+        let is_locked_loser = |record: &Record| record.is_locked() && record.has_same_body(base);
+        (source.has_same_body(had) || !(is_locked_loser(source) || is_locked_loser(had))).then_some(base)
+    }
+
+    fn undelivered(&self, reason: String) -> Undelivered {
+        Undelivered { name: self.name.clone(), base: self.base.clone(), reason }
+    }
+}
+
+impl Step {
+    /// Whether the target receives a version that it does not have.
+    fn is_new(&self) -> bool {
+        let had = self.had.as_ref();
+        self.merged.record.as_ref().is_some_and(|record| had.is_none_or(|had| !had.has_same_body(record)))
+    }
+}
+
+fn rises(steps: &mut [Step]) -> Vec<Rise<'_>> {
+    steps.iter_mut().filter_map(|step| Rise::of(step.merged.record.as_mut()?, step.had.as_ref())).collect()
+}
+
+fn is_same(one: &Option<Record>, other: &Option<Record>) -> bool {
+    match (one, other) {
+        (Some(one), Some(other)) => one.is_same(other),
+        _ => one.is_none() && other.is_none(),
+    }
+}
+
+fn swap(name: Name, had: Option<&Record>, mut record: Option<Record>) -> Write {
+    // Without the settings of their bucket, access control lists might let the public in.
+    record.iter_mut().for_each(|record| record.local.acl = None);
+    let pieces = record.as_ref().map(|record| record.pieces_beyond(had)).unwrap_or_default();
+    Write::Swap(Box::new(Swap { name, expected: had.map(Record::stamp), record, pieces }))
+}

@@ -1,0 +1,74 @@
+//! Repairs the versions that one side of a pair cannot read from the other side (decision 0036).
+
+use replication_client::{Failed, Remedy, Repair, Verdict};
+use replication_wire::protocol::{Binding, Hold, Swap, Write};
+use replication_wire::readability::{Depth, Inspection, Position};
+use replication_wire::{Name, Record};
+
+use super::buckets::Buckets;
+use super::{BySide, Pair, Side};
+use crate::error::{Error, Result};
+use crate::source;
+
+/// A side with unreadable versions.
+pub(super) struct Damaged<'a> {
+    pub(super) buckets: &'a Buckets<'a>,
+    pub(super) side: Side,
+    /// The binding of that side.
+    pub(super) binding: Binding,
+    /// A snapshot of the other side.
+    pub(super) good: Hold,
+}
+
+impl Damaged<'_> {
+    /// Repairs the whole bucket, and returns its state afterwards.
+    pub(super) async fn repair(self, remedy: Remedy) -> Result<Verdict> {
+        Ok(replication_client::repair(&self.buckets.sites.env, &self, Depth::Index, remedy).await?.verdict)
+    }
+}
+
+impl Repair for Damaged<'_> {
+    type Error = Error;
+
+    async fn inspect(&self, position: &Position, depth: Depth) -> Result<Option<Inspection>> {
+        let Buckets { sites, here, there, .. } = self.buckets;
+        Ok(match self.side {
+            Side::Here => Some(sites.store.records().inspect(here, position, depth).await?),
+            Side::There => there.inspect(position, depth).await?,
+        })
+    }
+
+    async fn find_both(&self, names: &[Name]) -> Result<Vec<Option<(Record, Record)>>> {
+        let had = self.buckets.look_up(self.side, None, names).await?;
+        let good = self.buckets.look_up(self.side.other(), Some(self.good), names).await?;
+        Ok(had.into_iter().zip(good).map(|(had, good)| had.record.zip(good.record)).collect())
+    }
+
+    async fn rewrite(&self, writes: Vec<Write>) -> Result<Failed> {
+        let writes = writes.into_iter().map(conditional).collect();
+        self.buckets.send(self.side.other(), self.good, self.binding, writes).await
+    }
+}
+
+/// Whether each side can read all its versions.
+pub(super) async fn verdicts(buckets: &Buckets<'_>) -> Result<BySide<Verdict>> {
+    let here = source::verdict(&buckets.sites.store, buckets.here).await?;
+    Ok(BySide::new(here, buckets.there.verdict().await?))
+}
+
+/// Fails with the first unreadable version of either side.
+pub(super) fn require_readable(pair: &Pair, verdicts: &BySide<Verdict>) -> Result<()> {
+    for (side, site) in [(Side::Here, "this site"), (Side::There, pair.site.as_str())] {
+        if let Some((key, reason)) = verdicts[side].clone().into_failures().named.into_iter().next() {
+            return Err(Error::Unreadable { site: site.to_owned(), key, reason });
+        }
+    }
+    Ok(())
+}
+
+/// Turns a replacement into a compare-and-swap, because clients may change the version meanwhile.
+fn conditional(write: Write) -> Write {
+    let Write::Put(had, pieces) = write else { return write };
+    let (name, expected) = (had.name.clone(), Some(had.stamp()));
+    Write::Swap(Box::new(Swap { name, expected, record: Some(*had), pieces }))
+}

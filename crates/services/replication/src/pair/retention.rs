@@ -1,0 +1,77 @@
+//! [`Defaults`]: gives a version that is new to a bucket the default retention of that bucket (decision 0037).
+//!
+//! The next pass sees the retention as a change of the target, and copies it to the source.
+
+use env::UnixMillis;
+use replication_wire::{Record, Retention};
+use store::bucket::DefaultRetention;
+use store::object::RetentionMode;
+
+use super::Side;
+use super::buckets::Buckets;
+use crate::error::Result;
+
+/// How much later than the arrival or `Last-Modified` the period of a default retention may start.
+const START_TOLERANCE_MILLIS: u64 = 60_000;
+/// How far the clocks of the sites may differ. Beyond that, one of them dates retentions wrongly.
+const SKEW_MILLIS_MAX: u64 = 3_600_000;
+const SKEWED: &str = "the clocks of the sites differ by more than an hour, so no default retention can be dated";
+const CONTRADICTION: &str =
+    "one bucket has the stricter default retention mode and the other the longer period: give both the same default";
+
+/// The default retentions of both buckets.
+pub(super) struct Defaults {
+    source: Option<DefaultRetention>,
+    target: DefaultRetention,
+    /// The later of the two sites' times.
+    now: UnixMillis,
+    skew_millis: u64,
+}
+
+impl Defaults {
+    /// Reads the current defaults. Returns `None` if the target has none.
+    pub(super) async fn read(buckets: &Buckets<'_>, source: Side) -> Result<Option<Self>> {
+        let Some(target) = buckets.default_retention(source.other()).await? else { return Ok(None) };
+        let source = buckets.default_retention(source).await?;
+        let here = buckets.sites.env.clock.now();
+        let there = buckets.there.service.endpoint().its_time(here);
+        Ok(Some(Self { source, target, now: UnixMillis(here.0.max(there.0)), skew_millis: here.0.abs_diff(there.0) }))
+    }
+
+    /// Sets the retention of a version that is new to the target. Fails if no retention satisfies both defaults,
+    /// or if the clocks differ.
+    pub(super) fn apply(&self, record: &mut Record) -> std::result::Result<(), &'static str> {
+        let Some(object) = &mut record.object else { return Ok(()) };
+        if SKEW_MILLIS_MAX < self.skew_millis {
+            return Err(SKEWED);
+        }
+        let wanted = retention(self.target, self.now);
+        if let Some(own) = object.retention {
+            // A record does not say where its retention came from. One that exceeds the source's default is explicit.
+            let start = UnixMillis(record.modified.max(self.now.0).saturating_add(START_TOLERANCE_MILLIS));
+            let has_ended = own.until <= self.now.0;
+            let inherited = self.source.filter(|default| has_ended || covers(retention(*default, start), own));
+            match inherited.map(|default| retention(default, self.now)) {
+                // This includes a retention that has ended: pairing must not lock an old archive again.
+                Some(source) if covers(source, wanted) => return Ok(()),
+                _ if has_ended => {}
+                None => return Ok(()),
+                Some(source) if covers(wanted, source) => {}
+                Some(_) => return Err(CONTRADICTION),
+            }
+        }
+        // A source whose clock is ahead may have set a later date, which must not be shortened.
+        let until = object.retention.map_or(wanted.until, |own| own.until.max(wanted.until));
+        object.retention = Some(Retention { until, ..wanted });
+        Ok(())
+    }
+}
+
+fn retention(default: DefaultRetention, start: UnixMillis) -> Retention {
+    Retention { is_compliance: default.mode == RetentionMode::Compliance, until: default.from(start).until.0 }
+}
+
+/// Whether `one` is at least as strict and at least as long as `other`.
+fn covers(one: Retention, other: Retention) -> bool {
+    (one.is_compliance || !other.is_compliance) && other.until <= one.until
+}

@@ -1,0 +1,369 @@
+//! One round of a pair: passes in turns, until both sides are the same or each has had its say.
+//!
+//! A pass may end anywhere. It is noted before it changes anything, and repeated until it is through.
+//!
+//! A pass with too many failures never ends. Its target answers it with a return pass, whose snapshot becomes the base
+//! (decision 0037). The pair's document notes a return pass by a [`masked`] name of the open snapshot. A return pass
+//! with too many failures becomes the open pass, and is answered in the same way.
+
+use env::Bug;
+use http::HeaderMap;
+use replication_client::{Remedy, Verdict};
+use replication_wire::protocol::{Binding, Hold, PairClaim};
+use replication_wire::{Span, Sum};
+
+use super::buckets::{Buckets, Found};
+use super::failures::Failures;
+use super::pass::{Pass, Unfinished};
+use super::{BySide, Ended, Pair, Progress, Side, holder, repair};
+use crate::error::{Error, Result, UNREADABLE};
+use crate::site::Sites;
+use crate::stored::Stored;
+
+/// One for each side, and one that finds both the same.
+const PASSES_MAX: usize = 3;
+/// The bits in which the rounds of one pass differ.
+const STEP_MASK: u64 = 0xffff;
+
+struct Round<'a> {
+    buckets: Buckets<'a>,
+    pair: &'a mut Stored<Pair>,
+    /// For each source, the error of its last pass if that had too many failures to end.
+    overflows: BySide<Option<Error>>,
+}
+
+impl Sites {
+    /// Runs a round of the pair with this name, and notes how it has ended. Returns whether all has arrived.
+    pub(crate) async fn pair_round(&self, name: &str) -> Result<bool> {
+        let Some(mut pair) = Stored::<Pair>::find(&self.store, name).await? else { return Ok(true) };
+        let Pair { bucket_id, bucket, source, .. } = &pair.value;
+        let Some(bucket) = self.living_bucket(bucket, *bucket_id, holder(*source)).await? else {
+            pair.remove(&self.store).await?;
+            self.release_site(&pair.value).await;
+            return Ok(true);
+        };
+        let buckets = Buckets::open(self, &bucket, &pair.value).await?;
+        let error = Round { buckets, pair: &mut pair, overflows: BySide::default() }
+            .run()
+            .await
+            .err()
+            .map(|error| error.to_string());
+        let failed = pair.value.progress.failed().count();
+        if error != pair.value.error {
+            error.iter().for_each(|error| tracing::warn!(bucket = bucket.name, error, "replication is incomplete"));
+            pair.value.error = error;
+            pair.save(&self.store).await?;
+        }
+        Ok(pair.value.error.is_none() && failed == 0)
+    }
+}
+
+impl Round<'_> {
+    async fn run(mut self) -> Result<()> {
+        self.take_turns(0).await?;
+        let mut verdicts = repair::verdicts(&self.buckets).await?;
+        if Side::BOTH.into_iter().any(|side| verdicts[side].is_repairable()) {
+            // The good copies are read from the last snapshots, which may predate an earlier replacement.
+            self.take_turns(Side::BOTH.len()).await?;
+            self.repair(&mut verdicts).await?;
+        }
+        match Side::BOTH.map(|side| self.overflows[side].take()) {
+            [Some(sent), Some(received)] => Err(Error::BothWays(Box::new(sent), Box::new(received))),
+            [Some(error), None] | [None, Some(error)] => Err(error),
+            [None, None] => repair::require_readable(&self.pair.value, &verdicts),
+        }
+    }
+
+    /// Runs passes. The first `forced` ones run even if both sides are the same.
+    async fn take_turns(&mut self, forced: usize) -> Result<()> {
+        for count in 0..PASSES_MAX {
+            let found = self.buckets.inspect(&self.pair.value).await?;
+            self.doubt(&found);
+            let has_tried_both = 2 <= count && self.pair.value.progress.failed().next().is_some();
+            if has_tried_both || (forced <= count && self.is_idle().await?) {
+                break;
+            }
+            let is_finished = match self.begun_return(&found) {
+                Some((open, bindings)) => {
+                    // This shuts out a former leader.
+                    self.save().await?;
+                    self.return_pass(&found, open, bindings).await?;
+                    0 < count && Side::BOTH.into_iter().all(|side| self.overflows[side].is_some())
+                }
+                None => {
+                    let source = self.pair.value.progress.turn;
+                    self.pass(&found).await?;
+                    self.overflows[source].is_some()
+                }
+            };
+            if is_finished {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Repairs each side from the last snapshot of the other one, and updates its verdict.
+    async fn repair(&mut self, verdicts: &mut BySide<Verdict>) -> Result<()> {
+        let found = self.buckets.inspect(&self.pair.value).await?;
+        // This proves that no other leader has begun a pass under the bindings that were found.
+        self.save().await?;
+        let progress = &self.pair.value.progress;
+        // A replacement leaves a receipt, which an open pass would take for one of its own writes.
+        let remedy = if progress.open.is_none() { Remedy::ShardsAndReplacements } else { Remedy::Shards };
+        for side in Side::BOTH {
+            let good = progress.last[side.other()].as_ref().map(|last| last.snapshot);
+            let good = good.filter(|good| verdicts[side].is_repairable() && found.has(side.other(), *good));
+            if let Some((good, binding)) = good.zip(found.binding(side)) {
+                verdicts[side] = repair::Damaged { buckets: &self.buckets, side, binding, good }.repair(remedy).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Forgets the snapshots that are gone, and the base unless both sides still have all of it.
+    fn doubt(&mut self, found: &Found) {
+        let progress = &mut self.pair.value.progress;
+        let (source, target) = (progress.turn, progress.turn.other());
+        let (open, is_returning) = (progress.open.map(|(open, _)| open), progress.unfinished(found).is_some());
+        let returned = found.binding(target).filter(|_| is_returning).map(return_snapshot);
+        let is_of_open_pass = |side| is_of_pass(found.binding(side), open);
+        let is_of_return = |side| is_of_pass(found.binding(side), returned);
+        let is_site_known = found.binding(Side::There).is_some_and(|binding| {
+            // The receipts of an earlier attempt need not match the bases that were carried over.
+            let is_frozen = is_returning && target == Side::There;
+            let is_of_a_pass = !is_frozen && (is_of_open_pass(Side::There) || is_of_return(Side::There));
+            binding.round == progress.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_planted()
+        });
+        let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
+        // Nothing tells what a pass has brought whose snapshot is gone.
+        let has_open = match returned {
+            Some(returned) => found.has(target, returned),
+            None => open.is_none_or(|open| found.has(source, open) || !is_of_open_pass(target)),
+        };
+        if !(has_base && has_open && is_site_known && found.binding(Side::Here).is_some()) {
+            *progress = Progress::default();
+        }
+        progress.open.take_if(|(open, _)| !is_returning && !found.has(source, *open));
+        progress.last[source].take_if(|last| !found.has(source, last.snapshot));
+        progress.earlier.take_if(|earlier| !found.has(target, *earlier));
+        progress.site_round = found.binding(Side::There).map_or(0, |binding| binding.round);
+    }
+
+    /// Whether both sides are the same, by snapshots that are far from their expiry.
+    async fn is_idle(&self) -> Result<bool> {
+        let progress = &self.pair.value.progress;
+        let is_settled = progress.open.is_none() && progress.failed().next().is_none();
+        let Some(last) = progress.agreed().filter(|_| is_settled) else { return Ok(false) };
+        let (now, hold_seconds) = (self.now(), self.buckets.connection.site.options.hold_seconds);
+        for side in Side::BOTH {
+            let is_fresh = now.abs_diff(last[side].taken) < hold_seconds * 1000 / 2;
+            if !is_fresh || !self.buckets.is_unchanged(side, last[side].snapshot).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn pass(&mut self, found: &Found) -> Result<()> {
+        let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
+        let (target, sum) = (source.other(), self.sum(source, snapshot).await?);
+        // The site first: if it refuses, the bucket here stays an ordinary one.
+        let there = self.claim(Side::There, found, found.binding(Side::There), snapshot).await?;
+        let mut bindings =
+            BySide::new(self.claim(Side::Here, found, found.binding(Side::Here), snapshot).await?, there);
+        if !std::mem::replace(&mut self.pair.value.is_made, true) {
+            self.save().await?;
+        }
+        let receipts = self.buckets.pairing(target).await?.receipts;
+        let (written, failed) = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).run(&sum).await?;
+        bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
+        if failed.fit() {
+            self.pair.value.error.take_if(|error| !error.starts_with(UNREADABLE));
+            return self
+                .end(source, Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed }, bindings)
+                .await;
+        }
+        self.hold_for_return(target, bindings).await?;
+        self.note_return((snapshot, taken), bindings, failed).await?;
+        self.return_pass(found, (snapshot, taken), bindings).await
+    }
+
+    /// Takes the snapshot of a return pass from `side`.
+    async fn hold_for_return(&self, side: Side, bindings: BySide<Binding>) -> Result<()> {
+        let seconds = self.buckets.connection.site.options.hold_seconds;
+        self.buckets.hold(side, return_snapshot(bindings[side]), seconds).await
+    }
+
+    /// Notes that the pass of the side whose turn it is has too many failures, and waits for its return pass.
+    async fn note_return(
+        &mut self,
+        (snapshot, taken): (Hold, u64),
+        bindings: BySide<Binding>,
+        failed: Failures,
+    ) -> Result<()> {
+        let (progress, count) = (&mut self.pair.value.progress, failed.count);
+        (progress.open, progress.site_round) = (Some((masked(snapshot), taken)), bindings[Side::There].round);
+        let (key, reason) = failed.first();
+        self.overflows[progress.turn] = Some(Error::ManyFailures { count, key, reason });
+        self.save().await
+    }
+
+    /// The open pass and the rounds of both buckets, if its return pass has begun. The open pass must not write again.
+    fn begun_return(&self, found: &Found) -> Option<((Hold, u64), BySide<Binding>)> {
+        let open = self.pair.value.progress.unfinished(found)?;
+        Some((open, BySide::new(found.binding(Side::Here)?, found.binding(Side::There)?)))
+    }
+
+    /// Merges the target of the `open` pass into its source, and abandons that pass. The target keeps its round, and
+    /// with it the receipts.
+    async fn return_pass(
+        &mut self,
+        found: &Found,
+        (open, taken): (Hold, u64),
+        mut bindings: BySide<Binding>,
+    ) -> Result<()> {
+        let target = self.pair.value.progress.turn;
+        let (source, snapshot) = (target.other(), return_snapshot(bindings[target.other()]));
+        let unfinished = Unfinished { snapshot: open, sum: self.sum(target, open).await?, binding: bindings[source] };
+        let sum = self.sum(source, snapshot).await?;
+        bindings[target] = self.claim(target, found, Some(bindings[target]), snapshot).await?;
+        let receipts = self.buckets.pairing(target).await?.receipts;
+        let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished.clone());
+        let (written, failed) = pass.run(&sum).await?;
+        if failed.fit() {
+            bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
+            let ended = Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed };
+            return self.end(source, ended, bindings).await;
+        }
+        let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished.clone());
+        let (marked, carried) = pass.carrying().run(&sum).await?;
+        bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written + marked).await?;
+        if !carried.fit() {
+            let (key, reason) = failed.first();
+            return Err(Error::TooManyFailures { key, reason });
+        }
+        self.hold_for_return(target, bindings).await?;
+        self.advance(target, Ended { snapshot: open, taken, ended: 0, sum: unfinished.sum, failed: carried.listed });
+        self.note_return((snapshot, taken), bindings, failed).await?;
+        self.release(bindings, &[snapshot, return_snapshot(bindings[target])]).await
+    }
+
+    /// Gives the target of a pass its last round, and checks that it has this many `receipts`. No write of the pass is
+    /// taken from here on, so each has its receipt or will never have one.
+    async fn close(
+        &self,
+        target: Side,
+        found: &Found,
+        (binding, snapshot): (Binding, Hold),
+        receipts: u64,
+    ) -> Result<Binding> {
+        let binding = self.claim(target, found, Some(binding), snapshot).await?;
+        let closed = self.buckets.pairing(target).await?;
+        let is_counted = closed.receipts == receipts || Bug::ReceiptsIgnored.is_planted();
+        if closed.description.binding == Some(binding) && is_counted { Ok(binding) } else { Err(Error::Unsettled) }
+    }
+
+    /// Makes the snapshot of a pass from `source` the base.
+    async fn end(&mut self, source: Side, ended: Ended, bindings: BySide<Binding>) -> Result<()> {
+        self.advance(source, ended);
+        (self.pair.value.progress.site_round, self.overflows[source]) = (bindings[Side::There].round, None);
+        self.save().await?;
+        self.release(bindings, &[]).await
+    }
+
+    /// Gives the turn to the side that has taken in `ended`. Saves nothing.
+    fn advance(&mut self, source: Side, ended: Ended) {
+        let progress = &mut self.pair.value.progress;
+        progress.earlier = progress.last[source].replace(ended).map(|last| last.snapshot);
+        (progress.turn, progress.open, progress.keeping) = (source.other(), None, BySide::default());
+    }
+
+    /// Takes the snapshot of the pass unless it has one, and notes the pass. That shuts out a former leader.
+    async fn open(&mut self, found: &Found) -> Result<(Hold, u64)> {
+        let Buckets { sites, there, connection, .. } = &self.buckets;
+        if found.pairings[Side::There].is_none() {
+            self.pair.value.is_made = false;
+            self.pair.save(&sites.store).await?;
+            there.service.create_bucket(&there.bucket, HeaderMap::new()).await?;
+        }
+        let Pair { source, progress: Progress { turn, open, .. }, .. } = self.pair.value;
+        let new = || (Hold::new(holder(source), sites.env.random_u128()), self.now());
+        let (snapshot, taken) = open.unwrap_or_else(new);
+        self.pair.value.progress.open = Some((snapshot, taken));
+        self.pair.save(&sites.store).await?;
+        if open.is_none() {
+            // Only a pass that ends releases snapshots otherwise, and the first one may never do.
+            if self.pair.value.progress.base().is_none() {
+                self.buckets.release(turn, snapshot.holder).await?;
+            }
+            self.buckets.hold(turn, snapshot, connection.site.options.hold_seconds).await?;
+        }
+        Ok((snapshot, taken))
+    }
+
+    /// Gives a bucket the next round of the pass with this snapshot.
+    async fn claim(&self, side: Side, found: &Found, expected: Option<Binding>, snapshot: Hold) -> Result<Binding> {
+        // At random, so that neither another leader nor an old copy of the disks has the same.
+        let stride = 1 + u64::try_from(self.buckets.sites.env.random_u128() % 0x7fff).expect("the remainder is small");
+        let step = expected.map_or(0, |binding| binding.round).wrapping_add(stride) & STEP_MASK;
+        let binding = Binding { source: self.pair.value.source, round: snapshot.tag & !STEP_MASK | step };
+        let (site, versioning) = (side.number(binding.source), found.versioning);
+        self.buckets.claim(side, PairClaim { expected, binding, site, versioning }).await?;
+        Ok(binding)
+    }
+
+    /// The sum of a side's snapshot.
+    async fn sum(&self, side: Side, snapshot: Hold) -> Result<Sum> {
+        let last = &self.pair.value.progress.last[side];
+        let from = last.as_ref().map(|last| last.snapshot.name());
+        let mut sum = self.buckets.sum(side, Span { from, to: Some(snapshot.name()), ..Span::default() }).await?;
+        last.iter().for_each(|last| sum.add(&last.sum));
+        Ok(sum)
+    }
+
+    /// Deletes the snapshots that no pass needs. Those of `open` passes stay.
+    async fn release(&self, bindings: BySide<Binding>, open: &[Hold]) -> Result<()> {
+        let Progress { last, earlier, .. } = &self.pair.value.progress;
+        for side in Side::BOTH {
+            let kept = last[side].iter().map(|last| last.snapshot).chain(*earlier).chain(open.iter().copied());
+            let tags = kept.map(|hold| hold.tag).collect();
+            self.buckets.keep(side, bindings[side], tags).await?;
+        }
+        Ok(())
+    }
+
+    async fn save(&mut self) -> Result<()> {
+        self.pair.save(&self.buckets.sites.store).await
+    }
+
+    fn now(&self) -> u64 {
+        self.buckets.sites.env.clock.now().0
+    }
+}
+
+impl Progress {
+    /// The snapshot of the open pass and its time, if the document notes a return pass.
+    fn unfinished(&self, found: &Found) -> Option<(Hold, u64)> {
+        self.open.map(|(open, taken)| (masked(open), taken)).filter(|(open, _)| found.has(self.turn, *open))
+    }
+}
+
+/// Converts between the name of an open snapshot and its name during a return pass.
+///
+/// The masked name belongs to the same pass, but no snapshot has it. A leader of release 0.6 therefore starts from an
+/// empty base. If it repeated the open pass, it would trust a base that lacks the writes of the return pass.
+fn masked(snapshot: Hold) -> Hold {
+    Hold { tag: snapshot.tag ^ STEP_MASK, ..snapshot }
+}
+
+/// The snapshot of a return pass is named for the round of its source. A further write of the unfinished pass needs
+/// another round, so the snapshot has all writes that have a receipt.
+fn return_snapshot(binding: Binding) -> Hold {
+    Hold { holder: binding.holder(), tag: binding.round.rotate_left(16) }
+}
+
+/// Whether a round belongs to the pass with this snapshot.
+fn is_of_pass(binding: Option<Binding>, snapshot: Option<Hold>) -> bool {
+    binding.zip(snapshot).is_some_and(|(binding, snapshot)| (snapshot.tag ^ binding.round) & !STEP_MASK == 0)
+}

@@ -1,0 +1,246 @@
+//! Replication to any S3 service: current objects with their metadata and tags, and deletions.
+//!
+//! Such a bucket cannot be made read-only. Instead each object that is sent carries a mark, and one without it is
+//! neither replaced nor deleted. The binding is an object of its own.
+
+use std::collections::BTreeMap;
+
+use bytes::{Bytes, BytesMut};
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use http::{HeaderMap, HeaderName, HeaderValue};
+use replication_client::{Bytestream, Failures, Peer};
+use replication_wire::message;
+use replication_wire::protocol::Binding;
+use s3_client::{Checksum, ChecksumKind, Details, Histories, KeyRange, ObjectName, Upload};
+use store::list::ListRequest;
+use store::past::KeySelection;
+use store::{GetRequest, Object};
+use tokio::sync::Semaphore;
+
+use crate::error::{Error, Result};
+use crate::losses::KEPT;
+use crate::source::Selection;
+
+pub(crate) const BINDING_KEY: &str = ".stonecrop-replica";
+/// The source, and a hash of what it has sent.
+const MARK: &str = "x-amz-meta-stonecrop-source";
+const PAGE_SIZE: usize = 1000;
+const KEYS_AT_ONCE: usize = 16;
+const PART_SIZE_MIN: u64 = 8 << 20;
+const PART_COUNT_MAX: u64 = 10_000;
+/// Memory for the uploads of one round, unless one part alone is larger.
+const MEMORY_MIB: u16 = 32;
+
+/// One round to a plain S3 service.
+pub(crate) struct PlainCopy<'a> {
+    source: &'a Selection<'a>,
+    target: &'a Peer,
+    binding: Binding,
+    memory: Semaphore,
+}
+
+pub(crate) async fn read_binding(target: &Peer) -> Result<Option<Binding>> {
+    let stored = match target.service.fetch(object_name(target, BINDING_KEY), None).await {
+        Err(error) if error.has_code(&["NoSuchKey"]) => return Ok(None),
+        found => found?,
+    };
+    let foreign = Error::Invalid("the object .stonecrop-replica at the target is not ours");
+    message::decode(&stored).map(Some).map_err(|_| foreign)
+}
+
+pub(crate) async fn write_binding(target: &Peer, binding: Binding) -> Result<()> {
+    put(target, BINDING_KEY, message::encode(&binding).into(), HeaderMap::new()).await
+}
+
+impl<'a> PlainCopy<'a> {
+    pub(crate) fn new(source: &'a Selection<'a>, target: &'a Peer, binding: Binding) -> Self {
+        Self { source, target, binding, memory: Semaphore::new(MEMORY_MIB.into()) }
+    }
+
+    /// Settles the keys that have changed since the base, if there is one.
+    pub(crate) async fn changes(&self) -> Result<Failures> {
+        let (Selection { store, bucket, snapshot, span, .. }, mut failures) = (self.source, Failures::default());
+        let Some(base) = &span.from else { return Ok(failures) };
+        let (base, mut after) = (store.past().find(bucket, base).await?.bucket, None);
+        loop {
+            let keys = KeySelection::Page { prefix: String::new(), after, limit: PAGE_SIZE };
+            let page = store.past().diff(&base, snapshot, keys).await?;
+            self.settle_all(page.changes.into_iter().map(|change| change.key).collect(), &mut failures).await?;
+            after = page.next;
+            if after.is_none() {
+                return Ok(failures);
+            }
+        }
+    }
+
+    /// Also compares the listings of both sides: at first, and after a round that did not end.
+    pub(crate) async fn all(&self) -> Result<Failures> {
+        let mut failures = self.changes().await?;
+        if 0 < failures.count {
+            return Ok(failures);
+        }
+        let mut listing = Histories::new(&self.target.service, &self.target.bucket, KeyRange::default());
+        let (mut theirs, mut next) = (listing.next().await?, Some(String::new()));
+        while let Some(after) = next {
+            let request = ListRequest { after, limit: PAGE_SIZE, ..ListRequest::default() };
+            let page = self.source.store.listings().objects(&self.source.snapshot, &request).await?;
+            let mut ours: BTreeMap<_, _> =
+                page.objects.into_iter().map(|it| (it.key, (it.size, it.etag.to_string()))).collect();
+            let mut doubtful = Vec::new();
+            next = page.next;
+            while let Some(mut listed) = theirs.take_if(|it| next.as_ref().is_none_or(|last| it.key <= *last)) {
+                let is_alike = ours.remove(&listed.key) == listed.versions.pop().map(|it| (it.size, it.etag));
+                // A listing shows neither metadata nor tags: only the base vouches for these.
+                doubtful.extend((!is_alike || self.source.span.from.is_none()).then_some(listed.key));
+                if PAGE_SIZE <= doubtful.len() {
+                    self.settle_all(std::mem::take(&mut doubtful), &mut failures).await?;
+                }
+                theirs = listing.next().await?;
+            }
+            self.settle_all(ours.into_keys().chain(doubtful).collect(), &mut failures).await?;
+        }
+        Ok(failures)
+    }
+
+    async fn settle_all(&self, keys: Vec<String>, failures: &mut Failures) -> Result<()> {
+        if !keys.is_empty() && read_binding(self.target).await? != Some(self.binding) {
+            return Err(replication_client::Error::Unbound.into());
+        }
+        let work: Vec<_> = keys.into_iter().map(|key| async move { (self.settle(&key).await, key) }.boxed()).collect();
+        let mut settled = stream::iter(work).buffer_unordered(KEYS_AT_ONCE);
+        while let Some((outcome, key)) = settled.next().await {
+            match outcome {
+                Ok(()) => {}
+                Err(Error::Peer(replication_client::Error::Request(
+                    error @ (s3_client::Error::Connect { .. } | s3_client::Error::Silent),
+                ))) => {
+                    return Err(error.into());
+                }
+                Err(error) => failures.add(&key, &error.to_string()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes one key of the target what it is here.
+    async fn settle(&self, key: &str) -> Result<()> {
+        let (Selection { store, snapshot, rules, .. }, name) = (self.source, object_name(self.target, key));
+        let Some(rule) = rules.of_key(key).filter(|_| key != BINDING_KEY) else { return Ok(()) };
+        let (wanted, deletes) = match store.head_object(snapshot, key, None).await {
+            Err(store::Error::NoSuchKey) => (None, rule.removes),
+            Err(store::Error::KeyDeleted(_)) => (None, rule.sends_markers),
+            found => (Some(found?), false),
+        };
+        let had = match self.target.service.head(name).await {
+            Err(error) if error.is_not_found() => None,
+            found => Some(found?),
+        };
+        let own = format!("{:016x}-", self.binding.holder());
+        let mark =
+            had.as_ref().and_then(|had| had.headers.get(MARK)?.to_str().ok()).filter(|mark| mark.starts_with(&own));
+        let Some(wanted) = wanted else {
+            if let Some(had) = had.as_ref().filter(|_| mark.is_some() && deletes) {
+                self.check_dispensable(had.size).await?;
+                self.target.service.delete(name).await?;
+            }
+            return Ok(());
+        };
+        let (etag, Object { size, headers, user_metadata, tags, .. }) = (wanted.etag.to_string(), &wanted);
+        let hash = blake3::hash(&message::encode(&(&etag, size, headers, user_metadata, tags)));
+        let new_mark = format!("{own}{}", &hash.to_hex()[..32]);
+        let is_skipped = store.keys().check_customer_key(&wanted, None).await.is_err();
+        match (&had, mark) {
+            _ if is_skipped || mark == Some(&new_mark) => Ok(()),
+            (Some(had), None) if (had.size, &had.etag) == (*size, &etag) => Ok(()),
+            (Some(_), None) => Err(Error::Invalid("somebody else has written this key at the target: delete it there")),
+            _ => {
+                if let Some(had) = &had {
+                    self.check_dispensable(had.size).await?;
+                }
+                self.upload(key, *size, upload_headers(&wanted, new_mark)?).await
+            }
+        }
+    }
+
+    /// Fails if an object of this size may be the only good copy of a version here.
+    async fn check_dispensable(&self, size: u64) -> Result<()> {
+        if self.source.losses.include_size(size).await? { Err(Error::Invalid(KEPT)) } else { Ok(()) }
+    }
+
+    async fn upload(&self, key: &str, size: u64, headers: HeaderMap) -> Result<()> {
+        let part_size = size.div_ceil(PART_COUNT_MAX).max(PART_SIZE_MIN);
+        let mebibytes = u16::try_from(size.min(part_size) >> 20).map_or(MEMORY_MIB, |needed| needed.min(MEMORY_MIB));
+        let _memory = self.memory.acquire_many(mebibytes.into()).await;
+        let body = self.source.store.get_object(&self.source.snapshot, key, GetRequest::default()).await?.body;
+        let body = self.source.limiter.clone().slow(body.map_err(replication_client::Error::of_source).boxed());
+        let mut parts = Parts {
+            body: body.fuse().boxed(),
+            read: BytesMut::new(),
+            size: usize::try_from(part_size).expect("below a GiB"),
+        };
+        if size <= part_size {
+            return put(self.target, key, parts.next().await?, headers).await;
+        }
+        let upload = self.target.service.begin_upload(object_name(self.target, key), headers).await?;
+        let sent = self.upload_parts(&upload, parts).await;
+        if sent.is_err() {
+            // The first error is the one to tell.
+            drop(self.target.service.abort_upload(&upload).await);
+        }
+        sent
+    }
+
+    async fn upload_parts(&self, upload: &Upload, mut parts: Parts) -> Result<()> {
+        let (mut sent, mut whole) = (Vec::new(), None::<Checksum>);
+        for number in 1.. {
+            let bytes = parts.next().await?;
+            if bytes.is_empty() {
+                break;
+            }
+            let sum = Checksum::of(ChecksumKind::Crc64Nvme, &bytes);
+            whole = Some(whole.map_or(sum, |before| before.then(sum)));
+            sent.push(self.target.service.put_part(upload, number, bytes, sum).await?);
+        }
+        Ok(self.target.service.complete_upload(upload, &sent, whole).await?)
+    }
+}
+
+/// Cuts a body into parts of equal size.
+struct Parts {
+    body: Bytestream,
+    read: BytesMut,
+    size: usize,
+}
+
+impl Parts {
+    /// Empty after the last.
+    async fn next(&mut self) -> Result<Bytes> {
+        while self.read.len() < self.size
+            && let Some(chunk) = self.body.try_next().await?
+        {
+            self.read.extend_from_slice(&chunk);
+        }
+        Ok(self.read.split_to(self.size.min(self.read.len())).freeze())
+    }
+}
+
+fn upload_headers(object: &Object, mark: String) -> Result<HeaderMap> {
+    let metadata = object.user_metadata.iter().map(|(name, value)| (format!("x-amz-meta-{name}"), value.clone()));
+    let mut attributes = HeaderMap::new();
+    for (name, value) in object.headers.clone().into_iter().chain(metadata).chain([(MARK.to_owned(), mark)]) {
+        let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
+        let (name, value) = header.ok_or(Error::Invalid("no header can carry its metadata"))?;
+        attributes.insert(name, value);
+    }
+    let (tags, is_encrypted) = (object.tags.clone(), object.encryption.is_some());
+    Ok(Details { attributes, tags, retention: None, is_held: false, is_encrypted, storage_class: None }.headers()?)
+}
+
+async fn put(target: &Peer, key: &str, body: Bytes, headers: HeaderMap) -> Result<()> {
+    let sum = Checksum::of(ChecksumKind::Crc64Nvme, &body);
+    Ok(target.service.put(object_name(target, key), body, headers, sum).await.map(drop)?)
+}
+
+fn object_name<'a>(target: &'a Peer, key: &'a str) -> ObjectName<'a> {
+    ObjectName { bucket: &target.bucket, key, version: None }
+}

@@ -1,0 +1,380 @@
+//! One round of a link: look at the target, take a snapshot, claim, send, prove.
+//!
+//! A round may end anywhere. Only one that has sent everything moves the base, and the next one compares from there.
+
+use std::time::Duration;
+
+use http::HeaderMap;
+use replication_client::{Failures, Mirror, Peer, Verdict};
+use replication_wire::Span;
+use replication_wire::protocol::{Binding, Claim, Hold, Receive};
+use replication_wire::readability::Depth;
+use store::bucket::{Bucket, BucketId, deleted};
+
+use crate::divergence::{self, Divergence};
+use crate::error::{Error, Result};
+use crate::link::{Base, Existing, Link};
+use crate::losses::{Losses, Origin};
+use crate::plain::{self, PlainCopy};
+use crate::site::{Connection, Sites};
+use crate::source::{self, Rules, Selection};
+use crate::stored::Stored;
+
+const DAY_MILLIS: u64 = 24 * 3_600_000;
+/// Rounds that a takeover skips: the source before may have counted some that the target has not heard of.
+const TAKEOVER_ROUNDS: u64 = 1 << 32;
+
+/// The bucket that a link leads to.
+pub(crate) struct Target {
+    pub(crate) peer: Peer,
+    pub(crate) is_plain: bool,
+}
+
+/// How a target was found that may be written to.
+pub(crate) struct Found {
+    exists: bool,
+    binding: Option<Binding>,
+    /// Whether it may be written to only because the operator has said so.
+    is_occupied: bool,
+    /// Whether it may have versions for which no base vouches.
+    is_unverified: bool,
+    /// Whether it is as it was at the base; `None` if it does not know the base.
+    pub(crate) is_unchanged: Option<bool>,
+}
+
+struct Round<'a> {
+    sites: &'a Sites,
+    connection: &'a Connection,
+    target: Target,
+    bucket: &'a Bucket,
+    link: &'a mut Stored<Link>,
+}
+
+impl Target {
+    pub(crate) fn of(connection: &Connection, link: &Link) -> Self {
+        Self { peer: connection.peer(&link.target), is_plain: connection.site.options.plain }
+    }
+
+    /// Decides whether `link` may write here. Changes nothing.
+    pub(crate) async fn inspect(&self, bucket: &Bucket, link: &Link) -> Result<Found> {
+        let binding = match self.binding(bucket).await {
+            Err(Error::Peer(error)) if error.has_code("NoSuchBucket") => {
+                return Ok(Found {
+                    exists: false,
+                    binding: None,
+                    is_occupied: false,
+                    is_unverified: false,
+                    is_unchanged: None,
+                });
+            }
+            binding => binding?,
+        };
+        let obstacle = match binding {
+            Some(found) if found.source != link.binding.source => Some("the target is a replica of another bucket"),
+            Some(found) if link.binding.round < found.round => {
+                Some("the target has newer data: this cluster was restored from an old copy, or another has taken over")
+            }
+            Some(_) if Rules::remove_kept(link)? => {
+                Some("the target may have kept what was deleted here, and would lose that")
+            }
+            None if link.has_claimed => Some("the target was promoted or replaced"),
+            None if !self.is_plain && !self.peer.changes(&Span::default()).await?.is_empty() => {
+                Some("the target is not empty")
+            }
+            _ => None,
+        };
+        let is_unchanged = match (obstacle, &link.base, binding) {
+            (Some(obstacle), ..) if link.existing == Existing::Refuse => return Err(Error::Occupied(obstacle)),
+            (None, Some(Base { there: Some(there), .. }), Some(_)) => self.peer.is_unchanged(*there).await?,
+            (None, Some(base), Some(found)) if base.round <= found.round => Some(base.round == found.round),
+            _ => None,
+        };
+        let is_unverified = (obstacle.is_some() || binding.is_some()) && is_unchanged.is_none();
+        Ok(Found { exists: true, binding, is_occupied: obstacle.is_some(), is_unverified, is_unchanged })
+    }
+
+    async fn binding(&self, bucket: &Bucket) -> Result<Option<Binding>> {
+        if self.is_plain {
+            return plain::read_binding(&self.peer).await;
+        }
+        let found = self.peer.describe().await?;
+        if found.fingerprint == bucket.fingerprint() && self.peer.bucket == bucket.name {
+            return Err(Error::Invalid("a bucket cannot be replicated to itself"));
+        }
+        Ok(found.binding)
+    }
+}
+
+impl Sites {
+    /// Runs a round of the link with this name, and notes how it has ended. Returns whether all has arrived.
+    pub(crate) async fn round(&self, name: &str) -> Result<bool> {
+        let Some(mut link) = Stored::<Link>::find(&self.store, name).await? else { return Ok(true) };
+        let Some(bucket) = self.living_bucket(&link.value.bucket, link.value.bucket_id, link.value.holder).await?
+        else {
+            if let Some(divergence) = Divergence::find(&self.store, name).await? {
+                divergence.remove(&self.store).await?;
+            }
+            return link.remove(&self.store).await.map(|()| true);
+        };
+        let before = link.value.clone();
+        if !Rules::of(&before)?.is_empty() {
+            let connection = &self.connect(&before.site).await?;
+            let target = Target::of(connection, &before);
+            let outcome = Round { sites: self, connection, target, bucket: &bucket, link: &mut link }.run().await;
+            link.value.error = outcome.as_ref().err().map(Error::to_string);
+            link.value.failures = outcome.unwrap_or_default();
+        }
+        if link.value != before {
+            link.save(&self.store).await?;
+        }
+        let Link { site, holder, base, error, failures, .. } = link.value;
+        self.store.records().release(&bucket, holder, base.map(|base| base.here.tag)).await?;
+        let is_whole = error.is_none() && failures.count == 0;
+        if !is_whole && (&error, failures.count) != (&before.error, before.failures.count) {
+            tracing::warn!(bucket = bucket.name, site, error, failed = failures.count, "replication is incomplete");
+        }
+        if !Rules::of(&before)?.is_empty() {
+            // The status needs a complete inspection of the source, and one request advances it only a little.
+            source::verdict(&self.store, &bucket).await?;
+        }
+        Ok(is_whole)
+    }
+
+    /// The bucket with this name and id. If that was deleted, so are the snapshots of `holder` that it has left.
+    pub(crate) async fn living_bucket(&self, name: &str, id: BucketId, holder: u64) -> Result<Option<Bucket>> {
+        match self.store.buckets().find(name).await {
+            Ok(bucket) if bucket.id == id => return Ok(Some(bucket)),
+            Ok(_) | Err(store::Error::NoSuchBucket) => {}
+            Err(error) => return Err(error.into()),
+        }
+        match self.store.buckets().find(&deleted::name(name, id)).await {
+            Err(store::Error::NoSuchBucket) => {}
+            left => self.store.records().release(&left?, holder, None).await?,
+        }
+        Ok(None)
+    }
+
+    /// Whether a bucket is as it was in a snapshot; `None` if that is gone.
+    pub(crate) async fn is_unchanged(&self, bucket: &Bucket, since: Hold) -> Result<Option<bool>> {
+        match self.store.records().changes(bucket, Span { from: Some(since.name()), ..Span::default() }).await {
+            Err(store::Error::NoSuchSnapshot) => Ok(None),
+            page => Ok(Some(page?.is_empty())),
+        }
+    }
+}
+
+impl Round<'_> {
+    async fn run(mut self) -> Result<Failures> {
+        let Sites { env, store, .. } = self.sites;
+        let mut found = self.target.inspect(self.bucket, &self.link.value).await?;
+        // Others can write to a plain target, which only its listing shows.
+        let is_old = |base: &Base| base.checked / DAY_MILLIS != env.clock.now().0 / DAY_MILLIS;
+        if self.target.is_plain && self.link.value.base.as_ref().is_some_and(is_old) {
+            found.is_unchanged = found.is_unchanged.and(Some(false));
+        }
+        if found.is_unchanged.is_some() && !self.knows_divergence().await? {
+            found.is_unchanged = None;
+        }
+        match (self.is_unchanged_here().await?, found.is_unchanged) {
+            (Some(true), Some(true)) => {
+                let verdict = if self.target.is_plain { Verdict::Unknown } else { self.target.peer.verdict().await? };
+                if !verdict.is_repairable() {
+                    self.link.value.existing = Existing::Refuse;
+                    self.offer_settings(found.binding).await?;
+                    return Ok(verdict.into_failures());
+                }
+            }
+            (Some(_), Some(_)) => {}
+            _ => {
+                self.link.value.base = None;
+                found.is_unverified |= found.binding.is_some();
+            }
+        }
+        // Before the round is counted: a copy of these disks that knows of the round has all that it sends.
+        let here = Hold::new(self.link.value.holder, env.random_u128());
+        store.records().hold(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
+        self.claim(&found).await?;
+        // Settings come first, because they end the access that a bucket had before its takeover. Once the link has a
+        // base, their failure holds no version back.
+        let offered = match self.offer_settings(Some(self.link.value.binding)).await {
+            Err(error) if self.link.value.base.is_none() => return Err(error),
+            offered => offered,
+        };
+        let failures = self.send(here, &found).await?;
+        offered.map(|()| failures)
+    }
+
+    /// Gives the bucket's settings to a Stonecrop with this binding, unless it is of an older release.
+    async fn offer_settings(&self, binding: Option<Binding>) -> Result<()> {
+        let Some(binding) = binding.filter(|_| !self.target.is_plain) else { return Ok(()) };
+        let offer = self.sites.store.records().offer_to_replica(self.bucket).await?;
+        match self.target.peer.order(&Receive::Offer(binding, offer)).await {
+            Err(error) if !error.is_unknown_request() => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Sends a snapshot, and makes it the base if all has arrived.
+    async fn send(&mut self, here: Hold, found: &Found) -> Result<Failures> {
+        let Sites { env, store, .. } = self.sites;
+        let (Link { binding, base, .. }, selection) = (self.link.value.clone(), self.selection(here).await?);
+        let sum = selection.sum(env, base.as_ref().map(|base| base.sum.clone()).unwrap_or_default()).await?;
+        let (there, failures) = if self.target.is_plain {
+            let copy = PlainCopy::new(&selection, &self.target.peer, binding);
+            let has_base = found.is_unchanged == Some(true) && base.is_some();
+            (None, if has_base { copy.changes().await? } else { copy.all().await? })
+        } else {
+            self.mirror(&selection, here, found).await?
+        };
+        let taken = selection.snapshot.created.0;
+        // Versions that the target cannot read do not hold the base back.
+        if failures.count == 0 || there.is_some() {
+            if !self.target.is_plain && there.is_none() {
+                self.link.value.base = None;
+                return Err(Error::Unproven);
+            }
+            let checked = env.clock.now().0;
+            self.link.value.base = Some(Base { here, there, round: binding.round, taken, checked, sum });
+            (self.link.value.error, self.link.value.failures) = (None, failures.clone());
+            self.link.save(store).await?;
+        }
+        self.release_there().await?;
+        Ok(failures)
+    }
+
+    /// Whether the bucket is as it was at the base; `None` if that is gone.
+    async fn is_unchanged_here(&self) -> Result<Option<bool>> {
+        let Some(base) = &self.link.value.base else { return Ok(None) };
+        self.sites.is_unchanged(self.bucket, base.here).await
+    }
+
+    /// Counts the round, here first, and so shuts out whatever still runs of an earlier one.
+    async fn claim(&mut self, found: &Found) -> Result<()> {
+        let (store, Target { peer, is_plain }, link) = (&self.sites.store, &self.target, &mut self.link.value);
+        match found.binding.filter(|_| found.is_occupied) {
+            // The objects there are known by this number.
+            Some(other) if *is_plain => {
+                link.binding = Binding { round: other.round.saturating_add(TAKEOVER_ROUNDS), ..other }
+            }
+            // Should the claim fail, the target must still look occupied.
+            Some(_) => link.binding.source = self.sites.env.random_u128(),
+            None => link.has_claimed &= found.exists,
+        }
+        link.binding.round = link.binding.round.saturating_add(1);
+        let binding = link.binding;
+        // An empty bucket, or this link's own replica, has no objects to replace. It may have a public policy.
+        let replaces_settings = found.exists && link.existing == Existing::Overwrite;
+        self.link.save(store).await?;
+        if !found.exists {
+            peer.service.create_bucket(&peer.bucket, HeaderMap::new()).await?;
+        }
+        if *is_plain {
+            plain::write_binding(peer, binding).await?;
+        } else {
+            let versioning = store.records().describe(self.bucket).await?.versioning;
+            let claim = Claim { expected: found.binding, binding, versioning, overwrites: found.is_occupied };
+            match peer
+                .order(&Receive::Claim(Claim { overwrites: claim.overwrites || replaces_settings, ..claim }))
+                .await
+            {
+                // A key that may not take buckets over can still claim an empty one, or its own replica.
+                Err(error) if replaces_settings && !claim.overwrites && error.has_code("AccessDenied") => {
+                    peer.order(&Receive::Claim(claim)).await?;
+                }
+                claimed => claimed?,
+            }
+        }
+        let link = &mut self.link.value;
+        let kept_under = if Rules::of(link)?.are_exact() { None } else { link.configuration.clone() };
+        let claimed = (true, kept_under, Existing::Refuse, None);
+        if (link.has_claimed, link.kept_under.clone(), link.existing, link.error.clone()) != claimed {
+            (link.has_claimed, link.kept_under, link.existing, link.error) = claimed;
+            self.link.save(store).await?;
+        }
+        Ok(())
+    }
+
+    async fn selection(&self, here: Hold) -> Result<Selection<'_>> {
+        let (store, bucket, link) = (&self.sites.store, self.bucket, &self.link.value);
+        let snapshot = store.past().find(bucket, &here.name()).await?.bucket;
+        let span =
+            Span { from: link.base.as_ref().map(|base| base.here.name()), to: Some(here.name()), ..Span::default() };
+        Ok(Selection {
+            store,
+            bucket,
+            snapshot,
+            span,
+            rules: Rules::of(link)?,
+            limiter: self.connection.limiter.clone(),
+            losses: Losses::of(Origin::Here(store, bucket)),
+        })
+    }
+
+    /// Sends to another Stonecrop. Returns its snapshot if that has all records, and what has failed.
+    async fn mirror(&self, source: &Selection<'_>, here: Hold, found: &Found) -> Result<(Option<Hold>, Failures)> {
+        let base = self.link.value.base.as_ref().and_then(|base| base.there);
+        let (env, target, binding) = (&self.sites.env, &self.target.peer, self.link.value.binding);
+        let mirror = Mirror { env, source, target, binding, base };
+        self.release_there().await?;
+        let mut failures = mirror.send().await?;
+        // The round that creates a base relies on bytes that it has not sent, so the target reads them once.
+        let is_unread = found.is_unverified && 0 < failures.count;
+        let verdict = match target.verdict().await? {
+            _ if found.is_unverified && !is_unread => mirror.repair(Depth::Bytes).await?.verdict,
+            verdict if verdict.is_repairable() => mirror.repair(Depth::Index).await?.verdict,
+            verdict => verdict,
+        };
+        let there = Hold::new(binding.holder(), env.random_u128());
+        target.hold(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
+        let tally = mirror.differences(there).await?;
+        if tally.left == 0 && !is_unread {
+            self.note_divergence(source, (here, there), tally.kept).await?;
+            return Ok((Some(there), verdict.into_failures()));
+        }
+        failures.merge(verdict.into_failures());
+        Ok((None, failures))
+    }
+
+    /// Whether the diverging keys of the base are known, or the target cannot tell them.
+    async fn knows_divergence(&self) -> Result<bool> {
+        let Some(Base { here, there: Some(there), .. }) = &self.link.value.base else { return Ok(true) };
+        let found = Divergence::find(&self.sites.store, &self.link.name).await?.map(|found| found.value);
+        let is_known = Divergence::is_known(found.as_ref(), *here, Rules::of(&self.link.value)?.are_exact());
+        Ok(is_known || divergence::current(&self.target.peer, *there, &[]).await?.is_none())
+    }
+
+    /// Records the diverging keys of the snapshots that become the base. The round has found `kept` versions that only
+    /// the target has.
+    async fn note_divergence(&self, source: &Selection<'_>, snapshots: (Hold, Hold), kept: usize) -> Result<()> {
+        let (store, is_exact) = (&self.sites.store, source.rules.are_exact());
+        let stored = Divergence::find(store, &self.link.name).await?;
+        let (base, value) = (self.link.value.base.as_ref(), stored.as_ref().map(|stored| &stored.value));
+        if base.is_some_and(|base| !Divergence::is_known(value, base.here, is_exact)) {
+            return Ok(());
+        }
+        let previous = value.filter(|_| base.is_some());
+        let found = if 0 < kept || previous.is_some() {
+            Divergence::compare(source, &self.target.peer, snapshots, previous).await?
+        } else {
+            (!is_exact).then(|| Divergence { base: snapshots.0, keys: Vec::new(), has_more: false })
+        };
+        match (stored, found) {
+            (Some(mut stored), Some(found)) => {
+                stored.value = found;
+                stored.save(store).await
+            }
+            (None, Some(found)) => Stored::new(Divergence::name(&self.link.name), found).save(store).await,
+            (Some(stored), None) => stored.remove(store).await,
+            (None, None) => Ok(()),
+        }
+    }
+
+    /// Deletes the target's snapshots but for that of the base.
+    async fn release_there(&self) -> Result<()> {
+        let Link { binding, base, .. } = &self.link.value;
+        if !self.target.is_plain {
+            self.target.peer.release(binding.holder(), base.as_ref().and_then(|base| base.there)).await?;
+        }
+        Ok(())
+    }
+}

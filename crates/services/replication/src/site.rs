@@ -1,0 +1,247 @@
+//! [`Sites`]: adds, lists and removes sites, and keeps the connections to them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use env::Env;
+use futures_util::future::join_all;
+use https::Reach;
+use identity::Directory;
+use parking_lot::Mutex;
+use replication_client::Peer;
+use replication_wire::Record;
+use s3_client::{Endpoint, Service};
+use s3_wire::sites::{NewSite, SiteEntry, SiteOptions};
+use serde::{Deserialize, Serialize};
+use store::Store;
+
+use crate::error::{Error, Result};
+use crate::limit::{self, Limiter};
+use crate::link::Link;
+use crate::pair::Pair;
+use crate::stored::Stored;
+
+/// How long a site may take while somebody waits for the answer.
+const PATIENCE: Duration = Duration::from_secs(20);
+const DAY_SECONDS: u64 = 24 * 3600;
+const NO_REVOCATIONS: &str = "without --identities, the site keeps the identities that it has received, and keys that \
+    are deleted here stay valid there";
+
+/// Says why a version of a site cannot be stored here.
+pub type RecordCheck = fn(&Record) -> std::result::Result<(), String>;
+
+/// The sites of a cluster, and what is replicated to them.
+pub struct Sites {
+    pub(crate) env: Env,
+    pub(crate) store: Store,
+    /// Refuses what no PutObject here could have stored.
+    pub(crate) check_record: RecordCheck,
+    /// Most versions that may fail in a pass of a pair which ends.
+    pub(crate) pair_failures_max: usize,
+    pub(crate) directory: Arc<Directory>,
+    authorities: Arc<[u8]>,
+    connections: Mutex<BTreeMap<String, Arc<Connection>>>,
+    /// By site, why it lacked the identities when this node last sent or compared them.
+    pub(crate) identity_failures: Mutex<BTreeMap<String, String>>,
+}
+
+/// A site as it is stored.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Site {
+    pub(crate) name: String,
+    pub(crate) options: SiteOptions,
+    pub(crate) access_key: String,
+    pub(crate) sealed_secret: String,
+    /// By this the site knows the identities that it has from here.
+    pub(crate) source: u128,
+}
+
+/// A site that can be asked.
+pub(crate) struct Connection {
+    pub(crate) site: Site,
+    pub(crate) service: Service,
+    pub(crate) limiter: Arc<Limiter>,
+    /// Whether the site has accepted the identities that were last sent over this connection.
+    pub(crate) has_sent_identities: AtomicBool,
+}
+
+impl Site {
+    pub(crate) const PREFIX: &str = "sites/site/";
+}
+
+impl Connection {
+    pub(crate) fn peer(&self, bucket: &str) -> Peer {
+        Peer { service: self.service.clone(), bucket: bucket.to_owned() }
+    }
+}
+
+impl Sites {
+    /// The default of [`Sites::with_pair_failures_max`].
+    pub const PAIR_FAILURES_MAX: usize = 1000;
+
+    /// The sites of `store`. `directory` seals their secrets; `authorities` (PEM) may vouch for them besides those of
+    /// the machine.
+    pub fn new(
+        env: Env,
+        store: Store,
+        directory: Arc<Directory>,
+        authorities: &[u8],
+        check_record: RecordCheck,
+    ) -> Self {
+        let (authorities, connections) = (authorities.into(), Mutex::default());
+        Self {
+            env,
+            store,
+            check_record,
+            pair_failures_max: Self::PAIR_FAILURES_MAX,
+            directory,
+            authorities,
+            connections,
+            identity_failures: Mutex::default(),
+        }
+    }
+
+    /// Changes how many versions may fail in a pass of a pair before it needs a return pass.
+    #[must_use]
+    pub fn with_pair_failures_max(self, pair_failures_max: usize) -> Self {
+        Self { pair_failures_max, ..self }
+    }
+
+    /// Adds a site once it has answered, or replaces the one of this name.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Invalid`], [`Error::Peer`]; [`Error::InUse`] if it would become another kind of site.
+    pub async fn add(&self, new: NewSite) -> Result<SiteEntry> {
+        self.store.records().require_level()?;
+        check(&new)?;
+        let NewSite { name, access_key, secret_key, options } = new;
+        let document = format!("{}{name}", Site::PREFIX);
+        let known = Stored::<Site>::find(&self.store, &document).await?;
+        let source = known.as_ref().map_or_else(|| self.env.random_u128(), |known| known.value.source);
+        let sealed_secret = self.directory.seal_foreign(&secret_key, &options.url).await?;
+        let mut site = Site { name, options, access_key, sealed_secret, source };
+        let connection = self.open(&site).await?;
+        site.options.plain |=
+            !self.in_time(async { Ok(replication_client::is_stonecrop(&connection.service).await?) }).await?;
+        if site.options.plain && site.options.identities {
+            return Err(Error::Invalid("identities go only to a Stonecrop that has sites itself"));
+        }
+        let mut stored = known.unwrap_or_else(|| Stored::new(document, site.clone()));
+        if stored.value.options.plain != site.options.plain {
+            self.refuse_in_use(&site.name).await?;
+        }
+        let warning = (stored.value.options.identities && !site.options.identities).then(|| NO_REVOCATIONS.to_owned());
+        stored.value = site.clone();
+        stored.save(&self.store).await?;
+        Ok(SiteEntry { warning, ..self.entry(site).await })
+    }
+
+    /// All sites, each as it answers now.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`].
+    pub async fn list(&self) -> Result<Vec<SiteEntry>> {
+        Ok(join_all(self.all().await?.into_values().map(|site| self.entry(site))).await)
+    }
+
+    /// Forgets a site. What it has stays there.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoSite`], [`Error::InUse`].
+    pub async fn remove(&self, name: &str) -> Result<()> {
+        self.refuse_in_use(name).await?;
+        self.site(name).await?.remove(&self.store).await?;
+        self.connections.lock().remove(name);
+        self.identity_failures.lock().remove(name);
+        Ok(())
+    }
+
+    pub(crate) async fn all(&self) -> Result<BTreeMap<String, Site>> {
+        let all = Stored::<Site>::list(&self.store, Site::PREFIX).await?;
+        Ok(all.into_iter().map(|site| (site.value.name.clone(), site.value)).collect())
+    }
+
+    pub(crate) async fn connect(&self, name: &str) -> Result<Arc<Connection>> {
+        let site = self.site(name).await?.value;
+        if let Some(kept) = self.connections.lock().get(name).filter(|kept| kept.site == site) {
+            return Ok(kept.clone());
+        }
+        let opened = Arc::new(self.open(&site).await?);
+        // Rounds that begin together must share one limiter.
+        let mut connections = self.connections.lock();
+        connections.retain(|_, kept| kept.site.name != name || kept.site == site);
+        Ok(connections.entry(site.name).or_insert(opened).clone())
+    }
+
+    pub(crate) async fn in_time<T>(&self, answer: impl Future<Output = Result<T>>) -> Result<T> {
+        tokio::select! {
+            biased;
+            answer = answer => answer,
+            () = self.env.clock.sleep(PATIENCE) => Err(s3_client::Error::Silent.into()),
+        }
+    }
+
+    async fn site(&self, name: &str) -> Result<Stored<Site>> {
+        let found = Stored::find(&self.store, &format!("{}{name}", Site::PREFIX)).await?;
+        found.ok_or_else(|| Error::NoSite { name: name.to_owned() })
+    }
+
+    async fn entry(&self, Site { name, options, .. }: Site) -> SiteEntry {
+        let ask = async {
+            replication_client::is_stonecrop(&self.connect(&name).await?.service).await?;
+            if options.identities { self.send_identities(&name).await } else { Ok(()) }
+        };
+        let error = self.in_time(ask).await.err().map(|error| error.to_string());
+        SiteEntry { name, options, error, warning: None }
+    }
+
+    async fn refuse_in_use(&self, name: &str) -> Result<()> {
+        let mut links = Stored::<Link>::list(&self.store, Link::PREFIX).await?.into_iter().map(|link| link.value);
+        let mut pairs = Stored::<Pair>::list(&self.store, Pair::PREFIX).await?.into_iter().map(|pair| pair.value);
+        let linked = links.find(|link| link.site == name && link.configuration.is_some()).map(|link| link.bucket);
+        let using = linked.or(pairs.find(|pair| pair.site == name).map(|pair| pair.bucket));
+        using.map_or(Ok(()), |bucket| Err(Error::InUse { bucket }))
+    }
+
+    async fn open(&self, site: &Site) -> Result<Connection> {
+        let Site { options: SiteOptions { url, region, limits, .. }, access_key, .. } = site.clone();
+        let secret = self.directory.open_foreign(&site.sealed_secret, &url).await?;
+        let authorities = self.authorities.clone();
+        let endpoint = self.env.blocking(move || {
+            let endpoint = Endpoint::new(&url, &region, &access_key, &secret)?;
+            if authorities.is_empty() { Ok(endpoint) } else { endpoint.trust(&authorities) }
+        });
+        let service = Service::new(&self.env, endpoint.await?.within(Reach::Private).following_its_clock());
+        let limiter = Arc::new(Limiter::new(&self.env.clock, &limits));
+        Ok(Connection { site: site.clone(), service, limiter, has_sent_identities: AtomicBool::new(false) })
+    }
+}
+
+fn check(NewSite { name, access_key, options, .. }: &NewSite) -> Result<()> {
+    let is_name = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    let is_word = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
+    let in_clear = options.url.strip_prefix("http://");
+    let host = in_clear.or(options.url.strip_prefix("https://")).map(|host| host.trim_end_matches('/'));
+    let rules = [
+        (
+            (1..=40).contains(&name.len()) && name.bytes().all(is_name),
+            "the name of a site has 1 to 40 of a-z, 0-9 and -",
+        ),
+        // The address is not repeated: it may have a secret in it.
+        (host.is_some_and(|host| !host.contains(['@', '/', '?', '#'])), "the address of a site is http(s)://HOST:PORT"),
+        (is_word(access_key) && is_word(&options.region), "an access key and a region are ASCII without spaces"),
+        ((1..=DAY_SECONDS).contains(&options.every_seconds), "the pause between rounds is 1s to 1d"),
+        ((3600..=3650 * DAY_SECONDS).contains(&options.hold_seconds), "snapshots are held for 1h to 3650d"),
+        (options.limits.iter().all(limit::is_valid), "a limit is at least 64KiB/s, between two different times of day"),
+        (
+            !options.identities || in_clear.is_none() || host.is_some_and(https::is_loopback),
+            "identities include secret keys, and go only to an https address",
+        ),
+    ];
+    rules.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, rule)| Err(Error::Invalid(rule)))
+}

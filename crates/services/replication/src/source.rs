@@ -1,0 +1,120 @@
+//! [`Selection`]: what the rules of a link select of a snapshot.
+
+use std::sync::Arc;
+
+use bucket_config::ReplicationRule;
+use env::Env;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use replication_client::{Bytestream, Error, Result, Source, Verdict};
+use replication_wire::protocol::Excerpt;
+use replication_wire::{Name, Page, Record, Span, Sum};
+use store::Store;
+use store::bucket::Bucket;
+
+use crate::limit::Limiter;
+use crate::link::Link;
+use crate::losses::{KEPT, Losses};
+
+/// The enabled rules of a link.
+pub(crate) struct Rules(Vec<ReplicationRule>);
+
+/// What is sent in one round.
+pub(crate) struct Selection<'a> {
+    pub(crate) store: &'a Store,
+    pub(crate) bucket: &'a Bucket,
+    pub(crate) snapshot: Bucket,
+    /// From the base to the snapshot.
+    pub(crate) span: Span,
+    pub(crate) rules: Rules,
+    pub(crate) limiter: Arc<Limiter>,
+    pub(crate) losses: Losses<'a>,
+}
+
+impl Rules {
+    pub(crate) fn of(link: &Link) -> crate::Result<Self> {
+        Ok(Self(link.replication()?.rules.into_iter().filter(|rule| rule.is_enabled).collect()))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether they ask for all versions, and no others.
+    pub(crate) fn are_exact(&self) -> bool {
+        self.of_key("").is_some() && self.0.iter().all(|rule| rule.sends_markers && rule.removes)
+    }
+
+    /// Whether the rules of `link` remove versions of a key for which those of its last round did not.
+    pub(crate) fn remove_kept(link: &Link) -> crate::Result<bool> {
+        if link.kept_under.is_none() {
+            return Ok(false);
+        }
+        let before = Self::of(&Link { configuration: link.kept_under.clone(), ..link.clone() })?;
+        let now = Self::of(link)?;
+        // Every key is treated as the longest of these prefixes that it has.
+        Ok(now.0.iter().chain(&before.0).any(|rule| now.remove(&rule.prefix) && !before.remove(&rule.prefix)))
+    }
+
+    fn remove(&self, key: &str) -> bool {
+        self.of_key(key).is_some_and(|rule| rule.removes)
+    }
+
+    pub(crate) fn of_key(&self, key: &str) -> Option<&ReplicationRule> {
+        self.0.iter().filter(|rule| key.starts_with(&rule.prefix)).max_by_key(|rule| rule.priority)
+    }
+
+    pub(crate) fn select(&self, record: &Record) -> bool {
+        self.of_key(&record.name.key).is_some_and(|rule| record.object.is_some() || rule.sends_markers)
+    }
+}
+
+impl Selection<'_> {
+    /// The sum of all of it, given that of the base.
+    pub(crate) async fn sum(&self, env: &Env, mut sum: Sum) -> Result<Sum> {
+        let mut after = None;
+        loop {
+            let Page { changes, next } = self.page(after).await?;
+            sum.add(&env.blocking(move || Sum::of(&changes)).await);
+            after = next;
+            if after.is_none() {
+                return Ok(sum);
+            }
+        }
+    }
+}
+
+impl Source for Selection<'_> {
+    async fn page(&self, after: Option<Name>) -> Result<Page> {
+        let page = self.store.records().changes(self.bucket, Span { after, ..self.span.clone() }).await;
+        Ok(page.map_err(Error::of_source)?.filtered(|record| self.rules.select(record)))
+    }
+
+    async fn find(&self, name: &Name) -> Result<Option<Record>> {
+        let found = self.store.records().find(&self.snapshot, name).await.map_err(Error::of_source)?;
+        Ok(found.filter(|record| self.rules.select(record)))
+    }
+
+    fn read(&self, excerpt: Excerpt) -> Bytestream {
+        self.limiter.clone().slow(read(self.store, &self.snapshot, excerpt))
+    }
+
+    fn removes(&self, name: &Name) -> bool {
+        self.rules.remove(&name.key)
+    }
+
+    async fn objection(&self, had: &Record, new: Option<&Record>) -> Result<Option<&'static str>> {
+        Ok(self.losses.forbid(had, new).await?.then_some(KEPT))
+    }
+}
+
+/// Whether all versions of a bucket here can be read, at a cost that suits every round.
+pub(crate) async fn verdict(store: &Store, bucket: &Bucket) -> store::Result<Verdict> {
+    Verdict::settled(|| async move { store.records().readability(bucket).await.map(Some) }).await
+}
+
+/// The bytes of an excerpt of a snapshot here. Nothing is read before the stream is polled.
+pub(crate) fn read(store: &Store, snapshot: &Bucket, excerpt: Excerpt) -> Bytestream {
+    let (store, snapshot) = (store.clone(), snapshot.clone());
+    let chunks = stream::once(async move { store.records().read(&snapshot, excerpt).await }).try_flatten();
+    chunks.map_err(Error::of_source).boxed()
+}

@@ -1,0 +1,40 @@
+//! The term of a backup's snapshot, which tells whether its run has added a restore point.
+//!
+//! A run asks for [`BACKUP_HOLD_MILLIS`], and gets one millisecond less. When the run names the snapshot as the one to
+//! keep, the term is extended beyond the requested one. Release 0.6 stored the requested term at once.
+
+use env::UnixMillis;
+use replication_wire::protocol::BACKUP_HOLD_MILLIS;
+
+use super::Records;
+use crate::error::{Error, Result};
+use crate::past::{Snapshot, SnapshotTerm};
+
+const UNCONFIRMED_MILLIS: u64 = BACKUP_HOLD_MILLIS - 1;
+/// A new term counts from the leader's clock, so it may miss its aim by this much.
+const TOLERANCE_MILLIS: u64 = 30 * 60_000;
+
+/// Returns the term of a new hold for which `requested` milliseconds were asked.
+pub(super) fn initial(requested: u64) -> u64 {
+    if requested == BACKUP_HOLD_MILLIS { UNCONFIRMED_MILLIS } else { requested }
+}
+
+/// Returns whether a hold with these times belongs to a restore point.
+pub(crate) fn is_confirmed(taken: UnixMillis, expires: UnixMillis) -> bool {
+    (BACKUP_HOLD_MILLIS..BACKUP_HOLD_MILLIS + 2 * TOLERANCE_MILLIS).contains(&expires.0.saturating_sub(taken.0))
+}
+
+impl Records<'_> {
+    /// Confirms `snapshot`, if it is an unconfirmed one of a backup.
+    pub(super) async fn confirm_backup(self, snapshot: &Snapshot) -> Result<()> {
+        let taken = snapshot.bucket.created.0;
+        if snapshot.expires != Some(UnixMillis(taken + UNCONFIRMED_MILLIS)) {
+            return Ok(());
+        }
+        let left = (taken + BACKUP_HOLD_MILLIS + TOLERANCE_MILLIS).saturating_sub(self.store.cluster().clock().now().0);
+        match self.store.past().set_term(&snapshot.bucket, SnapshotTerm::Expiry(Some(left))).await {
+            Err(Error::NoSuchBucket) => Ok(()),
+            confirmed => confirmed,
+        }
+    }
+}

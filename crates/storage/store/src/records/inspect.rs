@@ -1,0 +1,258 @@
+//! Finds the versions of a bucket that cannot be read, a bounded page at a time (decision 0036).
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use encryption::{Envelope, Method};
+use futures_util::future::join_all;
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use meta::query::{self, Manifests};
+use meta::record::{Body, EncryptionRecord, ObjectRecord, Segment, VersionRecord};
+use meta::{BucketId, View};
+use replication_wire::readability::{Cause, Depth, Inspection, Position};
+use replication_wire::{Name, Piece};
+
+use super::{NO_BUCKET, PAGE_ANNOTATIONS_MAX, Records, convert};
+use crate::bucket::Bucket;
+use crate::error::{Error, Result};
+use crate::keys::ObjectEncryption;
+use crate::layout::Layout;
+use crate::presence::Presence;
+use crate::shards::{ShardFault, Stripe};
+
+/// Most versions of a page.
+const VERSIONS_MAX: usize = 256;
+/// Most stripes of a page whose shards are looked up.
+const LOOKED_UP_STRIPES_MAX: usize = 1024;
+/// Most stripes of a page whose shards are read.
+const READ_STRIPES_MAX: usize = 128;
+const READS_AT_ONCE: usize = 4;
+
+/// The body and the annotations of a version, as they are stored.
+pub(super) type StoredPieces = BTreeMap<Piece, ObjectRecord>;
+
+/// A stripe to inspect.
+struct Selected {
+    name: Name,
+    stripe: Stripe,
+    shard_size: usize,
+}
+
+/// The keys that the key service has refused during one page. A success is never reused: a key that was created again
+/// under its old name unwraps only the newer data keys.
+type RefusedKeys = BTreeMap<Vec<String>, Cause>;
+
+impl Records<'_> {
+    /// Inspects the next versions of a bucket. Versions under customers' keys are skipped.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `SlowDown`.
+    pub async fn inspect(self, bucket: &Bucket, position: &Position, depth: Depth) -> Result<Inspection> {
+        let inspection = self.inspect_page(bucket, position, depth).await?;
+        if !inspection.unreadable.is_empty() {
+            self.store.scans().discard(bucket.id);
+        }
+        Ok(inspection)
+    }
+
+    pub(super) async fn inspect_page(self, bucket: &Bucket, position: &Position, depth: Depth) -> Result<Inspection> {
+        // The shards of a version that is deleted meanwhile must not look lost.
+        let _reading = self.store.metadata().begin_read();
+        let (id, after) = (bucket.id, position.after.clone());
+        let (mut versions, has_more) = self.store.metadata().query(move |view| Ok(page(view, id, after))).await??;
+        let stripes_max = if depth == Depth::Index { LOOKED_UP_STRIPES_MAX } else { READ_STRIPES_MAX };
+        let (stripes, partial) = select(&versions, position, stripes_max);
+        versions.retain(|(name, _)| partial.as_ref().is_none_or(|(last, _)| name <= last));
+        let mut causes = self.inspect_stripes(&stripes, depth).await?;
+        let mut refused = RefusedKeys::new();
+        for (name, pieces) in &versions {
+            for piece in pieces.values() {
+                let Some(encryption) = &piece.encryption else { continue };
+                if let Some(cause) = self.inspect_key(bucket, encryption, &mut refused).await? {
+                    causes.insert(name.clone(), cause);
+                    break;
+                }
+            }
+        }
+        let has_more = has_more || partial.is_some();
+        // One finding decides about the whole version.
+        let partial = partial.filter(|(name, _)| !causes.contains_key(name));
+        let finished = versions.iter().rev().nth(usize::from(partial.is_some()));
+        let after = finished.map(|(name, _)| name).or(position.after.as_ref()).cloned();
+        Ok(Inspection {
+            unreadable: causes.into_iter().collect(),
+            next: has_more.then_some(Position { after, partial }),
+        })
+    }
+
+    /// Looks up the shards of `stripes`. Returns the key of a stripe that cannot be read, and the cause.
+    pub(crate) async fn first_unreadable(self, stripes: &[(String, Stripe)]) -> Result<Option<(String, Cause)>> {
+        for batch in stripes.chunks(LOOKED_UP_STRIPES_MAX) {
+            let mut selected = Vec::new();
+            for (key, stripe) in batch.iter().cloned() {
+                selected.push(Selected { name: Name { key, id: None }, stripe, shard_size: 0 });
+            }
+            if let Some((name, cause)) = self.inspect_stripes(&selected, Depth::Index).await?.pop_first() {
+                return Ok(Some((name.key, cause)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads all shards of a stripe, and reports the faulty ones for repair.
+    pub(super) async fn read_shards(self, stripe: &Stripe, size: usize) -> Vec<Result<Bytes, ShardFault>> {
+        let shards = self.store.shards();
+        let reads: Vec<_> = stripe.indices().map(|index| shards.read(stripe, index, 0..size)).collect();
+        let read = join_all(reads).await;
+        let faults = stripe.indices().zip(&read).filter_map(|(index, read)| Some((index, *read.as_ref().err()?)));
+        shards.report_faults(stripe, &faults.collect::<Vec<_>>());
+        read
+    }
+
+    async fn inspect_stripes(self, stripes: &[Selected], depth: Depth) -> Result<BTreeMap<Name, Cause>> {
+        let mut shards = Vec::new();
+        for Selected { stripe, .. } in stripes {
+            shards.extend(stripe.indices().map(|index| (stripe, index)));
+        }
+        let mut presences = self.store.shards().presences(&self.store.cluster().topology(), &shards).await;
+        if depth == Depth::Bytes {
+            let reads: Vec<_> = stripes.iter().map(|selected| self.faults(selected).boxed()).collect();
+            let faults = stream::iter(reads).buffered(READS_AT_ONCE).try_concat().await?;
+            for (presence, fault) in presences.iter_mut().zip(faults) {
+                *presence = match (fault, *presence) {
+                    (None, _) => Presence::Present,
+                    (Some(ShardFault::Absent | ShardFault::Corrupt), _) | (_, Presence::Lost) => Presence::Lost,
+                    (Some(ShardFault::Unreachable), _) => Presence::Unknown,
+                };
+            }
+        }
+        let (mut causes, mut rest) = (BTreeMap::new(), presences.as_slice());
+        for Selected { name, stripe, .. } in stripes {
+            let own = rest.split_off(..stripe.geometry.shard_count()).expect("a presence for each shard");
+            if let Some(cause) = self.cause(stripe, own) {
+                causes.entry(name.clone()).or_insert(cause);
+            }
+        }
+        Ok(causes)
+    }
+
+    async fn faults(self, Selected { stripe, shard_size, .. }: &Selected) -> Result<Vec<Option<ShardFault>>> {
+        let _memory = self.store.bodies().budget.reserve(shard_size * stripe.geometry.shard_count()).await?;
+        Ok(self.read_shards(stripe, *shard_size).await.into_iter().map(Result::err).collect())
+    }
+
+    /// Why a stripe with these shards cannot be read.
+    fn cause(self, stripe: &Stripe, presences: &[Presence]) -> Option<Cause> {
+        let count = |wanted| presences.iter().filter(|presence| **presence == wanted).count();
+        let needed = stripe.geometry.data_count();
+        if needed <= count(Presence::Present) {
+            return None;
+        }
+        let is_lost = stripe.geometry.parity_count() < count(Presence::Lost);
+        let after_repair = stripe.indices().zip(presences).filter(|(index, presence)| {
+            **presence == Presence::Present || self.store.shards().can_write_at_slot(stripe, *index)
+        });
+        Some(if is_lost && needed <= after_repair.count() { Cause::ShardsLost } else { Cause::Unavailable })
+    }
+
+    /// Why the data key of a piece cannot be unwrapped.
+    async fn inspect_key(
+        self,
+        bucket: &Bucket,
+        record: &EncryptionRecord,
+        refused: &mut RefusedKeys,
+    ) -> Result<Option<Cause>> {
+        let names = Envelope::decode(&record.envelope)?.service_keys();
+        if let Some(cause) = names.as_ref().and_then(|names| refused.get(names)) {
+            return Ok(Some(*cause));
+        }
+        let encryption = ObjectEncryption::of(record, bucket.origin)?;
+        let cause = match self.store.keys().decrypt_keys(Some(&encryption), None).await {
+            Ok(_) => None,
+            // Another key has this name now. It may unwrap the data keys of newer versions.
+            Err(Error::Key(encryption::Error::Damaged { .. })) => return Ok(Some(Cause::KeyMissing)),
+            Err(Error::Key(encryption::Error::NoSuchKey { .. })) => Some(Cause::KeyMissing),
+            Err(_) => Some(Cause::Unavailable),
+        };
+        refused.extend(names.zip(cause));
+        Ok(cause)
+    }
+}
+
+/// The pieces of an object, with the manifests that the index by write has. A customer's key leaves none.
+pub(super) fn stored_pieces(
+    view: &dyn View,
+    bucket: BucketId,
+    key: &str,
+    object: ObjectRecord,
+) -> Result<StoredPieces> {
+    let mut pieces = StoredPieces::new();
+    if let Some(record) = &object.encryption
+        && Envelope::decode(&record.envelope)?.method == Method::Customer
+    {
+        return Ok(pieces);
+    }
+    if 0 < object.annotations {
+        let version = object.version.into();
+        let all = query::Annotations { key, version, prefix: "", after: None, limit: usize::MAX };
+        let annotations = query::list_annotations(view, bucket, &all)?;
+        pieces.extend(annotations.into_iter().map(|(name, record)| (Piece::Annotation(name), record)));
+    }
+    pieces.insert(Piece::Body, object);
+    let mut manifests = Manifests::of(view);
+    for piece in pieces.values_mut() {
+        let Body::Striped(segments) = &mut piece.body else { continue };
+        for segment in segments {
+            if let Some(manifest) = manifests.find(segment.write_id)? {
+                segment.clone_from(manifest);
+            }
+        }
+    }
+    Ok(pieces)
+}
+
+/// The next versions, and whether more follow.
+fn page(view: &dyn View, bucket: BucketId, after: Option<Name>) -> Result<(Vec<(Name, StoredPieces)>, bool)> {
+    query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?;
+    let after = after.as_ref().map(convert::version_key);
+    let found = query::changed_versions(view, [NO_BUCKET, bucket], [after.as_ref(), None], VERSIONS_MAX)?;
+    let (mut versions, mut piece_count) = (Vec::new(), 0);
+    for ((key, version), [_, placed]) in found.changes {
+        if PAGE_ANNOTATIONS_MAX <= piece_count {
+            return Ok((versions, true));
+        }
+        let pieces = match placed.map(|placed| placed.record) {
+            Some(VersionRecord::Object(object)) => stored_pieces(view, bucket, &key, object)?,
+            Some(VersionRecord::Marker(_)) | None => StoredPieces::new(),
+        };
+        piece_count += pieces.len();
+        versions.push((convert::name(key, version), pieces));
+    }
+    Ok((versions, found.rest.is_some()))
+}
+
+/// At most `limit` stripes from `position` on. Also returns the version in which they end early, as in a [`Position`].
+fn select(
+    versions: &[(Name, StoredPieces)],
+    position: &Position,
+    limit: usize,
+) -> (Vec<Selected>, Option<(Name, u64)>) {
+    let mut selected = Vec::new();
+    for (name, pieces) in versions {
+        let skipped = position.partial.as_ref().filter(|(partial, _)| partial == name).map_or(0, |(_, count)| *count);
+        let stripes = pieces.values().flat_map(ObjectRecord::segments).flat_map(stripes_of);
+        for ((segment, number), count) in stripes.zip(0..).filter(|(_, count)| skipped <= *count) {
+            if selected.len() == limit {
+                return (selected, Some((name.clone(), count)));
+            }
+            let (stripe, shard_size) = (Stripe::of(segment, number), Layout::of(segment).shard_size(number));
+            selected.push(Selected { name: name.clone(), stripe, shard_size });
+        }
+    }
+    (selected, None)
+}
+
+fn stripes_of(segment: &Segment) -> impl Iterator<Item = (&Segment, u32)> {
+    (0..segment.stripe_count()).map(move |number| (segment, number))
+}

@@ -1,0 +1,31 @@
+//! Refuses received version ids that are far ahead of this cluster's clock (decision 0037).
+//!
+//! The log's clock advances to every id that it receives, and never goes back. It issues the ids of all buckets.
+
+use meta::query;
+use meta::record::Hlc;
+use replication_wire::Record;
+
+use super::Records;
+use crate::error::{Error, Result};
+
+const AHEAD: Error = Error::InvalidRequest(
+    "The version id is in the future, and would advance the version ids of all buckets of the receiving cluster. \
+     If that cluster's clock is right, raise its --version-id-lead-hours to accept this",
+);
+
+impl Records<'_> {
+    /// Checks that receiving `record` does not move the log's clock too far ahead.
+    pub(super) async fn check_lead(self, record: &Record) -> Result<()> {
+        let time = record.name.id.map(|(time, _)| time).or(record.place).unwrap_or_default();
+        let (time, now) = (Hlc::from_bits(time).millis().0, self.store.env().clock.now().0);
+        let lead = self.store.config().version_id_lead_max.as_secs().saturating_mul(1000);
+        if time <= now.saturating_add(lead) {
+            return Ok(());
+        }
+        let log = self.store.metadata().query(query::last_change).await?.map_or(0, |log| log.0);
+        // A log that is already far ahead is the reference. The margin keeps accepted ids from raising the limit.
+        let is_log_ahead = now.saturating_add(lead).saturating_add(lead) < log;
+        if is_log_ahead && time <= log.saturating_add(lead) { Ok(()) } else { Err(AHEAD) }
+    }
+}

@@ -1,0 +1,247 @@
+//! [`Records`]: the versions of a bucket as canonical records, for sites and backups.
+//!
+//! This file reads them, `receive` writes them, `pair` has what only paired buckets need, `convert` translates, and
+//! `payload` cuts the bytes of a request into pieces. `inspect` finds unreadable versions, `scan` caches its result,
+//! and `repair` restores their shards from a good copy. `settings` reads what else is copied of a bucket.
+//! `lead` refuses version ids from the future. `backup_term` marks the snapshots of completed backups.
+
+pub(crate) mod backup_term;
+mod convert;
+mod inspect;
+mod lead;
+mod pair;
+mod payload;
+mod receive;
+mod repair;
+mod scan;
+mod settings;
+
+use futures_util::stream;
+use meta::record::BucketRecord;
+use meta::{View, level, query};
+use replication_wire::protocol::{Binding, Description, Excerpt, Hold, Versioning};
+use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum};
+
+pub use self::payload::Payload;
+pub(crate) use self::scan::Scans;
+use crate::annotation::AnnotationTarget;
+use crate::bucket::{self, Bucket, BucketId};
+use crate::error::{Error, Result};
+use crate::get::{ByteRange, GetRequest, ObjectBody};
+use crate::past::{Snapshot, TakeSnapshot};
+use crate::store::Store;
+
+/// Most changes of a page.
+const PAGE_COUNT_MAX: usize = 1000;
+/// A page ends once its records have so many annotations.
+const PAGE_ANNOTATIONS_MAX: usize = 4000;
+/// Pages that one request sums up.
+const SUMMED_PAGES_MAX: usize = 20;
+/// An id that no bucket has, whose tree is therefore empty.
+const NO_BUCKET: BucketId = BucketId(u64::MAX);
+
+/// Reads and writes canonical records.
+#[derive(Clone, Copy)]
+pub struct Records<'a> {
+    store: &'a Store,
+}
+
+impl Store {
+    /// Where versions are read and written as canonical records.
+    pub fn records(&self) -> Records<'_> {
+        Records { store: self }
+    }
+}
+
+impl Records<'_> {
+    /// Checks that the data has the level of sites.
+    ///
+    /// # Errors
+    ///
+    /// `UpgradeUnfinished`.
+    pub fn require_level(self) -> Result<()> {
+        Ok(level::require(self.store.cluster().consensus().newest().view.as_ref(), level::SITES)?)
+    }
+
+    /// A bucket as it is now.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn describe(self, bucket: &Bucket) -> Result<Description> {
+        let id = bucket.id;
+        let record = self.store.metadata().query(move |view| query::bucket_by_id(view, id)).await?;
+        Ok(description(bucket.fingerprint(), &record.ok_or(Error::NoSuchBucket)?))
+    }
+
+    /// Takes the snapshot of a hold, unless it is there.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `TooManySnapshots`.
+    pub async fn hold(self, bucket: &Bucket, hold: Hold, expiry_millis: u64) -> Result<()> {
+        let expiry_millis = Some(backup_term::initial(expiry_millis));
+        let snapshot = TakeSnapshot { expiry_millis, ..TakeSnapshot::manual(bucket.id, hold.name()) };
+        match self.store.past().take(snapshot).await {
+            Err(Error::BucketExists) => Ok(()),
+            taken => taken,
+        }
+    }
+
+    /// Deletes the snapshots of `holder`, but for the one with the tag `kept` and those that somebody has locked.
+    ///
+    /// # Errors
+    ///
+    /// Only ours.
+    pub async fn release(self, bucket: &Bucket, holder: u64, kept: Option<u64>) -> Result<()> {
+        let (snapshots, name) = (self.store.past().list(bucket).await?, kept.map(|tag| Hold { holder, tag }.name()));
+        if let Some(kept) = snapshots.iter().find(|snapshot| Some(snapshot.name()) == name.as_deref()) {
+            self.confirm_backup(kept).await?;
+        }
+        self.delete_holds(snapshots, holder, kept.as_slice()).await
+    }
+
+    async fn delete_holds(self, snapshots: Vec<Snapshot>, holder: u64, kept: &[u64]) -> Result<()> {
+        for snapshot in snapshots {
+            if Hold::tag_of(holder, snapshot.name()).is_some_and(|tag| !kept.contains(&tag)) {
+                match self.store.buckets().delete(&snapshot.bucket).await {
+                    Err(Error::NoSuchBucket | Error::SnapshotLocked) => {}
+                    deleted => deleted?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The first changes of a span. Costs what has changed.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `NoSuchSnapshot`.
+    pub async fn changes(self, bucket: &Bucket, span: Span) -> Result<Page> {
+        let id = bucket.id;
+        self.store.metadata().query(move |view| Ok(page(view, id, &span))).await?
+    }
+
+    /// The sum of the first changes of a span, and the name after which to go on.
+    ///
+    /// # Errors
+    ///
+    /// As [`Records::changes`].
+    pub async fn sum(self, bucket: &Bucket, mut span: Span) -> Result<(Sum, Option<Name>)> {
+        let id = bucket.id;
+        let sum = move |view: &dyn View| {
+            let mut sum = Sum::default();
+            for _ in 0..SUMMED_PAGES_MAX {
+                let Page { changes, next } = page(view, id, &span)?;
+                sum.add(&Sum::of(&changes));
+                span.after = next;
+                if span.after.is_none() {
+                    break;
+                }
+            }
+            Ok((sum, span.after))
+        };
+        self.store.metadata().query(move |view| Ok(sum(view))).await?
+    }
+
+    /// One version of a snapshot.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchSnapshot`.
+    pub async fn find(self, snapshot: &Bucket, name: &Name) -> Result<Option<Record>> {
+        let (id, name) = (snapshot.id, name.clone());
+        let find = move |view: &dyn View| {
+            query::bucket_by_id(view, id)?.ok_or(Error::NoSuchSnapshot)?;
+            record(view, id, &name)
+        };
+        self.store.metadata().query(move |view| Ok(find(view))).await?
+    }
+
+    /// For each key, the name of its current object in a snapshot, if it has one.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `NoSuchSnapshot`.
+    pub async fn current(self, bucket: &Bucket, snapshot: Hold, keys: Vec<String>) -> Result<Vec<Option<Name>>> {
+        let id = bucket.id;
+        let current = move |view: &dyn View| {
+            let (state, mut names) = (state(view, id, Some(&snapshot.name()))?.unwrap_or(id), Vec::new());
+            for key in keys {
+                let object = query::object_without_body(view, state, &key)?;
+                names.push(object.map(|object| convert::name(key, object.version.into())));
+            }
+            Ok(names)
+        };
+        self.store.metadata().query(move |view| Ok(current(view))).await?
+    }
+
+    /// Opens an excerpt, decrypted.
+    ///
+    /// # Errors
+    ///
+    /// As [`Store::get_object`].
+    pub async fn read(self, snapshot: &Bucket, excerpt: Excerpt) -> Result<ObjectBody> {
+        let ((key, version), range) = (convert::version_key(&excerpt.name), excerpt.range);
+        let version = Some(version);
+        match excerpt.piece {
+            Piece::Body if range.is_empty() => Ok(Box::pin(stream::empty())),
+            Piece::Body => {
+                let range = Some(ByteRange::Between(range.start, range.end - 1));
+                let request = GetRequest { version, range, ..GetRequest::default() };
+                Ok(self.store.get_object(snapshot, &key, request).await?.body)
+            }
+            Piece::Annotation(name) => {
+                Ok(self.store.annotations().get(snapshot, &AnnotationTarget { key, version, name }).await?.body)
+            }
+        }
+    }
+}
+
+fn description(fingerprint: String, record: &BucketRecord) -> Description {
+    let versioning = match record.versioning {
+        _ if record.lock.is_some() => Versioning::Locked,
+        Some(bucket::Versioning::Enabled) => Versioning::Enabled,
+        Some(bucket::Versioning::Suspended) => Versioning::Suspended,
+        None => Versioning::Never,
+    };
+    let binding = record.binding.map(|binding| Binding { source: binding.source, round: binding.round });
+    Description { fingerprint, binding, versioning }
+}
+
+fn record(view: &dyn View, bucket: BucketId, name: &Name) -> Result<Option<Record>> {
+    let (key, version) = convert::version_key(name);
+    query::placed_version(view, bucket, &key, version)?.map(|it| convert::record(view, bucket, &key, it)).transpose()
+}
+
+/// The id of a snapshot of `bucket`, if one is named.
+fn state(view: &dyn View, bucket: BucketId, name: Option<&str>) -> Result<Option<BucketId>> {
+    // What is gone would look empty, and have a replica emptied.
+    query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?;
+    let Some(name) = name else { return Ok(None) };
+    Ok(Some(query::snapshot_by_name(view, bucket, name)?.ok_or(Error::NoSuchSnapshot)?.bucket.id))
+}
+
+fn page(view: &dyn View, bucket: BucketId, span: &Span) -> Result<Page> {
+    let (from, to) = (state(view, bucket, span.from.as_deref())?, state(view, bucket, span.to.as_deref())?);
+    let sides = [from.unwrap_or(NO_BUCKET), to.unwrap_or(bucket)];
+    let [after, until] = [&span.after, &span.until].map(|name| name.as_ref().map(convert::version_key));
+    let found = query::changed_versions(view, sides, [after.as_ref(), until.as_ref()], PAGE_COUNT_MAX)?;
+    let (mut page, mut annotations) = (Page::default(), 0);
+    for ((key, _), [before, after]) in found.changes {
+        let record = |side, it: Option<_>| it.map(|it| convert::record(view, side, &key, it)).transpose();
+        let change = Change { before: record(sides[0], before)?, after: record(sides[1], after)? };
+        let objects = change.before.iter().chain(&change.after).flat_map(|record| &record.object);
+        annotations += objects.map(|object| object.annotations.len()).sum::<usize>();
+        page.next = Some(change.name().ok_or(meta::Error::Inconsistent("an annotation has no version"))?.clone());
+        if change.before != change.after {
+            page.changes.push(change);
+        }
+        if PAGE_ANNOTATIONS_MAX <= annotations {
+            return Ok(page);
+        }
+    }
+    page.next.take_if(|_| found.rest.is_none());
+    Ok(page)
+}

@@ -1,0 +1,126 @@
+//! Paired buckets, which take the versions of another site beside those of their clients (decision 0033).
+
+use env::Bug;
+use meta::command::{PairBucket, PairVersioning};
+use meta::{Command, View, level, query};
+use replication_wire::protocol::{Binding, Hold, Lookup, PairClaim, Pairing, Versioning};
+use replication_wire::{Name, Record};
+
+use super::receive::stored;
+use super::{PAGE_ANNOTATIONS_MAX, Records, convert, description, record};
+use crate::bucket::{Bucket, SNAPSHOT_SEPARATOR};
+use crate::error::{Error, Result};
+
+impl Records<'_> {
+    /// Checks that the data has the level of pairs.
+    ///
+    /// # Errors
+    ///
+    /// `UpgradeUnfinished`.
+    pub fn require_pairs(self) -> Result<()> {
+        Ok(level::require(self.store.cluster().consensus().newest().view.as_ref(), level::PAIRS)?)
+    }
+
+    /// A bucket as it is now, with what a pair has in it.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn pairing(self, bucket: &Bucket) -> Result<Pairing> {
+        let (id, fingerprint) = (bucket.id, bucket.fingerprint());
+        let pairing = move |view: &dyn View| {
+            let record = query::bucket_by_id(view, id)?.ok_or(Error::NoSuchBucket)?;
+            let (description, is_paired) = (description(fingerprint.clone(), &record), record.site.is_some());
+            let mut holds = Vec::new();
+            if let Some(holder) = description.binding.filter(|_| is_paired).map(Binding::holder) {
+                let snapshots = query::snapshots_by_age(view, id)?;
+                let names = snapshots.iter().filter_map(|it| it.bucket.record.name.rsplit_once(SNAPSHOT_SEPARATOR));
+                holds.extend(names.filter_map(|(_, name)| Hold::tag_of(holder, name)));
+            }
+            Ok(Pairing { description, is_paired, holds, receipts: query::receipt_count(view, id)? })
+        };
+        self.store.metadata().query(move |view| Ok(pairing(view))).await?
+    }
+
+    /// Pairs a bucket, or begins its next round.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidBucketState` if it has another binding, a shadow, or versions that its partner cannot have.
+    pub async fn pair(
+        self,
+        bucket: &Bucket,
+        PairClaim { expected, binding, site, versioning }: PairClaim,
+    ) -> Result<()> {
+        let versioning = match versioning {
+            _ if site == 0 || site == u16::MAX => return Err(Error::InvalidRequest("No site can have this number")),
+            Versioning::Suspended => return Err(Error::InvalidRequest("The versioning of a pair is not suspended")),
+            Versioning::Never => PairVersioning::Never,
+            Versioning::Enabled => PairVersioning::Enabled,
+            Versioning::Locked => PairVersioning::Locked,
+        };
+        let (expected, binding) = (expected.map(stored), stored(binding));
+        let command = PairBucket { bucket: bucket.id, expected, binding, site, versioning };
+        self.store.metadata().propose(Command::PairBucket(command)).await?;
+        Ok(())
+    }
+
+    /// Deletes the snapshots of a binding's holder but for those with the tags `kept`. Does nothing in a later round,
+    /// whose snapshots the caller cannot know.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn keep(self, bucket: &Bucket, binding: Binding, kept: &[u64]) -> Result<()> {
+        let snapshots = self.store.past().list(bucket).await?;
+        if self.describe(bucket).await?.binding != Some(binding) {
+            return Ok(());
+        }
+        self.delete_holds(snapshots, binding.holder(), kept).await
+    }
+
+    /// The first of some versions, at least one, in a snapshot or else in the bucket as it is.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `NoSuchSnapshot`.
+    pub async fn look_up(self, bucket: &Bucket, snapshot: Option<Hold>, names: Vec<Name>) -> Result<Vec<Lookup>> {
+        let id = bucket.id;
+        let look_up = move |view: &dyn View| {
+            let state = super::state(view, id, snapshot.map(Hold::name).as_deref())?.unwrap_or(id);
+            let (mut found, mut weight) = (Vec::new(), 0);
+            for name in &names {
+                let ((key, version), record) = (convert::version_key(name), record(view, state, name)?);
+                let objects = record.iter().flat_map(|record| &record.object);
+                weight += objects.map(|object| object.annotations.len() + object.content.parts.len()).sum::<usize>();
+                found.push(Lookup { record, has_receipt: query::has_receipt(view, state, &key, version)? });
+                if PAGE_ANNOTATIONS_MAX <= weight {
+                    break;
+                }
+            }
+            Ok(found)
+        };
+        self.store.metadata().query(move |view| Ok(look_up(view))).await?
+    }
+
+    /// What apply knows the version by that has this stamp.
+    pub(super) async fn fingerprint(
+        self,
+        bucket: &Bucket,
+        name: &Name,
+        stamp: Option<[u8; 16]>,
+    ) -> Result<Option<u128>> {
+        if stamp.is_none() {
+            return Ok(None);
+        }
+        let (id, name) = (bucket.id, name.clone());
+        let fingerprint = move |view: &dyn View| {
+            if record(view, id, &name)?.as_ref().map(Record::stamp) != stamp && !Bug::SwapUnchecked.is_planted() {
+                return Err(Error::from(meta::Refusal::PreconditionFailed));
+            }
+            let (key, version) = convert::version_key(&name);
+            Ok(query::version_fingerprint(view, id, &key, version)?)
+        };
+        self.store.metadata().query(move |view| Ok(fingerprint(view))).await?
+    }
+}

@@ -1,0 +1,233 @@
+//! Writing canonical records into a replica. Every piece is verified against the checksum in its record.
+
+use std::collections::BTreeMap;
+
+use encryption::{Protection, SegmentName};
+use env::UnixMillis;
+use meta::Command;
+use meta::command::{
+    ANNOTATION_SIZE_MAX, BindBucket, NewAnnotation, ReceiveVersion, Received, ReceivedObject, SwapVersion,
+};
+use meta::record::{Body, Hlc, ObjectRecord};
+use replication_wire::protocol::{Binding, Claim, Versioning, Write};
+use replication_wire::{Annotation, Encryption, Object, Piece, Record};
+
+use super::convert::{self, INVALID};
+use super::{Payload, Records};
+use crate::active::ActiveWrite;
+use crate::annotation::COUNT_MAX;
+use crate::body_writer::{BodyPlan, Content, DiscardOnDrop, store_body};
+use crate::bucket::{self, Bucket, BucketLock};
+use crate::checksum::{Checksum, ChecksumKind, ChecksumRequest};
+use crate::encrypt::ObjectEncryptor;
+use crate::error::Result;
+use crate::put::{ExpectedBody, OBJECT_SIZE_MAX};
+use crate::retarget::WrittenTargets;
+use crate::store::Store;
+
+/// Pieces of one version that may travel inside its command. Further ones become stripes, however small they are.
+const INLINE_COUNT_MAX: usize = 64;
+
+/// Stores the pieces of one version. Their shards are deleted unless it is committed.
+pub(super) struct PieceWriter<'a> {
+    store: &'a Store,
+    bucket: &'a Bucket,
+    protection: Option<Protection>,
+    pub(super) payload: Payload,
+    writes: Vec<ActiveWrite>,
+    discards: Vec<DiscardOnDrop<'a>>,
+    targets: WrittenTargets,
+}
+
+impl Records<'_> {
+    /// Binds a bucket to a source, and gives it the source's versioning.
+    ///
+    /// # Errors
+    ///
+    /// `BucketNotEmpty`; `InvalidBucketState` if it has another binding, lifecycle rules or a shadow.
+    pub async fn claim(self, bucket: &Bucket, claim: Claim) -> Result<()> {
+        let undo =
+            claim.overwrites.then(|| format!("before-replication-{:012x}", self.store.env().random_u128() >> 80));
+        let (expected, binding) = (claim.expected.map(stored), Some(stored(claim.binding)));
+        let command = BindBucket { bucket: bucket.id, expected, binding, undo };
+        self.store.metadata().propose(Command::BindBucket(command)).await?;
+        self.follow_versioning(bucket, claim.versioning).await
+    }
+
+    /// Gives a replica the versioning and the object lock of its source.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn follow_versioning(self, bucket: &Bucket, source: Versioning) -> Result<()> {
+        let versioning = match source {
+            _ if bucket.lock.is_some() => return Ok(()),
+            Versioning::Never => return Ok(()),
+            Versioning::Suspended => bucket::Versioning::Suspended,
+            Versioning::Enabled | Versioning::Locked => bucket::Versioning::Enabled,
+        };
+        if bucket.versioning != Some(versioning) {
+            self.store.buckets().set_versioning(bucket, versioning).await?;
+        }
+        if source == Versioning::Locked {
+            self.store.buckets().set_lock(bucket, BucketLock::default()).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes a replica or a paired bucket an ordinary one, and shuts its source out.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidBucketState` if the source has begun a round at the same moment.
+    pub async fn promote(self, bucket: &Bucket) -> Result<()> {
+        let Some(binding) = self.describe(bucket).await?.binding else { return Ok(()) };
+        let command = BindBucket { bucket: bucket.id, expected: Some(stored(binding)), binding: None, undo: None };
+        self.store.metadata().propose(Command::BindBucket(command)).await?;
+        self.release(bucket, binding.holder(), None).await
+    }
+
+    /// Changes one version, whole or not at all. `protection` is the bucket's default; without one, what
+    /// was encrypted gets this cluster's keys.
+    ///
+    /// # Errors
+    ///
+    /// `InvalidBucketState` for another binding, `InvalidRequest`, `Locked`; `PreconditionFailed` for a swap of what
+    /// has changed; and those of [`Store::put_object`].
+    pub async fn receive(
+        self,
+        (bucket, binding): (&Bucket, Binding),
+        write: &Write,
+        protection: Option<Protection>,
+        payload: Payload,
+    ) -> Result<()> {
+        let expected = match write {
+            Write::Repair(record, pieces) => return Box::pin(self.repair(bucket, record, pieces, payload)).await,
+            Write::Swap(swap) => Some(self.fingerprint(bucket, write.name(), swap.expected).await?),
+            Write::Put(..) | Write::Remove(_) => None,
+        };
+        let (store, mut writer) = (self.store, PieceWriter::new(self.store, bucket, protection, payload));
+        let (received, place) = match write.record() {
+            None => (Received::Nothing, None),
+            Some(record) => {
+                self.check_lead(record).await?;
+                let received = match &record.object {
+                    Some(object) => Received::Object(Box::new(writer.object(record, object, write.pieces()).await?)),
+                    None => Received::Marker(Hlc::from_millis(UnixMillis(record.modified))),
+                };
+                (received, record.place.map(Hlc::from_bits))
+            }
+        };
+        writer.payload.finish().await?;
+        writer.discards.into_iter().for_each(DiscardOnDrop::cancel);
+        let ((key, name), write_id) = (convert::version_key(write.name()), store.metadata().new_write_id());
+        let version =
+            ReceiveVersion { bucket: bucket.id, binding: stored(binding), key, name, place, received, write_id };
+        let command = match expected {
+            Some(expected) => Command::SwapVersion(Box::new(SwapVersion { expected, version })),
+            None => Command::ReceiveVersion(Box::new(version)),
+        };
+        store.bodies().commit_all(writer.writes, command, &writer.targets).await?;
+        Ok(())
+    }
+}
+
+impl<'a> PieceWriter<'a> {
+    pub(super) fn new(store: &'a Store, bucket: &'a Bucket, protection: Option<Protection>, payload: Payload) -> Self {
+        let (writes, discards, targets) = (Vec::new(), Vec::new(), WrittenTargets::new());
+        Self { store, bucket, protection, payload, writes, discards, targets }
+    }
+
+    async fn object(&mut self, record: &Record, object: &Object, pieces: &[(Piece, u64)]) -> Result<ReceivedObject> {
+        if COUNT_MAX < object.annotations.len() as u64 || !pieces.is_sorted_by(|first, second| first.0 < second.0) {
+            return Err(INVALID);
+        }
+        if record.local.encryption != Encryption::None {
+            self.protection.get_or_insert(Protection::S3);
+        }
+        let (mut record, mut intent_epochs) = (convert::stored(record, object)?, Vec::new());
+        let mut annotations: BTreeMap<_, _> = object.annotations.keys().map(|name| (name.clone(), None)).collect();
+        for (piece, _) in pieces {
+            match piece {
+                Piece::Body => {
+                    self.fill(&mut record).await?;
+                    intent_epochs
+                        .extend(self.writes.iter().take(record.segments().len()).map(ActiveWrite::intent_epoch));
+                }
+                Piece::Annotation(name) => {
+                    let new = self.annotation(object.annotations.get(name).ok_or(INVALID)?).await?;
+                    annotations.insert(name.clone(), Some(new));
+                }
+            }
+        }
+        Ok(ReceivedObject { record, intent_epochs, annotations })
+    }
+
+    async fn annotation(&mut self, Annotation { size, etag, checksum }: &Annotation) -> Result<NewAnnotation> {
+        if !(1..=ANNOTATION_SIZE_MAX).contains(size) {
+            return Err(INVALID);
+        }
+        let mut record = ObjectRecord::plain(*size, convert::stored_etag(etag)?, Body::Apart);
+        record.checksum = convert::stored_checksum(checksum.as_ref())?;
+        self.fill(&mut record).await?;
+        let write = self.writes.last().expect("it has just been written");
+        Ok(NewAnnotation { record, write_id: write.write_id(), intent_epoch: write.intent_epoch() })
+    }
+
+    /// Gives `record` the next bytes as its body.
+    pub(super) async fn fill(&mut self, record: &mut ObjectRecord) -> Result<()> {
+        let encryptor = self.store.keys().new_encryptor(self.protection.as_ref(), self.bucket.origin).await?;
+        record.encryption = encryptor.as_ref().map(ObjectEncryptor::record);
+        if record.parts.is_empty() {
+            record.body = self.write(encryptor.as_ref(), None, record.size, record.checksum.clone()).await?;
+            return Ok(());
+        }
+        let mut segments = Vec::new();
+        for part in &record.parts {
+            match self.write(encryptor.as_ref(), Some(part.number), part.size, part.checksum.clone()).await? {
+                Body::Striped(segment) => segments.extend(segment),
+                Body::Inline(_) | Body::Apart => unreachable!("parts are never inline"),
+            }
+        }
+        record.body = Body::Striped(segments);
+        Ok(())
+    }
+
+    /// Stores a whole body, or the part with this number.
+    async fn write(
+        &mut self,
+        encryptor: Option<&ObjectEncryptor>,
+        part: Option<u16>,
+        size: u64,
+        checksum: Option<Checksum>,
+    ) -> Result<Body> {
+        let write = self.store.metadata().begin_write();
+        let write_id = write.write_id();
+        let name = part.map_or(SegmentName::Whole, |number| SegmentName::Part { number, write_id: write_id.0 });
+        let checksum = checksum.filter(|checksum| checksum.kind() == ChecksumKind::FullObject);
+        let algorithm = checksum.as_ref().map(Checksum::algorithm);
+        let checksum = checksum.map(ChecksumRequest::Expect).unwrap_or_default();
+        let may_be_inline = part.is_none() && self.writes.len() < INLINE_COUNT_MAX;
+        let plan = BodyPlan {
+            expected: &ExpectedBody { size: Some(size), md5: None, checksum },
+            algorithms: algorithm.as_slice(),
+            inline_size_max: if may_be_inline { self.store.config().inline_size_max } else { 0 },
+            size_max: OBJECT_SIZE_MAX,
+            segment_encryptor: encryptor.map(|encryptor| encryptor.for_segment(name)).transpose()?,
+        };
+        let stored = store_body(self.store.bodies(), &write, &plan, self.payload.section(size)).await?;
+        self.writes.push(write);
+        Ok(match stored.content {
+            Content::Inline(bytes) => Body::Inline(bytes),
+            Content::Striped(segment, targets) => {
+                self.discards.push(DiscardOnDrop::new(self.store.bodies(), write_id));
+                self.targets.extend(targets);
+                Body::Striped(vec![segment])
+            }
+        })
+    }
+}
+
+pub(super) fn stored(Binding { source, round }: Binding) -> meta::record::Binding {
+    meta::record::Binding { source, round }
+}

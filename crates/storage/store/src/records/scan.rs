@@ -1,0 +1,95 @@
+//! [`Scans`]: answers whether a bucket is readable, at a cost that does not depend on its size (decision 0036).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use meta::{BucketId, query};
+use parking_lot::Mutex;
+use replication_wire::readability::{Depth, Inspection, Position, Readability};
+
+use super::Records;
+use crate::bucket::Bucket;
+use crate::error::Result;
+
+/// Most buckets whose scans are kept.
+const BUCKETS_MAX: usize = 16_384;
+/// Most pages that one request adds to an incomplete scan.
+const PAGES_MAX: usize = 32;
+/// A request begins no further page after this time.
+const TIME_MAX: Duration = Duration::from_secs(2);
+/// Entries of the repair index that are part of the conditions. The rolling scan finds losses beyond them.
+const LOST_STRIPES_MAX: usize = 256;
+
+/// The scan of each bucket on this node. A restart discards them, because disks and key files may have changed.
+#[derive(Default)]
+pub(crate) struct Scans(Mutex<BTreeMap<BucketId, Scan>>);
+
+/// An inspection of a whole bucket, which begins again at its end.
+#[derive(Clone, PartialEq)]
+struct Scan {
+    /// A hash of the answering disks and the lost stripes. The scan is valid while it is the same.
+    conditions: blake3::Hash,
+    position: Position,
+    is_complete: bool,
+}
+
+impl Scans {
+    pub(super) fn discard(&self, bucket: BucketId) {
+        self.0.lock().remove(&bucket);
+    }
+
+    fn find(&self, bucket: BucketId) -> Option<Scan> {
+        self.0.lock().get(&bucket).cloned()
+    }
+
+    /// Stores `scan`, unless another request has changed the `expected` one.
+    fn replace(&self, bucket: BucketId, expected: Option<&Scan>, scan: Scan) {
+        let mut scans = self.0.lock();
+        if scans.get(&bucket) == expected {
+            if expected.is_none() && BUCKETS_MAX <= scans.len() {
+                scans.pop_first();
+            }
+            scans.insert(bucket, scan);
+        }
+    }
+}
+
+impl Records<'_> {
+    /// Advances the scan of a bucket, and reports its result.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`.
+    pub async fn readability(self, bucket: &Bucket) -> Result<Readability> {
+        let (scans, clock, conditions) = (self.store.scans(), &self.store.env().clock, self.conditions().await?);
+        let (cached, deadline) = (scans.find(bucket.id), clock.monotonic() + TIME_MAX);
+        let fresh = Scan { conditions, position: Position::default(), is_complete: false };
+        let mut scan = cached.clone().filter(|scan| scan.conditions == conditions).unwrap_or(fresh);
+        for _ in 0..PAGES_MAX {
+            let Inspection { unreadable, next } = self.inspect_page(bucket, &scan.position, Depth::Index).await?;
+            if !unreadable.is_empty() {
+                // The next request reports this page again. A finding that no condition announced voids the scan.
+                scans.discard(bucket.id);
+                let position = if scan.is_complete { Position::default() } else { scan.position };
+                scans.replace(bucket.id, None, Scan { conditions, position, is_complete: false });
+                return Ok(Readability::Unreadable(unreadable));
+            }
+            scan.is_complete |= next.is_none();
+            scan.position = next.unwrap_or_default();
+            if scan.is_complete || deadline <= clock.monotonic() {
+                break;
+            }
+        }
+        let readability = if scan.is_complete { Readability::Readable } else { Readability::Inspecting };
+        scans.replace(bucket.id, cached.as_ref(), scan);
+        Ok(readability)
+    }
+
+    async fn conditions(self) -> Result<blake3::Hash> {
+        let urgent = self.store.metadata().query(|view| query::repair_queue(view, None, LOST_STRIPES_MAX)).await?;
+        let topology = self.store.cluster().topology();
+        let disks = topology.members().iter().filter(|(_, member)| member.answers()).map(|(disk, _)| disk.0);
+        let lost = urgent.iter().filter(|entry| entry.spare_shards < 0).map(|entry| (entry.write_id.0, entry.stripe));
+        Ok(blake3::hash(&replication_wire::message::encode(&(Vec::from_iter(disks), Vec::from_iter(lost)))))
+    }
+}

@@ -1,0 +1,126 @@
+//! [`Bodies`]: the large bodies that a repository has, by their ids.
+//!
+//! With them, renamed, copied and forked objects add nothing, and a run that was killed is not repeated. The lists also
+//! record the last chunk of each pack, which reveals a truncated pack. No point depends on them, so they may be lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt, stream};
+use replication_wire::{Piece, Record};
+
+use crate::error::{Result, unless_damaged};
+use crate::pack::{Blob, Chunk, PackId};
+use crate::point::{Entry, PageLink};
+use crate::repository::{READS_AT_ONCE, Repository};
+
+/// Smaller bodies are saved again.
+const SIZE_MIN: u64 = 256 << 10;
+/// Bounds the memory, to about 150 MiB.
+const COUNT_MAX: usize = 1 << 20;
+/// Chunks of new bodies after which these are written down: at most a GiB.
+const UNSAVED_CHUNKS_MAX: usize = 256;
+
+type BodyId = [u8; 16];
+
+#[derive(Default)]
+pub(crate) struct Bodies {
+    known: BTreeMap<BodyId, Blob>,
+    unsaved: Vec<(BodyId, Blob)>,
+}
+
+impl Bodies {
+    pub(crate) const FOLDER: &str = "bodies";
+
+    /// Those in these files whose chunks are all `usable`, which is asked about every chunk. Later files win.
+    pub(crate) async fn load(
+        repository: &Repository,
+        files: Vec<String>,
+        mut usable: impl FnMut(Chunk) -> bool,
+    ) -> Result<Self> {
+        let mut bodies = Self::default();
+        let read = |name: String| async move { repository.read_file::<Vec<(BodyId, Blob)>>(&name).await };
+        let mut reads = stream::iter(files).map(read).buffered(READS_AT_ONCE);
+        while let Some(read) = reads.next().await {
+            for (id, blob) in unless_damaged(read)?.unwrap_or_default() {
+                if blob.iter().filter(|chunk| !usable(**chunk)).count() == 0 {
+                    bodies.remember(id, blob);
+                }
+            }
+        }
+        Ok(bodies)
+    }
+
+    /// Collects the bodies that can replace unreadable ones: the large ones of all points, and all in these pages.
+    pub(crate) async fn for_repair(repository: &Repository, pages: &[PageLink]) -> Result<Self> {
+        let packs = repository.storage.list(PackId::FOLDER).await?;
+        let files = repository.storage.list(Self::FOLDER).await?.into_keys().collect();
+        let mut bodies = Self::load(repository, files, |chunk| chunk.lies_in(&packs)).await?;
+        for page in pages {
+            let entries = unless_damaged(repository.read::<Vec<Entry>>(&page.blob).await)?.unwrap_or_default();
+            for Entry { record, mut pieces } in entries {
+                let Some((id, blob)) = record.local.body_id.zip(pieces.remove(&Piece::Body)) else { continue };
+                if bodies.known.len() < COUNT_MAX && blob.iter().all(|chunk| chunk.lies_in(&packs)) {
+                    bodies.known.insert(id, blob);
+                }
+            }
+        }
+        Ok(bodies)
+    }
+
+    /// Forgets those that have a chunk in one of these packs.
+    pub(crate) fn forget(&mut self, packs: &BTreeSet<PackId>) {
+        self.known.retain(|_, blob| !blob.iter().any(|chunk| packs.contains(&chunk.pack)));
+    }
+
+    /// The id of a body that is worth knowing.
+    pub(crate) fn id_of(record: &Record) -> Option<BodyId> {
+        record.local.body_id.filter(|_| record.object.as_ref().is_some_and(|object| SIZE_MIN <= object.content.size))
+    }
+
+    pub(crate) fn find(&self, record: &Record) -> Option<&Blob> {
+        self.known.get(&record.local.body_id?)
+    }
+
+    /// Notes a new body. Returns whether it is time to [`Bodies::save`].
+    pub(crate) fn add(&mut self, record: &Record, blob: &Blob) -> bool {
+        let Some(id) = Self::id_of(record) else { return false };
+        self.remember(id, blob.clone());
+        self.unsaved.push((id, blob.clone()));
+        UNSAVED_CHUNKS_MAX <= self.unsaved.iter().map(|(_, blob)| blob.len()).sum()
+    }
+
+    /// Notes the last chunk of a new pack.
+    pub(crate) fn add_end(&mut self, last: Chunk) {
+        self.unsaved.push((last.pack.body_id(), vec![last]));
+    }
+
+    /// Writes the new ones down. Their packs need not be written yet: a reader looks whether they are.
+    pub(crate) async fn save(&mut self, repository: &Repository, generation: u64) -> Result<()> {
+        if self.unsaved.is_empty() {
+            return Ok(());
+        }
+        let name = format!("{}/{generation:010}-{:032x}", Self::FOLDER, repository.env.random_u128());
+        repository.create_file(&name, &std::mem::take(&mut self.unsaved)).await
+    }
+
+    /// Writes all down, in few files.
+    pub(crate) async fn save_all(mut self, repository: &Repository, generation: u64) -> Result<()> {
+        let mut chunks = 0;
+        while let Some((id, blob)) = self.known.pop_first() {
+            chunks += blob.len();
+            self.unsaved.push((id, blob));
+            if 1000 * UNSAVED_CHUNKS_MAX <= chunks {
+                self.save(repository, generation).await?;
+                chunks = 0;
+            }
+        }
+        self.save(repository, generation).await
+    }
+
+    fn remember(&mut self, id: BodyId, blob: Blob) {
+        if COUNT_MAX <= self.known.len() {
+            self.known.pop_first();
+        }
+        self.known.insert(id, blob);
+    }
+}

@@ -1,0 +1,243 @@
+//! [`BucketWriter`]: makes the pages of a bucket from those of its last backup and what has changed since.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use replication_client::{Failures, Peer};
+use replication_wire::protocol::{Excerpt, Hold, READ_SIZE_MAX, batches};
+use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum, message};
+
+use crate::bodies::Bodies;
+use crate::error::Result;
+use crate::pack::{Blob, CHUNK_SIZE};
+use crate::point::{Entry, Index, PageLink};
+use crate::repository::READS_AT_ONCE;
+use crate::run::Output;
+use crate::salvage::{Salvage, copy_blob};
+
+/// Most entries of a page. A change rewrites its page, and the index has a link for each.
+const PAGE_COUNT_MAX: usize = 128;
+/// Old pages that are compared with a listing at a time.
+const COMPARED_PAGES_MAX: usize = 8;
+/// Requests for bytes that are under way.
+const FETCHES_AT_ONCE: usize = 4;
+
+/// Goes through a bucket in order of name.
+pub(crate) struct BucketWriter<'a, 'b> {
+    output: &'a mut Output<'b>,
+    source: &'a Peer,
+    hold: Hold,
+    /// Pages of the last backup that were not reached yet.
+    old: VecDeque<PageLink>,
+    /// The last name of the last one that was.
+    reached: Option<Name>,
+    /// Entries that are in no page of either list.
+    open: BTreeMap<Name, Entry>,
+    salvage: Salvage,
+    pub(crate) pages: Vec<PageLink>,
+    pub(crate) sum: Sum,
+    pub(crate) failures: Failures,
+}
+
+impl<'a, 'b> BucketWriter<'a, 'b> {
+    pub(crate) fn new(
+        output: &'a mut Output<'b>,
+        source: &'a Peer,
+        hold: Hold,
+        last: Option<&Index>,
+        salvage: Salvage,
+    ) -> Self {
+        let (old, sum) = last.map(|last| (last.pages.clone().into(), last.sum.clone())).unwrap_or_default();
+        let (open, pages, failures) = Default::default();
+        Self { output, source, hold, old, reached: None, open, salvage, pages, sum, failures }
+    }
+
+    /// Applies the changes since the snapshot of the last backup. Pages without any are not read.
+    pub(crate) async fn follow(&mut self, base: Hold) -> Result<()> {
+        let mut span = Span { from: Some(base.name()), to: Some(self.hold.name()), ..Span::default() };
+        loop {
+            let Page { changes, next } = self.source.changes(&span).await?;
+            let changed = self.wanted(changes);
+            let is_touched =
+                |after: Option<&Name>, last: &Name| after < changed.range(..=last).next_back().map(|it| it.0);
+            let untouched = self.reach(next.as_ref(), is_touched).await?;
+            self.apply(changed).await?;
+            for page in untouched {
+                self.close(Some(&page.last)).await?;
+                self.pages.push(page);
+            }
+            self.close(next.as_ref()).await?;
+            span.after = next;
+            if span.after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Compares all records with those of the last backup, whose snapshot is gone.
+    pub(crate) async fn compare(&mut self) -> Result<()> {
+        let mut span = Span { to: Some(self.hold.name()), ..Span::default() };
+        loop {
+            span.until = self.old.get(COMPARED_PAGES_MAX).map(|page| page.last.clone());
+            let Page { changes, next } = self.source.changes(&span).await?;
+            let (mut changed, next) = (self.wanted(changes), next.or(span.until.take()));
+            self.reach(next.as_ref(), |_, _| true).await?;
+            for name in self.open.keys().take_while(|name| is_up_to(name, next.as_ref())) {
+                changed.entry(name.clone()).or_insert(None);
+            }
+            self.apply(changed).await?;
+            self.close(next.as_ref()).await?;
+            span.after = next;
+            if span.after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Opens the old pages up to `end` whose range of names `is_touched`. Returns the others.
+    async fn reach(
+        &mut self,
+        end: Option<&Name>,
+        is_touched: impl Fn(Option<&Name>, &Name) -> bool,
+    ) -> Result<Vec<PageLink>> {
+        let (mut touched, mut untouched) = (Vec::new(), Vec::new());
+        while let Some(page) = self.old.front().filter(|_| end.is_none() || self.reached.as_ref() < end) {
+            let list = match is_touched(self.reached.as_ref(), &page.last) {
+                true => &mut touched,
+                false if is_up_to(&page.last, end) => &mut untouched,
+                false => break,
+            };
+            self.reached = Some(page.last.clone());
+            list.extend(self.old.pop_front());
+        }
+        let repository = self.output.repository;
+        let reads = stream::iter(&touched).map(|page| repository.read::<Vec<Entry>>(&page.blob));
+        let entries: Vec<Entry> = reads.buffered(READS_AT_ONCE).try_concat().await?;
+        self.open.extend(entries.into_iter().map(|entry| (entry.record.name.clone(), entry)));
+        Ok(untouched)
+    }
+
+    /// Replaces open entries. A version that cannot be read keeps the entry that it has.
+    async fn apply(&mut self, changed: BTreeMap<Name, Option<Record>>) -> Result<()> {
+        // Of versions that share a body the first fetches it, and the others find it afterwards.
+        let (mut first, mut others, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for (name, record) in changed {
+            match record {
+                Some(record) if Bodies::id_of(&record).is_none_or(|id| seen.insert(id)) => first.push(record),
+                Some(record) => others.push(record),
+                None => self.open.remove(&name).iter().for_each(|old| self.sum.remove(&old.record)),
+            }
+        }
+        for records in [first, others] {
+            let mut excerpts = Vec::new();
+            let entries = records.into_iter().map(|record| (record.name.clone(), self.plan(record, &mut excerpts)));
+            let mut entries = entries.collect();
+            for (record, reason) in self.fetch(&mut entries, excerpts).await? {
+                let name = record.name.clone();
+                let mut saved = self.with_saved_body(record).await?;
+                if saved.is_none() && !self.open.contains_key(&name) {
+                    saved = self.salvage.copy(self.output.repository, &mut self.output.data, &name).await?;
+                }
+                entries.extend(saved.map(|saved| (name.clone(), saved)));
+                let is_kept = self.open.contains_key(&name) || entries.contains_key(&name);
+                let outcome = if is_kept { "its previous backup is kept" } else { "it is missing from this point" };
+                self.failures.add(&name.key, &format!("cannot be read, so {outcome}: {reason}"));
+            }
+            for (name, entry) in entries {
+                self.sum.insert(&entry.record);
+                self.open.insert(name, entry).iter().for_each(|old| self.sum.remove(&old.record));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns an entry whose body is copied from the repository. Its annotations come from the cluster.
+    async fn with_saved_body(&mut self, record: Record) -> Result<Option<Entry>> {
+        let (repository, mut excerpts) = (self.output.repository, Vec::new());
+        let Some(body) = self.salvage.find_body(repository, &record).await? else { return Ok(None) };
+        let mut entries = BTreeMap::from([(record.name.clone(), self.plan(record, &mut excerpts))]);
+        excerpts.retain(|excerpt| excerpt.piece != Piece::Body);
+        self.fetch(&mut entries, excerpts).await?;
+        let Some((_, mut entry)) = entries.pop_first() else { return Ok(None) };
+        let Some(body) = copy_blob(repository, &mut self.output.data, &body).await? else { return Ok(None) };
+        entry.pieces.insert(Piece::Body, body);
+        Ok(Some(entry))
+    }
+
+    /// An entry with the pieces that the repository has. Adds the chunks of the others to `excerpts`.
+    fn plan(&self, record: Record, excerpts: &mut Vec<Excerpt>) -> Entry {
+        let old = self.open.get(&record.name);
+        let new = BTreeMap::from_iter(record.pieces_beyond(old.map(|old| &old.record)));
+        let mut pieces = BTreeMap::new();
+        for (piece, size) in record.pieces_beyond(None).into_iter().filter(|_| record.is_readable()) {
+            let kept = old.filter(|_| !new.contains_key(&piece)).and_then(|old| old.pieces.get(&piece));
+            let known = kept.or(self.output.bodies.find(&record).filter(|_| piece == Piece::Body));
+            for start in (0..size).step_by(CHUNK_SIZE).take_while(|_| known.is_none()) {
+                let range = start..size.min(start + CHUNK_SIZE as u64);
+                excerpts.push(Excerpt { name: record.name.clone(), piece: piece.clone(), range });
+            }
+            pieces.insert(piece, known.cloned().unwrap_or_default());
+        }
+        Entry { record, pieces }
+    }
+
+    /// Saves `excerpts` into their entries, and removes those of which one cannot be read. Returns the reasons.
+    async fn fetch(
+        &mut self,
+        entries: &mut BTreeMap<Name, Entry>,
+        excerpts: Vec<Excerpt>,
+    ) -> Result<Vec<(Record, String)>> {
+        let (source, hold, mut unreadable) = (self.source, self.hold, Vec::new());
+        let read = |batch: Vec<Excerpt>| async move {
+            source.read(hold, &batch).await.map(|read| batch.into_iter().zip(read))
+        };
+        let mut reads =
+            stream::iter(batches(excerpts, READ_SIZE_MAX, Excerpt::size)).map(read).buffered(FETCHES_AT_ONCE);
+        while let Some(batch) = reads.try_next().await? {
+            for (excerpt, read) in batch {
+                match (entries.get_mut(&excerpt.name), read) {
+                    (Some(entry), Ok(bytes)) => self.output.save(entry, excerpt, &bytes).await?,
+                    (Some(_), Err(reason)) => {
+                        unreadable.extend(entries.remove(&excerpt.name).map(|entry| (entry.record, reason)));
+                    }
+                    (None, _) => {}
+                }
+            }
+        }
+        Ok(unreadable)
+    }
+
+    /// Returns the record that each changed name should have. Files of the repository have none.
+    fn wanted(&self, changes: Vec<Change>) -> BTreeMap<Name, Option<Record>> {
+        let omitted = self.output.omitted.as_ref().filter(|own| own.bucket == self.source.bucket);
+        let wanted = |change: Change| {
+            let name = change.name()?.clone();
+            if omitted.is_some_and(|own| own.contains(&name.key)) {
+                // Release 0.6 saved these files if their bucket was named.
+                return change.before.map(|_| (name, None));
+            }
+            Some((name, change.after))
+        };
+        changes.into_iter().filter_map(wanted).collect()
+    }
+
+    /// Writes the open entries up to `end` as pages of equal length.
+    async fn close(&mut self, end: Option<&Name>) -> Result<()> {
+        let mut entries = Vec::new();
+        while let Some(first) = self.open.first_entry().filter(|first| is_up_to(first.key(), end)) {
+            entries.push(first.remove());
+        }
+        let page_count = entries.len().div_ceil(PAGE_COUNT_MAX).max(1);
+        for page in entries.chunks(entries.len().div_ceil(page_count).max(1)) {
+            let blob: Blob = self.output.pages.append(&message::encode(&page)).await?;
+            let chunks = page.iter().flat_map(|entry| entry.pieces.values()).flatten().chain(&blob);
+            let last = page[page.len() - 1].record.name.clone();
+            self.pages.push(PageLink { last, packs: chunks.map(|chunk| chunk.pack).collect(), blob });
+        }
+        Ok(())
+    }
+}
+
+fn is_up_to(name: &Name, end: Option<&Name>) -> bool {
+    end.is_none_or(|end| name <= end)
+}

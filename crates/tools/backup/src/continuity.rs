@@ -1,0 +1,95 @@
+//! Refuses a run against a cluster that has replaced the saved one and was not restored yet (decision 0029).
+//!
+//! The point of such a run would become the newest one. A restore would choose it, and pruning would prefer it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use replication_client::Peer;
+use replication_wire::Span;
+use replication_wire::protocol::{Description, Hold};
+use s3_client::Service;
+
+use crate::error::{Error, Result, unless_damaged};
+use crate::point::{Entry, Index, Point, SavedBucket};
+use crate::repository::{Points, Repository};
+use crate::restore::is_being_restored;
+
+/// Pages of a backup whose versions are searched for in a bucket.
+const SAMPLED_PAGES_MAX: usize = 8;
+/// The bits of a snapshot's tag that identify its bucket. The others are random.
+const BUCKET_BITS: u64 = 0xffff_ffff << 32;
+
+/// Returns a new hold whose tag identifies `bucket`, so that a later run recognizes the bucket without the snapshot.
+pub(crate) fn hold_for(holder: u64, bucket: &Description, random: u128) -> Hold {
+    Hold { holder, tag: bucket_bits(bucket) | (Hold::new(holder, random).tag & !BUCKET_BITS) }
+}
+
+fn bucket_bits(bucket: &Description) -> u64 {
+    let hash = blake3::hash(bucket.fingerprint.as_bytes());
+    u64::from_be_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes")) & BUCKET_BITS
+}
+
+impl Repository {
+    /// Checks that `cluster` continues the series of `selection`. A new series continues the other backups of `names`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Replaced`] if it has none of the buckets that were saved, and lacks the data of one of them.
+    pub(crate) async fn check_continuity(
+        &self,
+        cluster: &Service,
+        points: &Points,
+        selection: &BTreeSet<String>,
+        names: &BTreeSet<String>,
+    ) -> Result<()> {
+        // Another series may have saved the replacement cluster already, so it counts only for a new series.
+        let is_new = !points.intact.iter().any(|point| point.selection == *selection);
+        let counts = |point: &&Point| is_new || point.selection == *selection;
+        // The heads begin with the newest point, whose buckets must win.
+        let heads = points.heads().into_iter().rev().filter(counts);
+        let saved: BTreeMap<_, _> = heads.flat_map(|point| &point.buckets).collect();
+        let mut others = Vec::new();
+        for (name, saved) in saved.into_iter().filter(|(name, _)| !is_new || names.contains(*name)) {
+            let bucket = Peer { service: cluster.clone(), bucket: name.clone() };
+            let found = match bucket.describe().await.map_err(Error::from) {
+                Ok(found) => Some(found),
+                Err(Error::Cluster(error)) if error.has_code("NoSuchBucket") => None,
+                // The run reports this bucket, and keeps its last backup.
+                Err(error) if error.is_refusal() => continue,
+                Err(error) => return Err(error),
+            };
+            let hold = points.intact.iter().rev().filter(counts).find_map(|point| point.buckets.get(name)?.hold);
+            if let Some((found, hold)) = found.as_ref().zip(hold) {
+                // The tags of release 0.6 are entirely random, so only the snapshot identifies the bucket.
+                if hold.tag & BUCKET_BITS == bucket_bits(found) || bucket.is_unchanged(hold).await?.is_some() {
+                    return Ok(());
+                }
+            }
+            others.push((bucket, saved, found.is_some_and(|found| !is_being_restored(&found))));
+        }
+        for (bucket, saved, is_usable) in others.into_iter().filter(|(_, saved, _)| 0 < saved.digest.versions) {
+            if !is_usable || self.lacks_all(&bucket, saved).await? {
+                return Err(Error::Replaced { bucket: bucket.bucket });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether `bucket` has no version of a sample of `saved`. A backup that is damaged gives no sample.
+    async fn lacks_all(&self, bucket: &Peer, saved: &SavedBucket) -> Result<bool> {
+        let Some(Index { pages, .. }) = unless_damaged(self.read(&saved.index).await)? else { return Ok(false) };
+        let mut has_sample = false;
+        for (position, page) in pages.iter().enumerate().step_by(pages.len().div_ceil(SAMPLED_PAGES_MAX).max(1)) {
+            let entries = unless_damaged(self.read::<Vec<Entry>>(&page.blob).await)?.unwrap_or_default();
+            let sample: BTreeMap<_, _> = entries.iter().map(|entry| (&entry.record.name, &entry.record)).collect();
+            let after = position.checked_sub(1).map(|previous| pages[previous].last.clone());
+            let found = bucket.changes(&Span { after, until: Some(page.last.clone()), ..Span::default() }).await?;
+            let mut records = found.changes.iter().filter_map(|change| change.after.as_ref());
+            if records.any(|record| sample.get(&record.name).is_some_and(|saved| saved.has_same_body(record))) {
+                return Ok(false);
+            }
+            has_sample |= sample.values().any(|saved| saved.is_readable());
+        }
+        Ok(has_sample)
+    }
+}

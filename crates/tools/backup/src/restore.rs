@@ -1,0 +1,357 @@
+//! Restores a bucket: it is a replica of the repository until its digest is that of the backup.
+//!
+//! A bucket that has objects already keeps them. Only the versions that it cannot read are repaired (decision 0036).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+use replication_client::{Bytestream, Failures, Mirror, Peer, Repaired, Source, Verdict, ask_cluster};
+use replication_wire::protocol::{Binding, Claim, Cluster, Description, Excerpt, LifecycleRules, Receive, Versioning};
+use replication_wire::readability::Depth;
+use replication_wire::settings::{ACL, ENCRYPTION, KINDS, Offer, POLICY};
+use replication_wire::{Change, Name, Page, Piece, Record, Span};
+use s3_client::Service;
+use s3_wire::xml::Element;
+
+use crate::bodies::Bodies;
+use crate::error::{Error, Result};
+use crate::point::{Entry, Index, Point, SavedBucket};
+use crate::repository::{READS_AT_ONCE, Repository};
+
+/// Chunks of one object that are read ahead.
+const CHUNKS_AT_ONCE: usize = 2;
+/// Marks the source of a binding that only replaces unreadable versions. No restore mistakes it for an unfinished one.
+const REPAIR_SOURCE: u128 = 1 << 64;
+
+/// As what a bucket comes back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// As itself, with its owner, settings and access control lists.
+    Original(LifecycleRules),
+    /// As a private bucket of the caller with the same versions.
+    Copy,
+}
+
+/// What the restore of one bucket has done.
+#[derive(Debug)]
+pub struct RestoreReport {
+    /// The state of the bucket.
+    pub restored: Restored,
+    /// Whether the bucket was filled from the backup. Otherwise it had objects, and its settings are unchanged.
+    pub was_filled: bool,
+    /// The key that the restored default encryption names, if the cluster cannot use it.
+    pub missing_key: Option<String>,
+}
+
+/// How a restore has ended.
+#[derive(Debug)]
+pub enum Restored {
+    /// The bucket has the digest of the backup, and all its versions can be read.
+    Proven,
+    /// It was like that before.
+    AlreadyThere,
+    /// It had that digest before, and so many unreadable versions were repaired.
+    Repaired(u64),
+    /// It has that digest, but the cluster is of an older release, which cannot report unreadable versions.
+    Compared,
+    /// It had objects before, and still differs from the backup or has unreadable versions.
+    Kept {
+        /// How many versions were repaired.
+        repaired: u64,
+        /// The versions that stay unreadable.
+        unreadable: Failures,
+        /// Whether it has the digest of the backup.
+        is_same: bool,
+    },
+    /// It lacks these versions and the settings with these names, and stays read-only.
+    Incomplete(Failures, Vec<&'static str>),
+}
+
+/// A saved bucket as the source of a mirror.
+struct Saved<'a> {
+    repository: &'a Repository,
+    index: &'a Index,
+    target: Target,
+    /// Those of the last page that the mirror has asked for.
+    entries: Mutex<BTreeMap<Name, Entry>>,
+    /// Why pages cannot be read, by their last keys.
+    lost: Mutex<BTreeMap<String, String>>,
+    /// The bucket that it fills or repairs.
+    bucket: &'a Peer,
+    /// The saved bodies, once a repair has not found a version by its name.
+    bodies: OnceLock<Bodies>,
+}
+
+impl Repository {
+    /// Adds the identities of a point to a cluster, all or none.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Cluster`] if one is there and differs.
+    pub async fn restore_identities(&self, point: &Point, cluster: &Service) -> Result<()> {
+        let Some(blob) = &point.identities else { return Ok(()) };
+        Ok(ask_cluster(cluster, &Cluster::PutIdentities(None, self.read(blob).await?)).await?)
+    }
+
+    /// Fills a bucket that is missing or empty, or goes on with one whose restore did not end. Repairs any other.
+    /// `is_private` answers whether the cluster confirms that the bucket is not public.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Occupied`], [`Error::Public`], and as the cluster or the storage fails.
+    pub async fn restore(
+        &self,
+        saved: &SavedBucket,
+        bucket: &Peer,
+        target: Target,
+        is_private: impl AsyncFnOnce() -> bool,
+    ) -> Result<RestoreReport> {
+        let index = &self.read::<Index>(&saved.index).await?;
+        create(bucket, index, target).await?;
+        let is_whole =
+            async || Ok::<_, Error>(bucket.sum(Span::default()).await?.digest().digest == saved.digest.digest);
+        let (source, expected) = (u128::from(self.holder), bucket.describe().await?.binding);
+        let is_free = match expected {
+            Some(found) => found.source == source,
+            None => bucket.changes(&Span::default()).await?.is_empty(),
+        };
+        let (entries, lost, bodies) = Default::default();
+        let copy = Saved { repository: self, index, target, entries, lost, bucket, bodies };
+        if !is_free {
+            let is_same = is_whole().await?;
+            // Only a bucket that may be called proven is worth reading completely.
+            let depth = if is_same { Depth::Bytes } else { Depth::Index };
+            let restored = outcome(copy.repair(depth).await?, is_same)?;
+            return Ok(RestoreReport { restored, was_filled: false, missing_key: None });
+        }
+        if keeps_own_grants(bucket, index, target).await? && !is_private().await {
+            return Err(Error::Public);
+        }
+        let binding = Binding { source, round: expected.map_or(1, |found| found.round.saturating_add(1)) };
+        claim(bucket, Claim { expected, binding, versioning: index.versioning, overwrites: false }, index, target)
+            .await?;
+        if target != Target::Copy {
+            bucket.order(&Receive::Protect(index.settings.clone())).await?;
+        }
+        let mirror = Mirror { env: &self.env, source: &copy, target: bucket, binding, base: None };
+        let mut failures = mirror.send().await?;
+        // The versions of this attempt were verified on arrival. Those of an earlier one may be damaged by now.
+        let verdict = mirror.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.verdict;
+        let restored = if verdict == Verdict::Readable { Restored::Proven } else { Restored::Compared };
+        let unreadable = verdict.into_failures();
+        if 0 < unreadable.count || !is_whole().await? {
+            failures.merge(unreadable);
+            copy.lost.lock().iter().for_each(|(key, reason)| failures.add(key, reason));
+            let restored = Restored::Incomplete(failures, missing_settings(bucket, index, target).await?);
+            return Ok(RestoreReport { restored, was_filled: true, missing_key: None });
+        }
+        let missing_key = if target == Target::Copy { None } else { missing_key(bucket, index).await? };
+        let last = if let Target::Original(rules) = target {
+            Receive::Finish(index.settings.clone(), rules)
+        } else {
+            Receive::Promote
+        };
+        bucket.order(&last).await?;
+        Ok(RestoreReport { restored, was_filled: true, missing_key })
+    }
+}
+
+impl Saved<'_> {
+    /// Repairs the unreadable versions of a bucket that is not being restored.
+    async fn repair(&self, depth: Depth) -> Result<Repaired> {
+        let bucket = self.bucket;
+        let (found, source) = (bucket.describe().await?, u128::from(self.repository.holder) | REPAIR_SOURCE);
+        let binding = Binding { source, round: 1 };
+        let mirror = Mirror { env: &self.repository.env, source: self, target: bucket, binding, base: None };
+        // An interrupted restore may have left settings set aside. This request reinstates them, and applies no others.
+        if found.binding.is_none() && bucket.compare_settings().await?.is_some_and(|it| !it.differences.is_empty()) {
+            bucket.order(&Receive::Promote).await?;
+        }
+        let mut count = 0;
+        // The bucket has this binding if an earlier repair was interrupted.
+        if found.binding != Some(binding) {
+            let in_place = mirror.repair(depth).await?;
+            if !in_place.needs_binding || found.binding.is_some() {
+                return Ok(in_place);
+            }
+            count = in_place.count;
+            let claim = Claim { expected: None, binding, versioning: Versioning::Never, overwrites: true };
+            bucket.order(&Receive::ClaimForRestore(claim, None, LifecycleRules::Kept)).await?;
+        }
+        let replaced = mirror.repair(depth).await;
+        bucket.order(&Receive::Promote).await?;
+        Ok(replaced.map(|replaced| Repaired { count: count + replaced.count, ..replaced })?)
+    }
+
+    /// Adds entries for those of `names` whose body was saved under another name. They have no annotations.
+    async fn add_renamed(&self, mut names: &[Name], entries: &mut BTreeMap<Name, Entry>) -> Result<()> {
+        while !names.is_empty() {
+            let found = self.bucket.look_up(None, names).await?;
+            names = &names[found.len()..];
+            for lookup in found {
+                let Some(mut record) = lookup.record else { continue };
+                let is_saved = entries.get(&record.name).is_some_and(|entry| entry.record.has_same_body(&record));
+                if is_saved || record.local.body_id.is_none() {
+                    continue;
+                }
+                if self.bodies.get().is_none() {
+                    let bodies = Bodies::for_repair(self.repository, &self.index.pages).await?;
+                    self.bodies.get_or_init(|| bodies);
+                }
+                let Some(body) = self.bodies.get().and_then(|bodies| bodies.find(&record)) else { continue };
+                record.object.iter_mut().for_each(|object| object.annotations.clear());
+                entries.insert(record.name.clone(), Entry { record, pieces: [(Piece::Body, body.clone())].into() });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether a restore from any repository is filling this bucket. The source of a restore is a holder, which has
+/// 64 bits. The source of a replica is a random number of 128 bits.
+pub(crate) fn is_being_restored(bucket: &Description) -> bool {
+    bucket.binding.is_some_and(|binding| binding.source < REPAIR_SOURCE)
+}
+
+/// Returns whether the bucket has a policy or an ACL that the restore does not replace.
+async fn keeps_own_grants(bucket: &Peer, index: &Index, target: Target) -> replication_client::Result<bool> {
+    let present = bucket.settings().await?.configurations;
+    let stays = |kind: &u8| target == Target::Copy || !index.settings.configurations.contains_key(kind);
+    Ok([POLICY, ACL].iter().any(|kind| present.contains_key(kind) && stays(kind)))
+}
+
+/// Returns the key of the backup's default encryption, if the cluster reports that the bound bucket cannot have it.
+async fn missing_key(bucket: &Peer, index: &Index) -> replication_client::Result<Option<String>> {
+    let key_of = |text: &String| {
+        let document = Element::parse(text.as_bytes(), "ServerSideEncryptionConfiguration").ok()?;
+        let default =
+            document.children("Rule").find_map(|rule| rule.child("ApplyServerSideEncryptionByDefault").ok()?)?;
+        default.child_text("KMSMasterKeyID").ok()?.map(str::to_owned)
+    };
+    let Some(key) = index.settings.configurations.get(&ENCRYPTION).and_then(key_of) else { return Ok(None) };
+    let differences = bucket.compare_settings().await?.unwrap_or_default().differences;
+    let is_refused = differences.iter().any(|it| !it.is_pending && KINDS.contains(&(ENCRYPTION, it.setting.as_str())));
+    Ok(is_refused.then_some(key))
+}
+
+/// The result for a bucket that had objects before.
+fn outcome(Repaired { count, verdict, .. }: Repaired, is_same: bool) -> Result<Restored> {
+    match (verdict, count) {
+        (Verdict::Readable, 0) if is_same => Ok(Restored::AlreadyThere),
+        (Verdict::Readable, _) if is_same => Ok(Restored::Repaired(count)),
+        (Verdict::Unknown, _) if is_same => Ok(Restored::Compared),
+        (Verdict::Readable | Verdict::Unknown, 0) => Err(Error::Occupied),
+        (verdict, repaired) => Ok(Restored::Kept { repaired, unreadable: verdict.into_failures(), is_same }),
+    }
+}
+
+/// Binds the bucket. The cluster sets aside the settings that would obstruct the restore, and keeps those of the backup
+/// for a promotion.
+async fn claim(bucket: &Peer, claim: Claim, index: &Index, target: Target) -> replication_client::Result<()> {
+    let (offer, rules) = match target {
+        Target::Original(rules) => {
+            let (name, settings) = (bucket.bucket.clone(), index.settings.clone());
+            (Some(Offer { bucket: name, versioning: index.versioning, settings, omitted: Vec::new() }), rules)
+        }
+        Target::Copy => (None, LifecycleRules::Disabled),
+    };
+    match bucket.order(&Receive::ClaimForRestore(claim, offer, rules)).await {
+        // An older cluster, and a user other than root, can still fill a bucket that has no such settings.
+        Err(error) if error.is_unknown_request() || error.has_code("AccessDenied") => {
+            bucket.order(&Receive::Claim(claim)).await
+        }
+        claimed => claimed,
+    }
+}
+
+/// The names of the backup's settings that the bucket does not have.
+async fn missing_settings(
+    bucket: &Peer,
+    index: &Index,
+    target: Target,
+) -> replication_client::Result<Vec<&'static str>> {
+    if target == Target::Copy {
+        return Ok(Vec::new());
+    }
+    let (saved, present) = (index.settings.values(), bucket.settings().await?.values());
+    let is_missing = |kind| saved.get(&kind).is_some_and(|value| present.get(&kind) != Some(value));
+    Ok(KINDS.into_iter().filter(|(kind, _)| is_missing(*kind)).map(|(_, name)| name).collect())
+}
+
+async fn create(bucket: &Peer, index: &Index, target: Target) -> replication_client::Result<()> {
+    let Peer { service, bucket: name } = bucket;
+    match target {
+        Target::Original(_) => ask_cluster(service, &Cluster::CreateBucket(name.clone(), index.settings.clone())).await,
+        Target::Copy if service.has_bucket(name).await? => Ok(()),
+        Target::Copy => Ok(service.create_bucket(name, http::HeaderMap::new()).await?),
+    }
+}
+
+impl Source for Saved<'_> {
+    async fn page(&self, after: Option<Name>) -> replication_client::Result<Page> {
+        let rest = &self.index.pages[self.index.pages.partition_point(|page| Some(&page.last) <= after.as_ref())..];
+        let (pages, rest) = rest.split_at(rest.len().min(READS_AT_ONCE));
+        let reads: Vec<_> = pages.iter().map(|page| self.repository.read::<Vec<Entry>>(&page.blob)).collect();
+        let (reads, mut entries) = (join_all(reads).await, BTreeMap::new());
+        for (page, read) in pages.iter().zip(reads) {
+            match read {
+                Ok(read) => entries.extend(read.into_iter().map(|entry| (entry.record.name.clone(), entry))),
+                Err(error @ Error::Damaged { .. }) => {
+                    self.lost
+                        .lock()
+                        .insert(page.last.key.clone(), format!("with up to 127 versions before it: {error}"));
+                }
+                Err(error) => return Err(replication_client::Error::of_source(error)),
+            }
+        }
+        let changes =
+            entries.values().map(|entry| Change { before: None, after: Some(entry.record.clone()) }).collect();
+        *self.entries.lock() = entries;
+        Ok(Page { changes, next: pages.last().filter(|_| !rest.is_empty()).map(|page| page.last.clone()) })
+    }
+
+    async fn prepare(&self, names: &[Name]) -> replication_client::Result<()> {
+        let pages = &self.index.pages;
+        let numbers: BTreeSet<_> = names.iter().map(|name| pages.partition_point(|page| page.last < *name)).collect();
+        let mut entries = BTreeMap::new();
+        for number in numbers {
+            let Some(page) = pages.get(number) else { continue };
+            match self.repository.read::<Vec<Entry>>(&page.blob).await {
+                Ok(read) => entries.extend(read.into_iter().map(|entry| (entry.record.name.clone(), entry))),
+                // The repair reports that these versions have no good copy.
+                Err(Error::Damaged { .. }) => {}
+                Err(error) => return Err(replication_client::Error::of_source(error)),
+            }
+        }
+        self.add_renamed(names, &mut entries).await.map_err(replication_client::Error::of_source)?;
+        *self.entries.lock() = entries;
+        Ok(())
+    }
+
+    async fn find(&self, name: &Name) -> replication_client::Result<Option<Record>> {
+        Ok(self.entries.lock().get(name).map(|entry| entry.record.clone()))
+    }
+
+    fn read(&self, Excerpt { name, piece, .. }: Excerpt) -> Bytestream {
+        let blob = self.entries.lock().get(&name).and_then(|entry| entry.pieces.get(&piece).cloned());
+        let repository = self.repository.clone();
+        let read = move |chunk| {
+            let repository = repository.clone();
+            async move { repository.read_chunk(chunk).await.map(Bytes::from).map_err(replication_client::Error::of_source) }
+        };
+        stream::iter(blob.unwrap_or_default()).map(read).buffered(CHUNKS_AT_ONCE).boxed()
+    }
+
+    /// What an earlier attempt has restored from a page that is lost by now stays.
+    fn removes(&self, _: &Name) -> bool {
+        self.lost.lock().is_empty()
+    }
+
+    fn has_acls(&self) -> bool {
+        self.target != Target::Copy
+    }
+}

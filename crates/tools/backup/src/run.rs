@@ -1,0 +1,278 @@
+//! A run: snapshots of all its buckets first, then each bucket, then the restore point.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use replication_client::{Failures, Peer, ask_cluster};
+use replication_wire::protocol::{BACKUP_HOLD_MILLIS, Cluster, Description, Excerpt, Hold, Secrets};
+use replication_wire::{Piece, message};
+use s3_client::Service;
+
+use crate::bodies::Bodies;
+use crate::bucket_writer::BucketWriter;
+use crate::continuity::hold_for;
+use crate::error::{Error, Result, unless_damaged};
+use crate::own_files::OwnFiles;
+use crate::pack::{Chunk, PackId, PackWriter};
+use crate::point::{Entry, Index, Point, SavedBucket};
+use crate::repository::{Points, Repository};
+use crate::restore::is_being_restored;
+use crate::salvage::Salvage;
+
+/// What a run saves.
+#[derive(Clone, Debug)]
+pub struct RunOptions {
+    /// None for all buckets of all accounts, and the identities.
+    pub buckets: BTreeSet<String>,
+    /// Whether the identities include access keys.
+    pub secrets: Secrets,
+    /// Whether it shares nothing with earlier points.
+    pub is_full: bool,
+    /// Whether it also saves a cluster that lacks the data of the previous point.
+    pub allows_missing: bool,
+}
+
+/// What a run has done.
+pub struct RunReport {
+    /// The new point.
+    pub point: Point,
+    /// Bytes that it has added to the repository.
+    pub added: u64,
+    /// What could not be read, as `BUCKET/KEY` or `BUCKET`.
+    pub failures: Failures,
+    /// The repository's own files, if they lie in one of the selected buckets.
+    pub omitted: Option<OwnFiles>,
+}
+
+/// Where a run writes. Pages have packs of their own, as they are replaced sooner than bodies.
+pub(crate) struct Output<'a> {
+    pub(crate) repository: &'a Repository,
+    generation: u64,
+    pub(crate) data: PackWriter<'a>,
+    pub(crate) pages: PackWriter<'a>,
+    pub(crate) bodies: Bodies,
+    /// The last backup of each bucket, unless a file of it is missing or truncated.
+    last: BTreeMap<String, SavedBucket>,
+    /// The same, whole or not: what a bucket keeps that cannot be read.
+    fallback: BTreeMap<String, SavedBucket>,
+    failures: Failures,
+    pub(crate) omitted: Option<OwnFiles>,
+}
+
+impl Repository {
+    /// Adds a restore point. What cannot be read is reported, and the rest is saved.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Replaced`], [`Error::Overtaken`], [`Error::Exchanged`], and as the cluster or the storage fails.
+    pub async fn run(&self, cluster: &Service, options: &RunOptions) -> Result<RunReport> {
+        let (points, is_all) = (self.points().await?, options.buckets.is_empty());
+        let mut output = Output::open(self, &points, options).await?;
+        let names = if is_all { all_buckets(cluster).await? } else { options.buckets.clone() };
+        if !options.allows_missing {
+            self.check_continuity(cluster, &points, &options.buckets, &names).await?;
+        }
+        output.omitted = self.own_files(cluster).await.filter(|own| names.contains(&own.bucket));
+        let sources: Vec<_> = names.into_iter().map(|bucket| Peer { service: cluster.clone(), bucket }).collect();
+        let point = output.point(cluster, &sources, options).await;
+        // Runs that fail must not pile up snapshots. Those that stay here go with the next run, or expire.
+        let releases = match &point {
+            Err(Error::Cluster(error)) => {
+                matches!(error, replication_client::Error::Request(s3_client::Error::Refused { .. }))
+            }
+            Err(Error::Overtaken) => false,
+            _ => true,
+        };
+        for source in sources.iter().filter(|_| releases) {
+            let kept = match point.as_ref().map(|point| point.buckets.get(&source.bucket)) {
+                Ok(None) => None,
+                // The snapshot of the last complete backup stays, so that the cluster notices when it is overdue.
+                saved => saved.ok().flatten().and_then(|saved| saved.hold).or_else(|| points.last_hold(&source.bucket)),
+            };
+            drop(source.release(self.holder, kept).await);
+        }
+        let point = point?;
+        let added = output.data.written + output.pages.written;
+        Ok(RunReport { point, added, failures: output.failures, omitted: output.omitted })
+    }
+}
+
+async fn all_buckets(cluster: &Service) -> Result<BTreeSet<String>> {
+    let mut names = BTreeSet::<String>::new();
+    loop {
+        let (count, after) = (names.len(), names.last().cloned().unwrap_or_default());
+        names.extend(ask_cluster::<Vec<String>>(cluster, &Cluster::Buckets(after)).await?);
+        if names.len() == count {
+            return Ok(names);
+        }
+    }
+}
+
+/// Describes a bucket, unless a restore has filled only a part of it.
+async fn describe(source: &Peer) -> Result<Description> {
+    Some(source.describe().await?).filter(|found| !is_being_restored(found)).ok_or(Error::BeingRestored)
+}
+
+impl<'a> Output<'a> {
+    /// Builds only on what pruning keeps meanwhile: the newest points, and packs that are newer than all points.
+    async fn open(repository: &'a Repository, points: &Points, options: &RunOptions) -> Result<Self> {
+        let (generation, present) = (points.newest + 1, repository.storage.list(PackId::FOLDER).await?);
+        let (mut bases, mut fallback, mut kept) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
+        for (name, saved) in points.heads().into_iter().flat_map(|point| &point.buckets) {
+            let Some(index) = unless_damaged(repository.read::<Index>(&saved.index).await)? else { continue };
+            let packs: BTreeSet<PackId> = index.packs().collect();
+            fallback.entry(name.clone()).or_insert_with(|| saved.clone());
+            kept.extend(packs.iter().copied());
+            bases.push((name, saved, packs));
+        }
+        let (mut bodies, mut last) = (Bodies::default(), BTreeMap::new());
+        // A full run is the remedy for damage, so it does not even reuse the packs of an interrupted run.
+        if !options.is_full {
+            let is_lost = |pack: &PackId| present.get(&pack.name()).is_none_or(|size| *size == 0);
+            let mut damaged: BTreeSet<PackId> = kept.iter().copied().filter(is_lost).collect();
+            let usable = |chunk: Chunk| {
+                let is_kept = chunk.pack.generation == generation || kept.contains(&chunk.pack);
+                if is_kept && !chunk.lies_in(&present) {
+                    damaged.insert(chunk.pack);
+                }
+                is_kept && !damaged.contains(&chunk.pack)
+            };
+            let files = repository.storage.list(Bodies::FOLDER).await?.into_keys().collect();
+            bodies = Bodies::load(repository, files, usable).await?;
+            bodies.forget(&damaged);
+            for (name, saved, _) in bases.into_iter().filter(|(_, _, packs)| packs.is_disjoint(&damaged)) {
+                last.entry(name.clone()).or_insert_with(|| saved.clone());
+            }
+        }
+        let (data, pages) = (PackWriter::new(repository, generation), PackWriter::new(repository, generation));
+        let failures = Failures::default();
+        Ok(Self { repository, generation, data, pages, bodies, last, fallback, failures, omitted: None })
+    }
+
+    async fn point(&mut self, cluster: &Service, sources: &[Peer], options: &RunOptions) -> Result<Point> {
+        let (number, taken, selection) = (self.generation, self.repository.env.clock.now().0, options.buckets.clone());
+        let mut point = Point { number, taken, selection, buckets: BTreeMap::new(), failed: 0, identities: None };
+        let held = self.hold_all(sources, options).await?;
+        if options.buckets.is_empty() {
+            let text: String = ask_cluster(cluster, &Cluster::Identities(options.secrets)).await?;
+            point.identities = Some(self.pages.append(&message::encode(&text)).await?);
+        }
+        for source in sources {
+            let saved = match held.get(&source.bucket) {
+                Some(hold) => self.bucket(source, *hold, taken).await?,
+                None => None,
+            };
+            // Otherwise pruning would take the last backup of a bucket that cannot be read.
+            let saved = saved.or_else(|| self.fallback.get(&source.bucket).cloned());
+            let saved = saved.filter(|saved| !(options.buckets.is_empty() && self.is_only_repository(source, saved)));
+            point.buckets.extend(saved.map(|saved| (source.bucket.clone(), saved)));
+        }
+        point.failed = self.failures.count;
+        self.commit(&point).await.map(|()| point)
+    }
+
+    /// Returns whether a bucket holds nothing but this repository. A restore from it could never fill that bucket.
+    fn is_only_repository(&self, source: &Peer, saved: &SavedBucket) -> bool {
+        let is_empty = saved.digest.versions == 0 && saved.digest.skipped == 0;
+        is_empty && self.omitted.as_ref().is_some_and(|own| own.bucket == source.bucket)
+    }
+
+    /// Takes the snapshots, one right after the other. Returns them by bucket.
+    async fn hold_all(&mut self, sources: &[Peer], options: &RunOptions) -> Result<BTreeMap<String, Hold>> {
+        let (repository, mut held) = (self.repository, BTreeMap::new());
+        for source in sources {
+            let hold = async {
+                // A restore that ends after the snapshot must not go unnoticed, so the bucket is described before it.
+                let hold = hold_for(repository.holder, &describe(source).await?, repository.env.random_u128());
+                source.hold(hold, Duration::from_millis(BACKUP_HOLD_MILLIS)).await?;
+                Ok::<_, Error>(hold)
+            };
+            match hold.await {
+                Ok(hold) => drop(held.insert(source.bucket.clone(), hold)),
+                // Of none of its buckets: the keys or the names are wrong.
+                Err(error) if self.failures.count + 1 == options.buckets.len() as u64 => return Err(error),
+                Err(error) => self.note(source, error)?,
+            }
+        }
+        Ok(held)
+    }
+
+    async fn bucket(&mut self, source: &Peer, hold: Hold, taken: u64) -> Result<Option<SavedBucket>> {
+        let written = match self.write_bucket(source, hold, taken).await {
+            // A page of its last backup is lost.
+            Err(Error::Damaged { .. }) if self.last.remove(&source.bucket).is_some() => {
+                self.write_bucket(source, hold, taken).await
+            }
+            written => written,
+        };
+        written.map(Some).or_else(|error| self.note(source, error).map(|()| None))
+    }
+
+    /// Goes on if the error concerns this one bucket.
+    fn note(&mut self, source: &Peer, error: Error) -> Result<()> {
+        if !error.is_refusal() && !matches!(error, Error::BeingRestored) {
+            return Err(error);
+        }
+        self.failures.add(&source.bucket, &error.to_string());
+        Ok(())
+    }
+
+    async fn write_bucket(&mut self, source: &Peer, hold: Hold, taken: u64) -> Result<SavedBucket> {
+        let (versioning, settings) = (describe(source).await?.versioning, source.settings().await?);
+        let last = self.last.get(&source.bucket).cloned();
+        let last_index: Option<Index> = match &last {
+            Some(last) => Some(self.repository.read(&last.index).await?),
+            None => None,
+        };
+        let salvage = Salvage::new(self.fallback.get(&source.bucket).map(|saved| saved.index.clone()));
+        let mut writer = BucketWriter::new(self, source, hold, last_index.as_ref(), salvage);
+        match last.as_ref().and_then(|last| last.hold) {
+            Some(base) if source.is_unchanged(base).await?.is_some() => writer.follow(base).await?,
+            _ => writer.compare().await?,
+        }
+        let BucketWriter { pages, sum, failures, .. } = writer;
+        let (digest, index) = (sum.digest(), Index { versioning, settings, sum, pages });
+        let index = match last.filter(|_| last_index.as_ref() == Some(&index)) {
+            Some(last) => last.index,
+            None => self.pages.append(&message::encode(&index)).await?,
+        };
+        failures.named.iter().for_each(|(key, reason)| self.failures.add(&format!("{}/{key}", source.bucket), reason));
+        self.failures.count += failures.count - failures.named.len() as u64;
+        Ok(SavedBucket { taken, digest, hold: (failures.count == 0).then_some(hold), index })
+    }
+
+    /// Adds the next chunk of a piece to its entry.
+    pub(crate) async fn save(
+        &mut self,
+        entry: &mut Entry,
+        Excerpt { piece, range, .. }: Excerpt,
+        bytes: &[u8],
+    ) -> Result<()> {
+        let ends_body =
+            piece == Piece::Body && entry.record.object.as_ref().is_some_and(|it| it.content.size == range.end);
+        let blob = entry.pieces.entry(piece).or_default();
+        blob.extend(self.data.append(bytes).await?);
+        if ends_body && self.bodies.add(&entry.record, blob) {
+            self.save_bodies().await?;
+        }
+        Ok(())
+    }
+
+    async fn save_bodies(&mut self) -> Result<()> {
+        for last in self.data.ends.drain(..).chain(self.pages.ends.drain(..)) {
+            self.bodies.add_end(last);
+        }
+        self.bodies.save(self.repository, self.generation).await
+    }
+
+    async fn commit(&mut self, point: &Point) -> Result<()> {
+        self.data.flush().await?;
+        self.pages.flush().await?;
+        self.save_bodies().await?;
+        // With a newer point, pruning may have taken what this run builds on.
+        if Some(&point.number) <= self.repository.point_numbers().await?.last() {
+            return Err(Error::Overtaken);
+        }
+        self.repository.create_file(&Point::file_name(point.number), point).await
+    }
+}

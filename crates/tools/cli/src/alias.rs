@@ -1,0 +1,171 @@
+//! `alias`: short names for services.
+
+use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
+
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use s3_client::{Keys, Service, printable};
+use serde::Serialize;
+
+use crate::services::{Alias, is_alias};
+use crate::{Error, Result, Shell};
+
+/// A name for a service.
+#[derive(Clone, Debug)]
+pub struct NewAlias {
+    /// What stands before the bucket from now on.
+    pub name: String,
+    /// Where the service is.
+    pub url: String,
+    /// Who asks there; asked for at the terminal, or read from standard input, if nothing is given.
+    pub access_key: Option<String>,
+    /// What proves it; as `access_key`.
+    pub secret_key: Option<String>,
+    /// Region to sign for.
+    pub region: Option<String>,
+    /// Ask without credentials.
+    pub is_anonymous: bool,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Entry<'a> {
+    status: &'static str,
+    alias: &'a str,
+    #[serde(rename = "URL")]
+    url: &'a str,
+    access_key: &'a str,
+    source: &'a str,
+}
+
+impl Shell {
+    /// Keeps a new alias, if the service knows its keys.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the name, and what the service says to the keys.
+    pub async fn set_alias(&self, new: NewAlias) -> Result<()> {
+        let NewAlias { name, url, access_key, secret_key, region, is_anonymous } = new;
+        if !is_alias(&name) {
+            return Err(Error::AliasName { name });
+        }
+        let keys = if is_anonymous {
+            None
+        } else {
+            let ask = |what, given: Option<String>| given.map_or_else(|| ask(what), Ok);
+            let (access_key, secret_key) = (ask("Access key", access_key)?, ask("Secret key", secret_key)?);
+            Some(Keys { access_key, secret_key, session_token: None })
+        };
+        let alias = Alias { url, keys, region };
+        let service = Service::new(&self.env, self.services.endpoint(&alias)?);
+        if let Err(error) = service.buckets().await {
+            // Users who may not list buckets are known all the same.
+            let is_known = error.refusal().is_some_and(|refusal| refusal.code == "AccessDenied");
+            if !is_known {
+                return Err(Error::Service { place: alias.url, source: error });
+            }
+        }
+        self.keep_alias(&name, &alias)
+    }
+
+    /// Keeps the keys that a login has given as an alias. It replaces only what an earlier login has kept.
+    ///
+    /// # Errors
+    ///
+    /// As [`Shell::check_login_alias`], and what is wrong with the file.
+    pub fn keep_login(&self, name: &str, url: String, region: String, keys: Keys) -> Result<()> {
+        self.check_login_alias(name)?;
+        self.keep_alias(name, &Alias { url, keys: Some(keys), region: Some(region) })
+    }
+
+    /// Checks that a login can be kept under `name`.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the name; that it has lasting keys, which may be kept nowhere else.
+    pub fn check_login_alias(&self, name: &str) -> Result<()> {
+        if !is_alias(name) {
+            return Err(Error::AliasName { name: name.to_owned() });
+        }
+        match self.services.alias_file().read()?.remove(name).and_then(|alias| alias.keys) {
+            Some(Keys { session_token: None, .. }) => {
+                Err(Error::Usage("this alias has lasting keys: choose another with --alias"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn keep_alias(&self, name: &str, alias: &Alias) -> Result<()> {
+        let file = self.services.alias_file();
+        let mut aliases = file.read()?;
+        aliases.insert(name.to_owned(), alias.clone());
+        file.write(&self.env, aliases)?;
+        self.tell_alias(name, alias, &file.path.to_string_lossy())
+    }
+
+    /// Tells all aliases, and where each is kept.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the files.
+    pub fn list_aliases(&self) -> Result<()> {
+        let aliases = self.services.aliases()?;
+        aliases.iter().try_for_each(|(name, (alias, source))| self.tell_alias(name, alias, source))
+    }
+
+    /// Forgets an alias of our own file.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the file; [`Error::NoAlias`] for one that is not there.
+    pub fn remove_alias(&self, name: &str) -> Result<()> {
+        let file = self.services.alias_file();
+        let mut aliases = file.read()?;
+        let Some(alias) = aliases.remove(name) else {
+            return Err(Error::NoAlias { name: name.to_owned(), path: file.path });
+        };
+        file.write(&self.env, aliases)?;
+        let entry = Entry { status: "success", alias: name, url: &alias.url, access_key: "", source: "" };
+        self.output.tell(&entry, || format!("removed {}", printable(name)))
+    }
+
+    fn tell_alias(&self, name: &str, alias: &Alias, source: &str) -> Result<()> {
+        let access_key = alias.keys.as_ref().map_or("", |keys| &keys.access_key);
+        let entry = Entry { status: "success", alias: name, url: &alias.url, access_key, source };
+        self.output.tell(&entry, || {
+            let who = if access_key.is_empty() { "without credentials" } else { access_key };
+            let text = format!("{name:<12} {}  {who}  ({source})", alias.url);
+            printable(&text).into_owned()
+        })
+    }
+}
+
+/// Asks at the terminal, or reads the next line of standard input.
+pub(crate) fn ask(what: &str) -> Result<String> {
+    let read = || {
+        let mut line = String::new();
+        stdin().lock().read_line(&mut line).map(|_| line)
+    };
+    let line = if stdin().is_terminal() {
+        // Whoever does not see the question sees that something is waited for.
+        let _ = write!(stderr(), "{what}: ").and_then(|()| stderr().flush());
+        unseen(read)
+    } else {
+        read()
+    };
+    let line = line.map_err(Error::Pipe)?;
+    let missing = Error::Usage("an alias needs an access key and a secret key, or --no-sign-request");
+    Some(line.trim().to_owned()).filter(|line| !line.is_empty()).ok_or(missing)
+}
+
+/// Has the terminal show nothing of what is typed meanwhile.
+fn unseen<T>(read: impl FnOnce() -> T) -> T {
+    let Ok(before) = tcgetattr(stdin()) else { return read() };
+    let mut silent = before.clone();
+    silent.local_modes.remove(LocalModes::ECHO);
+    // Where this fails the secret is seen, as it would be without.
+    let _ = tcsetattr(stdin(), OptionalActions::Now, &silent);
+    let read = read();
+    let _ = tcsetattr(stdin(), OptionalActions::Now, &before);
+    let _ = writeln!(stderr());
+    read
+}

@@ -1,0 +1,282 @@
+//! `cp` and `mv`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use env::{FileKind, UserFiles};
+use s3_client::Scope;
+
+use crate::file_name::relative;
+use crate::overlap::{NESTED, Reserved, have_nested_names, probe_same_bucket};
+use crate::pattern::Filter;
+use crate::place::{Place, Remote, last_part};
+use crate::run::{Afterwards, Job, Mode, Run, Target};
+use crate::transfer::{Folder, needs_service};
+use crate::tree::{Leaf, Leaves, is_behind_link};
+use crate::{Error, Result, Shell};
+
+/// How to copy.
+#[derive(Clone, Debug)]
+pub struct CopyOptions {
+    /// Whether folders are copied with all that is in them.
+    pub is_recursive: bool,
+    /// Which folders keep their names below the target.
+    pub folder_names: FolderNames,
+    /// What becomes of the originals.
+    pub afterwards: Afterwards,
+    /// Whether anything is copied at all.
+    pub mode: Mode,
+    /// Which files of a folder are meant.
+    pub filter: Filter,
+}
+
+/// Which folders keep their names below the target; of the others only the content goes there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FolderNames {
+    /// All, if there are several sources.
+    OfSeveral,
+    /// Those that are written without a slash at the end, as `mc` has it. As there, a target without a slash is a
+    /// folder if objects exist below it.
+    WithoutSlash,
+}
+
+impl Shell {
+    /// Copies files and objects to `target`, which is a folder if it ends with a slash, is one already, or gets
+    /// several. What is in a folder is copied right below the target; several folders keep their names there.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the command, or with a whole folder. Single files that fail are told.
+    pub async fn copy(&self, sources: &[String], target: &str, options: &CopyOptions) -> Result<()> {
+        let parse = |text: &String| Place::parse(&self.services, text);
+        let keeps_name = |text: &String| match options.folder_names {
+            FolderNames::OfSeveral => 1 < sources.len(),
+            FolderNames::WithoutSlash => !matches!(text.rsplit('/').next(), Some("" | "." | "..")),
+        };
+        let keep_names: Vec<bool> = sources.iter().map(keeps_name).collect();
+        let sources = sources.iter().map(parse).collect::<Result<Vec<_>>>()?;
+        let is_folder = 1 < sources.len() || target.ends_with('/') || is_folder_here(Path::new(target));
+        let target = match Place::parse(&self.services, target)? {
+            Place::Remote(remote) => Place::Remote(remote.in_bucket()?),
+            local => local,
+        };
+        sources.iter().try_for_each(|source| needs_service(source, &target))?;
+        let is_folder = match &target {
+            Place::Remote(remote) if is_folder || remote.key.is_empty() => true,
+            Place::Remote(remote) if options.folder_names == FolderNames::WithoutSlash => {
+                is_only_folder(remote).await?
+            }
+            _ => is_folder,
+        };
+        let reserved = reserve_sources(&sources, &target, options).await?;
+        let run = Run::new(self, options.mode);
+        let mut copying = Copying { shell: self, run: &run, options, target: &target, is_folder, reserved };
+        for (source, keeps_name) in sources.iter().zip(keep_names) {
+            match copying.copy_source(source, keeps_name).await {
+                Err(error) if error.is_usage() => return Err(error),
+                Err(error) => self.output.fail(&error),
+                Ok(()) => {}
+            }
+        }
+        run.finish().await
+    }
+
+    /// What is known of a single file or object.
+    pub(crate) async fn look_at(&self, place: &Place) -> Result<Leaf> {
+        match place {
+            Place::Local(path) => {
+                let found = UserFiles.stat(path).map_err(Error::file("read", path))?;
+                Ok(Leaf { name: String::new(), size: found.size, modified: found.modified, etag: None })
+            }
+            Place::Remote(remote) => {
+                let found = remote.service.head_explained(remote.name()).await.map_err(remote.error())?;
+                let (size, modified, etag) = (found.size, found.modified, Some(found.etag));
+                Ok(Leaf { name: String::new(), size, modified, etag })
+            }
+        }
+    }
+}
+
+/// One `cp` or `mv` in progress.
+struct Copying<'a> {
+    shell: &'a Shell,
+    run: &'a Run,
+    options: &'a CopyOptions,
+    target: &'a Place,
+    /// Whether a single file keeps its name below the target.
+    is_folder: bool,
+    reserved: Reserved,
+}
+
+impl Copying<'_> {
+    async fn copy_source(&mut self, source: &Place, keeps_name: bool) -> Result<()> {
+        let is_tree = match source {
+            Place::Local(path) => is_folder_here(path),
+            Place::Remote(remote) => self.options.is_recursive || remote.is_folder(),
+        };
+        if !is_tree {
+            return self.copy_one(source).await;
+        }
+        if !self.options.is_recursive {
+            return Err(Error::Usage("a folder is copied with --recursive"));
+        }
+        let target = if keeps_name { own_folder(self.target, source)? } else { self.target.clone() };
+        match (self.copy_tree(source, &target).await, source) {
+            // There is no such folder, but perhaps an object of this name.
+            (0, Place::Remote(remote)) if !remote.is_folder() => self.copy_one(source).await,
+            // An empty folder exists only if it has a marker.
+            (0, Place::Remote(remote)) if !remote.key.is_empty() => match remote.service.head(remote.name()).await {
+                Err(error) if error.is_not_found() => Err(Error::Nothing { name: remote.shown() }),
+                found => found.map(drop).map_err(remote.error()),
+            },
+            _ => Ok(()),
+        }
+    }
+
+    /// Copies all that is below `source`, and returns how much there was.
+    async fn copy_tree(&mut self, source: &Place, target: &Place) -> u64 {
+        let Self { shell, options, .. } = *self;
+        let targets = Targets::new(shell, target);
+        let mut leaves = Leaves::of(&shell.env, source);
+        let (mut seen, mut linked) = (0, 0);
+        while let Some(found) = leaves.next().await {
+            seen += 1;
+            match found {
+                Ok(leaf) if !options.filter.has(&leaf.name) || targets.has_no_use_for(&leaf) => {}
+                Ok(leaf) => {
+                    let stays =
+                        options.afterwards == Afterwards::Delete && is_behind_link(&shell.env, source, &leaf.name);
+                    linked += u64::from(stays);
+                    let afterwards = if stays { Afterwards::Keep } else { options.afterwards };
+                    let target = targets.at(&leaf.name);
+                    self.begin(Job { afterwards, ..Job::new(inside(source, &leaf.name), leaf, target) }).await;
+                }
+                Err(error) => shell.output.fail(&error),
+            }
+        }
+        shell.tell_linked(linked);
+        seen
+    }
+
+    async fn copy_one(&mut self, source: &Place) -> Result<()> {
+        let name = if self.is_folder { Some(last_part(source)?) } else { None };
+        let leaf = self.shell.look_at(source).await?;
+        if last_part(source).is_ok_and(|name| !self.options.filter.has(&name)) {
+            return Ok(());
+        }
+        let target = match (self.target, name) {
+            (_, Some(name)) => Targets::new(self.shell, self.target).at(&name),
+            (Place::Remote(remote), None) => Target::Object(remote.clone()),
+            (Place::Local(path), None) => Target::File(path.clone()),
+        };
+        self.begin(Job { afterwards: self.options.afterwards, ..Job::new(source.clone(), leaf, target) }).await;
+        Ok(())
+    }
+
+    async fn begin(&mut self, job: Job) {
+        match self.reserved.claim(&job) {
+            Ok(()) => self.run.copy(job).await,
+            Err(error) => self.shell.output.fail(&error),
+        }
+    }
+}
+
+/// Where the leaves of a tree go.
+pub(crate) enum Targets {
+    Below(Remote),
+    InFolder(Arc<Folder>),
+}
+
+impl Targets {
+    pub(crate) fn new(shell: &Shell, target: &Place) -> Self {
+        match target {
+            Place::Remote(remote) => Self::Below(remote.as_folder()),
+            Place::Local(path) => Self::InFolder(Arc::new(Folder::new(&shell.env, path))),
+        }
+    }
+
+    /// Where the leaf called `name` goes.
+    pub(crate) fn at(&self, name: &str) -> Target {
+        match self {
+            Self::Below(folder) => Target::Object(folder.at(format!("{}{name}", folder.key))),
+            Self::InFolder(folder) => Target::InFolder(folder.clone(), name.to_owned()),
+        }
+    }
+
+    /// Whether a leaf only says that there is a folder, as some tools write it: here folders come with their files.
+    pub(crate) fn has_no_use_for(&self, leaf: &Leaf) -> bool {
+        matches!(self, Self::InFolder(_)) && leaf.size == 0 && leaf.name.ends_with('/')
+    }
+}
+
+/// The file or object called `name` below a folder.
+pub(crate) fn inside(folder: &Place, name: &str) -> Place {
+    match folder {
+        Place::Remote(remote) => {
+            let folder = remote.as_folder();
+            Place::Remote(folder.at(format!("{}{name}", folder.key)))
+        }
+        // Names of files come from a walk, and those of keys are checked again where they are written.
+        Place::Local(path) => Place::Local(path.join(name.trim_start_matches('/'))),
+    }
+}
+
+/// Where one of several folders goes: it keeps its name.
+fn own_folder(target: &Place, source: &Place) -> Result<Place> {
+    let name = last_part(source)?;
+    Ok(match target {
+        Place::Local(path) => Place::Local(path.join(relative(&name)?)),
+        Place::Remote(_) => inside(target, &name),
+    })
+}
+
+/// Returns whether objects exist below a key that is no object itself. A user who may not list sees no folder.
+async fn is_only_folder(target: &Remote) -> Result<bool> {
+    let scope = Scope { prefix: &target.as_folder().key, is_folded: true };
+    match target.service.list(&target.bucket, scope, None).await {
+        Ok(page) if page.objects.is_empty() && page.folders.is_empty() => Ok(false),
+        Ok(_) => Ok(target.service.head(target.name()).await.is_err()),
+        Err(error) if error.has_code(&["AccessDenied"]) => Ok(false),
+        Err(error) => Err(target.error()(error)),
+    }
+}
+
+fn is_folder_here(path: &Path) -> bool {
+    UserFiles.stat(path).is_ok_and(|found| found.kind == FileKind::Directory)
+}
+
+/// Reserves the sources that the command could overwrite, and refuses a target that is a source or lies in one.
+async fn reserve_sources(sources: &[Place], target: &Place, options: &CopyOptions) -> Result<Reserved> {
+    let mut reserved = Reserved::new(sources.len());
+    let Place::Remote(target) = target else { return Ok(reserved) };
+    let deletes = options.afterwards == Afterwards::Delete && options.mode == Mode::Act;
+    let mut is_same_by_alias = BTreeMap::new();
+    for source in sources {
+        let Place::Remote(source) = source else { continue };
+        if !have_nested_names(source, target) {
+            continue;
+        }
+        if !is_same_by_alias.contains_key(&source.start) {
+            let is_same =
+                source.service.is_same(&target.service) || (deletes && probe_same_bucket(source, target).await?);
+            is_same_by_alias.insert(&source.start, is_same);
+        }
+        if is_same_by_alias[&source.start] {
+            refuse_itself(source, target, options)?;
+            reserved.add_object(source);
+            if options.is_recursive {
+                reserved.add_folder(source);
+            }
+        }
+    }
+    Ok(reserved)
+}
+
+/// Moving something onto itself would delete it, and a folder that is copied into itself never ends.
+fn refuse_itself(source: &Remote, target: &Remote, options: &CopyOptions) -> Result<()> {
+    let is_within = options.is_recursive && target.as_folder().key.starts_with(&source.as_folder().key);
+    let folder = source.key.rfind('/').map_or("", |at| &source.key[..=at]);
+    let is_same = source.key == target.key || (target.key == folder && !options.is_recursive);
+    if is_within || is_same { Err(NESTED) } else { Ok(()) }
+}

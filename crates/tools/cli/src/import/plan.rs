@@ -1,0 +1,73 @@
+//! [`Plan`]: what makes the versions of a key here those that it has in the old store.
+//!
+//! Ids differ between stores, so a version is known by its date, entity tag and size. New ones can only go on top.
+
+use env::UnixMillis;
+use s3_client::Object;
+
+/// How the versions of one key differ. All lists have the oldest first.
+#[derive(Debug, Default)]
+pub(super) struct Plan<'a> {
+    /// The oldest versions there, and the same ones here.
+    pub(super) same: Vec<(&'a Object, &'a Object)>,
+    /// The other versions there.
+    pub(super) missing: &'a [Object],
+    /// The other versions here.
+    pub(super) extra: Vec<&'a Object>,
+}
+
+impl<'a> Plan<'a> {
+    pub(super) fn new(theirs: &'a [Object], ours: &'a [Object]) -> Self {
+        let mut plan = Self { missing: theirs, ..Self::default() };
+        for own in ours {
+            match plan.missing.split_first() {
+                Some((next, rest)) if identity(next) == identity(own) => {
+                    plan.same.push((next, own));
+                    plan.missing = rest;
+                }
+                _ => plan.extra.push(own),
+            }
+        }
+        plan
+    }
+
+    /// Whether what is missing can go on top without hiding anything newer.
+    pub(super) fn can_append(&self) -> bool {
+        self.missing.first().is_some_and(|first| self.extra.iter().all(|extra| extra.modified < first.modified))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.missing.is_empty() && self.extra.is_empty()
+    }
+}
+
+fn identity(version: &Object) -> (UnixMillis, Option<(&str, u64)>) {
+    (version.modified, (!version.is_marker()).then_some((&version.etag, version.size)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Those of six versions whose bit is set.
+    fn history(bits: u64) -> Vec<Object> {
+        let dates = (0..6).filter(|date| bits & (1 << date) != 0);
+        dates.map(|date| Object { modified: UnixMillis(date), ..Object::default() }).collect()
+    }
+
+    #[test]
+    fn any_two_histories_become_alike_and_nothing_newer_is_hidden() {
+        for (theirs, ours) in (0..64 * 64).map(|bits| (history(bits / 64), history(bits % 64))) {
+            let plan = Plan::new(&theirs, &ours);
+            assert_eq!(plan.is_empty(), theirs == ours);
+            let kept = ours.iter().filter(|own| !plan.extra.contains(own));
+            assert!(kept.chain(plan.missing).eq(&theirs));
+            if plan.can_append() {
+                assert!(ours.iter().chain(plan.missing).is_sorted_by(|older, newer| older.modified < newer.modified));
+            }
+            if theirs.starts_with(&ours) {
+                assert!(plan.extra.is_empty() && (plan.is_empty() || plan.can_append()), "a killed run goes on");
+            }
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! [`Past`]: `snapshot`, `restore`, `fork`, `merge`, `changes` and `diff --changes`, which only Stonecrop answers.
+
+mod changes;
+mod deleted;
+mod feed;
+mod fork;
+mod key_usage;
+mod renames;
+mod report;
+mod restore;
+mod snapshot;
+
+use std::io::{IsTerminal, Write, stderr, stdin};
+use std::sync::Arc;
+
+use env::Env;
+use http::Method;
+use s3_client::printable;
+use s3_wire::past::SnapshotList;
+use s3_wire::timestamp;
+use serde::de::DeserializeOwned;
+
+pub use self::fork::MergeOptions;
+pub use self::restore::RestoreOptions;
+pub(crate) use self::restore::read_time;
+use crate::place::{Place, Remote};
+use crate::services::Services;
+use crate::text::moment;
+use crate::{Error, Output, Result, Shell};
+
+/// The query of a request.
+type Parameters = Vec<(&'static str, String)>;
+
+/// Whether a command may do what needs a second thought.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Consent {
+    /// It asks.
+    Ask,
+    /// It asks if there is a terminal: scripts have always done this without `--yes`.
+    AskOnTerminal,
+    /// It may.
+    Given,
+}
+
+/// The commands for snapshots and forks.
+pub struct Past {
+    env: Env,
+    services: Arc<Services>,
+    output: Arc<Output>,
+}
+
+impl Shell {
+    /// The commands for snapshots and forks.
+    pub fn past(&self) -> Past {
+        Past { env: self.env.clone(), services: self.services.clone(), output: self.output.clone() }
+    }
+}
+
+impl Past {
+    /// A bucket, or keys in it. As no file can be meant, `s3://` may be left out.
+    pub(crate) fn keys_named(&self, text: &str) -> Result<Remote> {
+        match Place::parse(&self.services, text)? {
+            Place::Remote(remote) => remote.in_bucket(),
+            Place::Local(_) => Remote::parse(&self.services, &format!("s3://{text}"))?.in_bucket(),
+        }
+    }
+
+    pub(crate) fn bucket_named(&self, text: &str) -> Result<Remote> {
+        let bucket = self.keys_named(text)?;
+        if bucket.key.is_empty() {
+            Ok(bucket)
+        } else {
+            Err(Error::Usage("a bucket is named without a key, as in s3://BUCKET"))
+        }
+    }
+
+    /// Two buckets of one service.
+    fn buckets_named(&self, first: &str, second: &str) -> Result<(Remote, Remote)> {
+        let (first, second) = (self.bucket_named(first)?, self.bucket_named(second)?);
+        if first.service.is_same(&second.service) {
+            Ok((first, second))
+        } else {
+            Err(Error::Usage("both buckets must be in the same service"))
+        }
+    }
+
+    /// A name for the snapshot before a restore or a merge that no other command uses.
+    fn undo_name(&self, command: &str) -> String {
+        format!("before-{command}-{:012x}", self.env.random_u128() >> 80)
+    }
+}
+
+impl Consent {
+    /// Goes on only if the answer to `question` is yes.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Declined`], or [`Error::Usage`] if the question needs a terminal and there is none.
+    pub fn confirm(self, question: &str) -> Result<()> {
+        if self == Self::Given || self == Self::AskOnTerminal && !stdin().is_terminal() {
+            return Ok(());
+        }
+        if !stdin().is_terminal() {
+            return Err(Error::Usage("there is no terminal on which to ask whether you are sure: say --yes"));
+        }
+        write!(stderr(), "{} [y/N] ", printable(question)).map_err(Error::Pipe)?;
+        let mut answer = String::new();
+        stdin().read_line(&mut answer).map_err(Error::Pipe)?;
+        if matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes") { Ok(()) } else { Err(Error::Declined) }
+    }
+}
+
+/// Sends the request `name` about a bucket, and reads its answer. An empty one is `()`.
+pub(crate) async fn ask<T: DeserializeOwned>(
+    bucket: &Remote,
+    method: Method,
+    name: &str,
+    parameters: &[(&str, String)],
+) -> Result<T> {
+    decode(bucket, bucket.service.extension(method, &bucket.bucket, name, parameters).await)
+}
+
+fn decode<T: DeserializeOwned>(bucket: &Remote, answer: s3_client::Result<bytes::Bytes>) -> Result<T> {
+    let body = answer.map_err(|error| refused(bucket, error))?;
+    serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
+        .map_err(|_| Error::NoPast { place: bucket.shown() })
+}
+
+/// These codes have several meanings here, and only the server's words tell which.
+fn refused(bucket: &Remote, error: s3_client::Error) -> Error {
+    const CODES: [&str; 3] = ["AccessDenied", "NoSuchBucket", "BucketAlreadyOwnedByYou"];
+    match error.refusal().filter(|refusal| CODES.contains(&refusal.code.as_str())) {
+        Some(refusal) => Error::Refused { place: bucket.shown(), message: refusal.message },
+        None => bucket.error()(error),
+    }
+}
+
+async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
+    ask(bucket, Method::GET, "snapshots", &[]).await
+}
+
+/// A time of an answer as people read it.
+pub(crate) fn shown_time(time: &str) -> String {
+    timestamp::parse_any(time).map(moment).unwrap_or_default()
+}

@@ -1,0 +1,169 @@
+//! [`Place`]: what people name on the command line, a file here or something in a bucket.
+
+use std::path::{Path, PathBuf};
+
+use env::UserFiles;
+use s3_client::{Object, ObjectName, Service};
+
+use crate::services::Services;
+use crate::{Error, Result};
+
+/// A file or folder on this machine, or something in an S3 service.
+#[derive(Clone)]
+pub(crate) enum Place {
+    Local(PathBuf),
+    Remote(Remote),
+}
+
+/// A service, a bucket in it, or a key there, which may stand for one object or for all that begin with it.
+#[derive(Clone)]
+pub(crate) struct Remote {
+    pub(crate) service: Service,
+    /// What stands before the bucket: `s3://`, or an alias and a slash.
+    pub(crate) start: String,
+    /// Empty for the service itself.
+    pub(crate) bucket: String,
+    /// Empty for the bucket itself.
+    pub(crate) key: String,
+    /// One version of the object; `None` for the newest.
+    version: Option<String>,
+}
+
+impl Place {
+    /// What `text` means: `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY`, or a path.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the files that say where an alias leads.
+    pub(crate) fn parse(services: &Services, text: &str) -> Result<Self> {
+        if let Some(rest) = text.strip_prefix("s3://") {
+            return Ok(Self::Remote(Remote::new(services.main()?, "s3://".to_owned(), rest)));
+        }
+        if text.starts_with("s3:/") && UserFiles.stat(Path::new("s3:")).is_err() {
+            return Err(Error::Usage("s3:// has two slashes; a local folder of this name is written ./s3:/"));
+        }
+        let (name, rest) = text.split_once('/').unwrap_or((text, ""));
+        let service = match services.named(name) {
+            // A broken file of aliases is no reason not to copy a file.
+            Err(_) if UserFiles.stat(Path::new(text)).is_ok() => None,
+            named => named?,
+        };
+        Ok(match service {
+            Some(service) => Self::Remote(Remote::new(service, format!("{name}/"), rest)),
+            None => Self::Local(PathBuf::from(text)),
+        })
+    }
+
+    /// As it is written in messages.
+    pub(crate) fn shown(&self) -> String {
+        match self {
+            Self::Local(path) => path.to_string_lossy().into_owned(),
+            Self::Remote(remote) => remote.shown(),
+        }
+    }
+}
+
+impl Remote {
+    pub(crate) fn new(service: Service, start: String, rest: &str) -> Self {
+        let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
+        Self { service, start, bucket: bucket.to_owned(), key: key.to_owned(), version: None }
+    }
+
+    /// What `text` means if it is no path.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoPlace`] for a path, and as [`Place::parse`].
+    pub(crate) fn parse(services: &Services, text: &str) -> Result<Self> {
+        match Place::parse(services, text)? {
+            Place::Remote(remote) => Ok(remote),
+            Place::Local(_) => Err(Error::NoPlace { name: text.to_owned() }),
+        }
+    }
+
+    /// As people write it.
+    pub(crate) fn shown(&self) -> String {
+        if self.key.is_empty() { format!("{}{}", self.start, self.bucket) } else { self.shown_key(&self.key) }
+    }
+
+    /// Another key of its bucket as people write it.
+    pub(crate) fn shown_key(&self, key: &str) -> String {
+        format!("{}{}/{key}", self.start, self.bucket)
+    }
+
+    /// Another key of its bucket.
+    pub(crate) fn at(&self, key: impl Into<String>) -> Self {
+        Self { key: key.into(), ..self.clone() }
+    }
+
+    /// A version that was listed in its bucket.
+    pub(crate) fn at_version(&self, listed: &Object) -> Self {
+        Self { version: listed.version_id().map(str::to_owned), ..self.at(&listed.key) }
+    }
+
+    /// A bucket of its service.
+    pub(crate) fn with_bucket(&self, bucket: &str) -> Self {
+        Self { bucket: bucket.to_owned(), key: String::new(), ..self.clone() }
+    }
+
+    /// Its object.
+    pub(crate) fn name(&self) -> ObjectName<'_> {
+        ObjectName { bucket: &self.bucket, key: &self.key, version: self.version.as_deref() }
+    }
+
+    /// The same, if it names a bucket.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Usage`] for a whole service.
+    pub(crate) fn in_bucket(self) -> Result<Self> {
+        if self.bucket.is_empty() { Err(Error::Usage("name a bucket, too, as in s3://BUCKET")) } else { Ok(self) }
+    }
+
+    /// The same, if it names an object.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Usage`] for a bucket.
+    pub(crate) fn in_object(self) -> Result<Self> {
+        if self.key.is_empty() { Err(Error::Usage("name an object, too, as in s3://BUCKET/KEY")) } else { Ok(self) }
+    }
+
+    /// Returns whether this names a whole bucket, or a prefix that ends in a slash.
+    pub(crate) fn is_folder(&self) -> bool {
+        self.key.is_empty() || self.key.ends_with('/')
+    }
+
+    /// The same with a key that ends in a slash, if it has one: all that is below it, and not beside it.
+    pub(crate) fn as_folder(&self) -> Self {
+        self.at(if self.is_folder() { self.key.clone() } else { format!("{}/", self.key) })
+    }
+
+    /// Makes an error of what the service says about it.
+    pub(crate) fn error(&self) -> impl FnOnce(s3_client::Error) -> Error + use<> {
+        let place = if self.bucket.is_empty() { self.service.endpoint().to_string() } else { self.shown() };
+        move |source| Error::Service { place, source }
+    }
+}
+
+/// The last part of a path or key, which is the name that a copy gets in a folder.
+pub(crate) fn last_part(place: &Place) -> Result<String> {
+    let no_name = Error::Usage("what is copied into a folder needs a name");
+    match place {
+        Place::Local(path) => {
+            let name = path.file_name().ok_or(no_name)?;
+            name.to_str().map(str::to_owned).ok_or_else(|| not_utf8(path))
+        }
+        Place::Remote(remote) => {
+            let name = remote.key.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+            let name = if remote.key.is_empty() { &remote.bucket } else { name };
+            if name.is_empty() { Err(no_name) } else { Ok(name.to_owned()) }
+        }
+    }
+}
+
+/// Why a file has no key.
+pub(crate) fn not_utf8(path: &Path) -> Error {
+    let reason = std::io::Error::other("its name is not UTF-8, which keys are");
+    Error::file("copy", path)(reason)
+}

@@ -1,0 +1,50 @@
+//! `mc ready`: waits until a Stonecrop or a MinIO serves.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Method;
+use s3_client::{Connection, Keep, printable};
+use serde_json::json;
+
+use crate::services::Alias;
+use crate::{Error, Result, Shell};
+
+/// The alias that `mc` has from the start.
+const LOCAL: (&str, &str) = ("local", "http://localhost:9000");
+
+const PAUSE: Duration = Duration::from_secs(1);
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+
+impl Shell {
+    /// Asks the health check at `path` of the service `name` until it succeeds, however long that takes.
+    ///
+    /// # Errors
+    ///
+    /// That there is no such alias.
+    pub async fn wait_until_ready(&self, name: &str, path: &str) -> Result<()> {
+        let name = name.trim_end_matches('/');
+        let url = self.services.aliases()?.remove(name).map(|(alias, _)| alias.url);
+        let url = url.or_else(|| (name == LOCAL.0).then(|| LOCAL.1.to_owned()));
+        let url = url.ok_or_else(|| Error::NoAlias { name: name.to_owned(), path: self.services.alias_file().path })?;
+        let endpoint = self.services.endpoint(&Alias { url, keys: None, region: None })?;
+        loop {
+            let asked = async {
+                let mut connection = Connection::open(&self.env, &endpoint).await?;
+                connection.send(Method::GET, path, Bytes::new(), Keep::Nothing).await
+            };
+            let failure = tokio::select! {
+                answer = asked => answer.err(),
+                () = self.env.clock.sleep(ANSWER_TIME_MAX) => Some(s3_client::Error::Silent),
+            };
+            let state = failure.as_ref().map_or("ready".to_owned(), |error| format!("not ready: {error}"));
+            let event = json!({ "status": "success", "alias": name, "healthy": failure.is_none() });
+            self.output
+                .tell(&event, || printable(&format!("The cluster '{name}' is {}", state.trim())).into_owned())?;
+            if failure.is_none() {
+                return Ok(());
+            }
+            self.env.clock.sleep(PAUSE).await;
+        }
+    }
+}

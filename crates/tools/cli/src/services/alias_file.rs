@@ -1,0 +1,77 @@
+//! Our own file of aliases, which `stonecrop alias` writes and people may edit.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use env::{Env, OpenMode};
+use s3_client::Keys;
+use serde::{Deserialize, Serialize};
+
+use super::{Alias, read_text, settings_error};
+use crate::{Error, Result};
+
+/// `aliases.toml`: a table for each alias.
+pub(crate) struct AliasFile {
+    pub(crate) path: PathBuf,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Entry {
+    url: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    access_key: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    secret_key: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    session_token: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    region: Option<String>,
+}
+
+impl AliasFile {
+    pub(super) fn new(folder: &Path) -> Self {
+        Self { path: folder.join("aliases.toml") }
+    }
+
+    /// All aliases in it; none if there is no file.
+    pub(crate) fn read(&self) -> Result<BTreeMap<String, Alias>> {
+        let Some(text) = read_text(&self.path)? else { return Ok(BTreeMap::new()) };
+        // The message of the parser shows the line, which may have the secret in it.
+        let wrong = |error: toml::de::Error| {
+            let line = error.span().map_or(1, |span| 1 + text[..span.start.min(text.len())].matches('\n').count());
+            settings_error(&self.path, &format!("line {line}: {}", error.message()))
+        };
+        let entries: BTreeMap<String, Entry> = toml::from_str(&text).map_err(wrong)?;
+        let alias = |(name, entry): (String, Entry)| {
+            let Entry { url, access_key, secret_key, session_token, region } = entry;
+            let keys = Keys::pair(access_key, secret_key, session_token);
+            let keys = keys.map_err(|reason| settings_error(&self.path, &format!("{name} {reason}")))?;
+            Ok((name, Alias { url, keys, region }))
+        };
+        entries.into_iter().map(alias).collect()
+    }
+
+    /// Writes `aliases` in the place of the file. Nobody else may read it, and a crash leaves the former one.
+    pub(crate) fn write(&self, env: &Env, aliases: BTreeMap<String, Alias>) -> Result<()> {
+        let entry = |(name, Alias { url, keys, region }): (String, Alias)| {
+            let (access_key, secret_key, session_token) = keys
+                .map_or((None, None, None), |keys| (Some(keys.access_key), Some(keys.secret_key), keys.session_token));
+            (name, Entry { url, access_key, secret_key, session_token, region })
+        };
+        let entries: BTreeMap<String, Entry> = aliases.into_iter().map(entry).collect();
+        let text = toml::to_string(&entries).expect("tables of strings are TOML");
+        let (files, fresh) = (&env.files, self.path.with_extension("new"));
+        let written = (|| {
+            let folder = self.path.parent().unwrap_or(Path::new("."));
+            files.create_directories(folder)?;
+            let file = files.open(&fresh, OpenMode::CreateOrOpen)?;
+            file.set_size(0)?;
+            file.write_all_at(&[text.as_bytes()], 0)?;
+            file.sync_data()?;
+            files.rename(&fresh, &self.path)?;
+            files.sync_directory(folder)
+        })();
+        written.map_err(Error::file("write", &self.path))
+    }
+}

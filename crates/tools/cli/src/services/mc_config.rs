@@ -1,0 +1,73 @@
+//! Settings of `mc`: the aliases in `MC_HOST_…` and `~/.mc/config.json`, and the certificates that it trusts.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use env::UserFiles;
+use s3_client::{Endpoint, Keys};
+use serde::Deserialize;
+
+use super::{Alias, Surroundings, read_text, settings_error};
+use crate::Result;
+
+#[derive(Deserialize)]
+struct Config {
+    /// Older versions call them hosts.
+    #[serde(default, alias = "hosts")]
+    aliases: BTreeMap<String, Host>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Host {
+    url: String,
+    #[serde(default)]
+    access_key: String,
+    #[serde(default)]
+    secret_key: String,
+    #[serde(default)]
+    session_token: Option<String>,
+}
+
+fn folder(around: &Surroundings) -> PathBuf {
+    around.variable("MC_CONFIG_DIR").map_or_else(|| around.home().join(".mc"), PathBuf::from)
+}
+
+/// Returns whether `MC_INSECURE` is true, in any spelling that Go accepts.
+pub(super) fn is_insecure(around: &Surroundings) -> bool {
+    matches!(around.variable("MC_INSECURE"), Some("1" | "t" | "T" | "true" | "True" | "TRUE"))
+}
+
+/// Adds the certificates in `certs/CAs`. Files that contain none are skipped, as `mc` skips them.
+pub(super) fn trust(around: &Surroundings, endpoint: Endpoint) -> Endpoint {
+    let folder = folder(around).join("certs/CAs");
+    let names = UserFiles.entries(&folder).unwrap_or_default().into_iter().map(|(name, _)| name);
+    let files = names.filter_map(|name| super::read(&folder.join(name)).ok().flatten());
+    files.fold(endpoint, |endpoint, certificates| endpoint.clone().trust(&certificates).unwrap_or(endpoint))
+}
+
+/// The file of `mc`, and the aliases in it.
+pub(super) fn read(around: &Surroundings) -> Result<(PathBuf, BTreeMap<String, Alias>)> {
+    let path = folder(around).join("config.json");
+    let Some(text) = read_text(&path)? else { return Ok((path, BTreeMap::new())) };
+    let config: Config = serde_json::from_str(&text).map_err(|error| settings_error(&path, &error))?;
+    let alias = |(name, Host { url, access_key, secret_key, session_token }): (String, Host)| {
+        let keys = Keys::pair(Some(access_key), Some(secret_key), session_token);
+        let keys = keys.map_err(|reason| settings_error(&path, &format!("{name} {reason}")))?;
+        Ok((name, Alias { url, keys, region: None }))
+    };
+    let aliases = config.aliases.into_iter().map(alias).collect::<Result<_>>()?;
+    Ok((path, aliases))
+}
+
+/// `http://ACCESS_KEY:SECRET_KEY@HOST:PORT`, perhaps with `:TOKEN` behind the secret; nothing in it is escaped.
+pub(super) fn read_host(value: &str) -> Option<Alias> {
+    let (scheme, rest) = value.split_once("://")?;
+    let Some((keys, authority)) = rest.rsplit_once('@') else {
+        return Some(Alias { url: value.to_owned(), keys: None, region: None });
+    };
+    let mut parts = keys.splitn(3, ':').map(str::to_owned);
+    let (access_key, secret_key, session_token) = (parts.next()?, parts.next()?, parts.next());
+    let keys = Some(Keys { access_key, secret_key, session_token });
+    Some(Alias { url: format!("{scheme}://{authority}"), keys, region: None })
+}

@@ -1,0 +1,259 @@
+//! [`Services`]: which S3 services can be named, and as whom each of them is asked.
+//!
+//! `s3://` is the one that environment variables, options and `~/.aws` describe; without any of them it is the server
+//! on this machine, asked with the credentials in its storage directory. Others have an alias: in `MC_HOST_…`, in our
+//! own file, or in that of `mc`.
+
+mod alias_file;
+mod aws_profile;
+mod mc_config;
+mod source;
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use env::{Env, UserFiles};
+use parking_lot::Mutex;
+use s3_client::{Endpoint, Keys, Service};
+
+use crate::{Error, Result};
+use alias_file::AliasFile;
+pub use source::OldStore;
+
+/// Where the server on this machine is, unless it was told to be elsewhere.
+const OWN_SERVER: &str = "http://127.0.0.1:9000";
+
+const REGION: &str = "us-east-1";
+
+/// No sensible file of settings is larger, in bytes.
+const FILE_SIZE_MAX: u64 = 4 << 20;
+
+/// What the command line says of the service behind `s3://`, and what it can be known from.
+#[derive(Clone, Default)]
+pub struct Surroundings {
+    /// Environment variables.
+    pub variables: BTreeMap<String, String>,
+    /// Address of the service.
+    pub endpoint: Option<String>,
+    /// Region to sign for.
+    pub region: Option<String>,
+    /// Which profile of `~/.aws` is meant.
+    pub profile: Option<String>,
+    /// Authorities (PEM) that may vouch for any service, besides those of the machine.
+    pub ca_bundle: Option<PathBuf>,
+    /// Whether any certificate is accepted.
+    pub is_insecure: bool,
+    /// Whether the program runs as `mc`, so that `MC_INSECURE` and the certificates of `mc` apply.
+    pub is_mc: bool,
+    /// Whether ETags are never taken for digests.
+    pub has_opaque_etags: bool,
+    /// Ask without credentials.
+    pub is_anonymous: bool,
+    /// The credentials that the server on this machine keeps, if there are some that this user may read.
+    pub kept: Option<Keys>,
+}
+
+/// An alias: a short name for a service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Alias {
+    pub(crate) url: String,
+    /// `None` asks without credentials.
+    pub(crate) keys: Option<Keys>,
+    /// Region to sign for; `us-east-1` if nothing is said.
+    pub(crate) region: Option<String>,
+}
+
+/// All services that can be named.
+pub(crate) struct Services {
+    env: Env,
+    surroundings: Surroundings,
+    /// Those in use, by their alias; the one of `s3://` has none.
+    open: Mutex<BTreeMap<String, Service>>,
+}
+
+impl Surroundings {
+    /// A variable, unless it is empty.
+    fn variable(&self, name: &str) -> Option<&str> {
+        self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    /// Services without a home of their own live at the root.
+    fn home(&self) -> PathBuf {
+        PathBuf::from(self.variable("HOME").unwrap_or("/"))
+    }
+
+    /// A folder of the XDG base directory specification, or where it is without the variable.
+    pub(crate) fn folder(&self, variable: &str, otherwise: &str) -> PathBuf {
+        let chosen = self.variable(variable).map(PathBuf::from).filter(|path| path.is_absolute());
+        chosen.unwrap_or_else(|| self.home().join(otherwise)).join("stonecrop")
+    }
+}
+
+impl Services {
+    pub(crate) fn new(env: &Env, surroundings: Surroundings) -> Self {
+        Self { env: env.clone(), surroundings, open: Mutex::default() }
+    }
+
+    /// Where it is kept which uploads are under way.
+    pub(crate) fn upload_records(&self) -> PathBuf {
+        self.surroundings.folder("XDG_STATE_HOME", ".local/state").join("uploads")
+    }
+
+    /// Our own file of aliases.
+    pub(crate) fn alias_file(&self) -> AliasFile {
+        AliasFile::new(&self.surroundings.folder("XDG_CONFIG_HOME", ".config"))
+    }
+
+    /// The service behind `s3://`.
+    ///
+    /// # Errors
+    ///
+    /// What is missing, or wrong with the files that say it.
+    pub(crate) fn main(&self) -> Result<Service> {
+        self.open("", || self.main_alias().map(Some))?.ok_or(Error::Usage("s3:// is always there"))
+    }
+
+    /// The service called `name`, if there is one.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the files that say it.
+    pub(crate) fn named(&self, name: &str) -> Result<Option<Service>> {
+        // Nothing else can be one: no need to read files for `/photos` or `./photos`.
+        if is_alias(name) {
+            self.open(name, || Ok(self.aliases()?.remove(name).map(|(alias, _)| alias)))
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// All aliases with where they come from, each name once.
+    pub(crate) fn aliases(&self) -> Result<BTreeMap<String, (Alias, String)>> {
+        let mut all = BTreeMap::new();
+        let (path, aliases) = mc_config::read(&self.surroundings)?;
+        all.extend(aliases.into_iter().map(|(name, alias)| (name, (alias, path.display().to_string()))));
+        let file = self.alias_file();
+        all.extend(file.read()?.into_iter().map(|(name, alias)| (name, (alias, file.path.display().to_string()))));
+        for (variable, value) in &self.surroundings.variables {
+            if let Some((name, alias)) = variable.strip_prefix("MC_HOST_").zip(mc_config::read_host(value)) {
+                all.insert(name.to_owned(), (alias, variable.clone()));
+            }
+        }
+        Ok(all)
+    }
+
+    fn open(&self, name: &str, find: impl FnOnce() -> Result<Option<Alias>>) -> Result<Option<Service>> {
+        if let Some(service) = self.open.lock().get(name) {
+            return Ok(Some(service.clone()));
+        }
+        let Some(alias) = find()? else { return Ok(None) };
+        let service = Service::new(&self.env, self.endpoint(&alias)?);
+        self.open.lock().insert(name.to_owned(), service.clone());
+        Ok(Some(service))
+    }
+
+    /// Where an alias leads.
+    pub(crate) fn endpoint(&self, alias: &Alias) -> Result<Endpoint> {
+        let Alias { url, keys, region } = alias;
+        let region = region.as_deref().unwrap_or(REGION);
+        let wrong = |source| Error::Service { place: url.clone(), source };
+        let endpoint = match keys {
+            Some(Keys { access_key, secret_key, session_token }) => {
+                let endpoint = Endpoint::new(url, region, access_key, secret_key).map_err(wrong)?;
+                session_token.iter().fold(endpoint, |endpoint, token| endpoint.with_session_token(token))
+            }
+            None => Endpoint::anonymous(url, region).map_err(wrong)?,
+        };
+        let endpoint = if self.surroundings.has_opaque_etags { endpoint.with_opaque_etags() } else { endpoint };
+        let around = &self.surroundings;
+        if around.is_insecure || around.is_mc && mc_config::is_insecure(around) {
+            return Ok(endpoint.insecure());
+        }
+        if !endpoint.is_encrypted() {
+            return Ok(endpoint);
+        }
+        let endpoint = if around.is_mc { mc_config::trust(around, endpoint) } else { endpoint };
+        let Some(path) = around.ca_bundle.as_deref().filter(|path| !path.as_os_str().is_empty()) else {
+            return Ok(endpoint);
+        };
+        endpoint.trust(&read(path)?.unwrap_or_default()).map_err(|source| settings_error(path, &source))
+    }
+
+    /// What variables, options and `~/.aws` say of `s3://`.
+    fn main_alias(&self) -> Result<Alias> {
+        let around = &self.surroundings;
+        let variable = |names: &[&str]| names.iter().find_map(|name| around.variable(name)).map(str::to_owned);
+        let profile_name = around.profile.clone().or_else(|| variable(&["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]));
+        let profile = aws_profile::read(around, profile_name.as_deref())?;
+        let url = around.endpoint.clone().or_else(|| variable(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]));
+        let url = url.or(profile.endpoint);
+        let region = around.region.clone().or_else(|| variable(&["AWS_REGION", "AWS_DEFAULT_REGION"]));
+        let region = region.or(profile.region);
+        let from_variables = || {
+            Some(Keys {
+                access_key: variable(&["AWS_ACCESS_KEY_ID"])?,
+                secret_key: variable(&["AWS_SECRET_ACCESS_KEY"])?,
+                session_token: variable(&["AWS_SESSION_TOKEN"]),
+            })
+        };
+        let is_own_server = url.as_deref().is_none_or(is_on_this_machine);
+        let kept = around.kept.clone().filter(|_| is_own_server);
+        let keys = match (around.is_anonymous, around.profile.is_some()) {
+            (true, _) => None,
+            // Whoever names a profile means its keys.
+            (false, true) => profile.keys,
+            // A profile that names no endpoint has keys of Amazon, not of the server on this machine.
+            (false, false) if url.is_none() => from_variables().or(kept).or(profile.keys),
+            (false, false) => from_variables().or(profile.keys).or(kept),
+        };
+        let url = url.unwrap_or_else(|| OWN_SERVER.to_owned());
+        if keys.is_none() && !around.is_anonymous {
+            return Err(Error::NoCredentials { endpoint: url });
+        }
+        Ok(Alias { url, keys, region })
+    }
+}
+
+/// Whether `name` can be an alias: letters, digits, `-` and `_` after a letter, as `mc` has it.
+pub(crate) fn is_alias(name: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
+    name.starts_with(|first: char| first.is_ascii_alphabetic()) && name.chars().all(is_allowed)
+}
+
+fn is_on_this_machine(url: &str) -> bool {
+    let authority = url.split("://").last().unwrap_or_default();
+    ["127.0.0.1", "localhost", "[::1]"]
+        .iter()
+        .any(|host| authority.strip_prefix(host).is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/'])))
+}
+
+/// A small file whole; `None` if there is none.
+fn read(path: &Path) -> Result<Option<Vec<u8>>> {
+    let file = match UserFiles.open(path) {
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+            return Ok(None);
+        }
+        opened => opened.map_err(Error::file("read", path))?,
+    };
+    let mut bytes = Vec::new();
+    file.take(FILE_SIZE_MAX + 1).read_to_end(&mut bytes).map_err(Error::file("read", path))?;
+    if FILE_SIZE_MAX < bytes.len() as u64 {
+        return Err(settings_error(path, &"it is too large for what it should be"));
+    }
+    Ok(Some(bytes))
+}
+
+/// A small file of text, however an editor has encoded it; `None` if there is none.
+fn read_text(path: &Path) -> Result<Option<String>> {
+    let Some(bytes) = read(path)? else { return Ok(None) };
+    let text = s3_wire::read_text(&bytes).ok_or_else(|| settings_error(path, &"it is not text"))?;
+    Ok(Some(text.into_owned()))
+}
+
+fn settings_error(path: &Path, reason: &dyn std::fmt::Display) -> Error {
+    Error::Settings { path: path.to_owned(), reason: reason.to_string() }
+}
+
+#[cfg(test)]
+mod tests;

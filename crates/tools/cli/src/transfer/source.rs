@@ -1,0 +1,167 @@
+//! [`Source`]: bytes that become an object, a part at a time.
+
+use std::fs::File;
+use std::io::Read;
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use bytes::Bytes;
+use env::{Env, FileStat, UserFiles};
+use http::{HeaderMap, HeaderValue};
+use s3_client::{Checksum, ChecksumKind, Description, Verifier};
+
+use super::PART_SIZE;
+use super::download::RangeReader;
+use super::download::verifier_of;
+use crate::place::Remote;
+use crate::progress::Progress;
+use crate::{Error, Result};
+
+/// Where the bytes of an object come from.
+pub(crate) enum Source {
+    /// All of them at once.
+    Whole { body: Bytes, headers: HeaderMap },
+    /// A large file.
+    File { file: Arc<File>, path: PathBuf, stat: FileStat },
+    /// A large object of another service.
+    Object { remote: Remote, description: Box<Description>, headers: HeaderMap },
+}
+
+impl Source {
+    /// A file of this machine. What is small is read at once.
+    pub(crate) async fn file(env: &Env, path: &Path) -> Result<Self> {
+        let path = path.to_owned();
+        env.blocking(move || {
+            let reading = || Error::file("read", &path);
+            let mut file = UserFiles.open(&path).map_err(reading())?;
+            let stat = FileStat::try_from(&file).map_err(reading())?;
+            if PART_SIZE < stat.size {
+                return Ok(Self::File { file: Arc::new(file), path, stat });
+            }
+            let mut body = Vec::with_capacity(usize::try_from(stat.size).unwrap_or_default() + 1);
+            (&mut file).take(PART_SIZE + 1).read_to_end(&mut body).map_err(reading())?;
+            if body.len() as u64 != stat.size || FileStat::try_from(&file).map_err(reading())? != stat {
+                return Err(Error::Changed { name: path.to_string_lossy().into_owned() });
+            }
+            Ok(Self::Whole { body: body.into(), headers: headers_of(&path) })
+        })
+        .await
+    }
+
+    /// An object of another service, of about this size.
+    pub(super) async fn object(remote: &Remote, size: u64) -> Result<Self> {
+        if size <= PART_SIZE {
+            let (description, mut download) =
+                remote.service.get(remote.name(), None, None).await.map_err(remote.error())?;
+            if description.size <= PART_SIZE {
+                let mut pieces = Vec::new();
+                while let Some(piece) = download.next().await.map_err(remote.error())? {
+                    pieces.extend_from_slice(&piece);
+                }
+                let body = Bytes::from(pieces);
+                super::download::verify(remote, &description, &body).await?;
+                return Ok(Self::Whole { body, headers: description.attributes() });
+            }
+        }
+        let description = remote.service.head(remote.name()).await.map_err(remote.error())?;
+        Ok(Self::Object {
+            remote: remote.clone(),
+            headers: description.attributes(),
+            description: Box::new(description),
+        })
+    }
+
+    pub(super) fn size(&self) -> u64 {
+        match self {
+            Self::Whole { body, .. } => body.len() as u64,
+            Self::File { stat, .. } => stat.size,
+            Self::Object { description, .. } => description.size,
+        }
+    }
+
+    /// The headers that the object gets.
+    pub(super) fn headers(&self) -> HeaderMap {
+        match self {
+            Self::Whole { headers, .. } | Self::Object { headers, .. } => headers.clone(),
+            Self::File { path, .. } => headers_of(path),
+        }
+    }
+
+    /// What tells these bytes from others under the same name.
+    pub(super) fn identity(&self) -> String {
+        match self {
+            Self::Whole { .. } => String::new(),
+            Self::File { path, stat, .. } => {
+                let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+                format!("{}\n{}\n{}", path.display(), stat.size, stat.modified.0)
+            }
+            Self::Object { remote, description, .. } => {
+                let version = remote.name().version.unwrap_or_default();
+                format!("{}\n{}\n{}{version}", remote.service.endpoint(), remote.shown(), description.etag)
+            }
+        }
+    }
+
+    /// Some of the bytes, with their checksum.
+    pub(super) async fn read(&self, env: &Env, range: Range<u64>) -> Result<(Bytes, Checksum)> {
+        let size = usize::try_from(range.end - range.start).expect("a part fits the memory");
+        let body = match self {
+            Self::Whole { body, .. } => body.clone(),
+            Self::File { file, path, .. } => {
+                let (file, path) = (file.clone(), path.clone());
+                let read = env.blocking(move || {
+                    let mut body = vec![0; size];
+                    file.read_exact_at(&mut body, range.start).map_err(Error::file("read", path))?;
+                    let sum = Checksum::of(ChecksumKind::Crc64Nvme, &body);
+                    Ok((Bytes::from(body), sum))
+                });
+                return read.await;
+            }
+            Self::Object { remote, description, .. } => {
+                RangeReader::open(remote, range, &description.etag).await?.read(size).await?.concat().into()
+            }
+        };
+        let sum = Checksum::of(ChecksumKind::Crc64Nvme, &body);
+        Ok((body, sum))
+    }
+
+    /// Returns what verifies the parts, in order. A CRC64NVME needs none: the upload computes that checksum anyway.
+    pub(super) async fn verifier(&self, progress: &Progress) -> Result<Option<Verifier>> {
+        let Self::Object { remote, description, .. } = self else { return Ok(None) };
+        match Checksum::in_headers(&description.headers) {
+            Some((ChecksumKind::Crc64Nvme, _)) => Ok(None),
+            _ => {
+                let verifier = verifier_of(remote, description).await?;
+                progress.unverified.fetch_add(u64::from(verifier.is_none()), Relaxed);
+                Ok(verifier)
+            }
+        }
+    }
+
+    /// Checks that all parts, which have this checksum together, were of the same file or object.
+    pub(super) fn check(&self, sum: Checksum, verifier: Option<Verifier>) -> Result<()> {
+        match self {
+            Self::Whole { .. } => Ok(()),
+            Self::File { file, path, stat } => {
+                let now = FileStat::try_from(&**file).map_err(Error::file("read", path))?;
+                if now == *stat { Ok(()) } else { Err(Error::Changed { name: path.to_string_lossy().into_owned() }) }
+            }
+            Self::Object { remote, description, .. } => match Checksum::in_headers(&description.headers) {
+                Some((kind, expected)) if kind == sum.kind && expected != sum.encode() => {
+                    Err(Error::Damaged { name: remote.shown() })
+                }
+                _ if verifier.is_none_or(Verifier::matches) => Ok(()),
+                _ => Err(Error::Damaged { name: remote.shown() }),
+            },
+        }
+    }
+}
+
+/// The type of a file, by its name: browsers go by it.
+pub(super) fn headers_of(path: &Path) -> HeaderMap {
+    let kind = mime_guess::from_path(path).first_raw().unwrap_or("application/octet-stream");
+    HeaderMap::from_iter([(http::header::CONTENT_TYPE, HeaderValue::from_static(kind))])
+}

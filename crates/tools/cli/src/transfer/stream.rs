@@ -1,0 +1,69 @@
+//! Bytes of which nobody knows how many there will be, on their way into a service.
+
+use std::path::Path;
+use std::pin::Pin;
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use s3_client::{Checksum, ChecksumKind, Part};
+
+use super::source::headers_of;
+use super::{Mover, PART_SIZE, PARTS_AT_ONCE};
+use crate::place::Remote;
+use crate::{Error, Result};
+
+/// After so many parts they become twice as large: 10 000 parts hold a terabyte then.
+const PARTS_OF_ONE_SIZE: u32 = 2000;
+
+/// Reads up to so many bytes, fewer only at the end. Blocks.
+type Read = fn(u64) -> std::io::Result<Bytes>;
+
+type Sent<'a> = Pin<Box<dyn Future<Output = Result<(Part, Checksum)>> + Send + 'a>>;
+
+impl Mover {
+    /// Writes everything that `read` gives as one object. It is there once all of it has arrived.
+    pub(crate) async fn upload_stream(&self, read: Read, target: &Remote) -> Result<()> {
+        let headers = headers_of(Path::new(&target.key));
+        let first = self.env.blocking(move || read(PART_SIZE)).await.map_err(Error::Pipe)?;
+        if (first.len() as u64) < PART_SIZE {
+            let (size, sum) = (first.len() as u64, Checksum::of(ChecksumKind::Crc64Nvme, &first));
+            target.service.put(target.name(), first, headers, sum).await.map_err(target.error())?;
+            self.progress.advance(size);
+            return Ok(());
+        }
+        let upload = target.service.begin_upload(target.name(), headers).await.map_err(target.error())?;
+        let next = async |(number, first): (u32, Option<Bytes>)| {
+            let size = PART_SIZE << (number / PARTS_OF_ONE_SIZE);
+            let body = match first {
+                Some(first) => first,
+                None => self.env.blocking(move || read(size)).await.map_err(Error::Pipe)?,
+            };
+            Ok((!body.is_empty()).then_some(((number, body), (number + 1, None))))
+        };
+        let send = |read: Result<(u32, Bytes)>| -> Sent<'_> {
+            let upload = &upload;
+            Box::pin(async move {
+                let (number, body) = read?;
+                let (size, sum) = (body.len() as u64, Checksum::of(ChecksumKind::Crc64Nvme, &body));
+                let part = target.service.put_part(upload, number, body, sum).await.map_err(target.error())?;
+                self.progress.advance(size);
+                Ok((part, sum))
+            })
+        };
+        let parts = stream::try_unfold((1, Some(first)), next).map(send).buffered(PARTS_AT_ONCE);
+        let sent: Result<Vec<(Part, Checksum)>> = parts.try_collect().await;
+        let completed = match sent {
+            Ok(sent) => {
+                let whole = sent.iter().map(|(_, sum)| *sum).reduce(Checksum::then);
+                let parts: Vec<Part> = sent.into_iter().map(|(part, _)| part).collect();
+                target.service.complete_upload(&upload, &parts, whole).await.map_err(target.error())
+            }
+            Err(error) => Err(error),
+        };
+        if completed.is_err() {
+            // What came through a pipe does not come again. The first failure is what people need to know.
+            let _ = target.service.abort_upload(&upload).await;
+        }
+        completed
+    }
+}
