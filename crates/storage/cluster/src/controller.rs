@@ -13,17 +13,17 @@ use meta::{Consensus, View};
 use placement::{DiskId, DiskState, NodeId, RackId, Table};
 use tokio::sync::watch;
 
-use crate::disk_state::ObservedState;
+use crate::disks::state::ObservedState;
+use crate::disks::substitutes::{Use, find_use};
 use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
-use crate::fleet::Fleet;
-use crate::nodes::{NODES, Nodes};
+use crate::membership::fleet::Fleet;
+use crate::membership::nodes::{NODES, Nodes};
+use crate::membership::voters::{Candidate, choose_voters};
 use crate::raft::RaftConsensus;
 use crate::rebuild_priority::early_replacements;
-use crate::substitutes::{Use, find_use};
 use crate::tables::TableKeeper;
-use crate::voters::{Candidate, choose_voters};
 
 /// A voter that is silent for this long is replaced.
 const VOTER_PATIENCE: Duration = Duration::from_secs(20);
@@ -157,7 +157,7 @@ impl Controller {
             (current, behind)
         };
         let racks = fleet.nodes.racks();
-        let candidate = |(&id, node): (&u64, &crate::nodes::NodeRecord)| {
+        let candidate = |(&id, node): (&u64, &crate::membership::nodes::NodeRecord)| {
             let id = NodeId(id);
             let silent = self.silent_nodes.get(&id).is_some_and(|since| VOTER_PATIENCE <= now.saturating_sub(*since));
             let votes = current.contains(&id);
@@ -283,7 +283,7 @@ mod tests {
     use env::SimFiles;
 
     use super::*;
-    use crate::nodes::NodeRecord;
+    use crate::membership::nodes::NodeRecord;
     use crate::{Cluster, ClusterConfig};
 
     /// The controller of a single node whose own background tasks have stopped.

@@ -9,15 +9,15 @@ use placement::{DiskId, NodeId, Table};
 use tokio::sync::watch;
 
 use crate::disks::Entry;
+use crate::disks::member::Member;
 use crate::documents;
 use crate::error::Result;
-use crate::fleet::Fleet;
-use crate::member::Member;
+use crate::health::sightings::Sightings;
+use crate::membership::fleet::Fleet;
 use crate::paused_work::{PAUSED_WORK, PausedWork};
 use crate::raft::RaftConsensus;
 use crate::rpc::{Peers, Server};
 use crate::shards::RemoteDisks;
-use crate::sightings::Sightings;
 use crate::topology::Publisher;
 
 /// Keeps topology and addresses as the metadata says.

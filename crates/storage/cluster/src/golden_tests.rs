@@ -8,15 +8,15 @@ use meta::level::{self, Level};
 use placement::DiskId;
 
 use crate::admin::DiskCommand;
-use crate::capacity::DiskCapacity;
-use crate::disk_state::ObservedState;
+use crate::disks::state::ObservedState;
 use crate::disks::{Entry as DiskEntry, Roster};
 use crate::documents::Document;
-use crate::nodes::{Agreed, NodeRecord, Nodes};
+use crate::health::capacity::DiskCapacity;
+use crate::health::speed::{DiskSpeed, LinkSpeed, Question};
+use crate::membership::nodes::{Agreed, NodeRecord, Nodes};
 use crate::paused_work::PausedWork;
 use crate::rpc::Method;
 use crate::security::PublicKey;
-use crate::speed::{DiskSpeed, LinkSpeed, Question};
 
 /// Where the flags of a roster's first disk are.
 const FLAGS_AT: usize = 21;

@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::watch;
 
-use crate::addresses::{Directory, announce};
 use crate::error::{Error, Result};
-use crate::gathering::Introduction;
+use crate::membership::addresses::{Directory, announce};
+use crate::membership::gathering::Introduction;
 use crate::rpc::{Levels, Method, Peers, Server, Tls};
 use crate::security::{ClusterSecret, NodeCredentials};
 

@@ -3,13 +3,13 @@
 use disk::DiskConfig;
 use env::Env;
 
-use crate::bootstrap::{Identity, identify};
 use crate::config::ClusterConfig;
 use crate::disks::Site;
+use crate::disks::opening::{OpenDisks, open_disks, survey_all};
 use crate::error::{Error, Result};
-use crate::gathering::find_entry;
 use crate::links::Links;
-use crate::opening::{OpenDisks, open_disks, survey_all};
+use crate::membership::bootstrap::{Identity, identify};
+use crate::membership::gathering::find_entry;
 
 /// The identity and the open disks of this node.
 pub(crate) struct Local {

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use crate::cluster::Cluster;
 use crate::documents::{self, Document};
 use crate::error::Result;
-use crate::nodes::{decode, encode};
+use crate::membership::nodes::{decode, encode};
 
 /// Name of the document that holds the [`PausedWork`].
 pub(crate) const PAUSED_WORK: &str = "cluster/halts";

@@ -7,9 +7,9 @@ use disk::Disk;
 use placement::{DiskId, Group, GroupId, NodeId, StripeId, Table, WritableGroups};
 use tokio::sync::watch;
 
-use crate::disk_state::ObservedState;
-use crate::handle::DiskHandle;
-use crate::member::Member;
+use crate::disks::handle::DiskHandle;
+use crate::disks::member::Member;
+use crate::disks::state::ObservedState;
 
 /// Why no group takes new stripes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,7 +192,7 @@ mod tests {
     use placement::{DiskSpec, Profile, RackId};
 
     use super::*;
-    use crate::disk_state::DiskState;
+    use crate::disks::state::DiskState;
 
     fn member(node: NodeId, observed: ObservedState) -> Member {
         Member::remote(node, PathBuf::new(), DiskState::default().seen(observed), None)

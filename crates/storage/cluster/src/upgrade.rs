@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use crate::cluster::Cluster;
 use crate::documents;
 use crate::error::{Error, Result};
-use crate::nodes::{NODES, Nodes};
+use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::rpc::Peers;
 

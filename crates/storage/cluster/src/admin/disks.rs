@@ -8,12 +8,12 @@ use placement::{DiskId, NodeId};
 
 use super::refusal::Taken;
 use crate::cluster::Cluster;
-use crate::disk_monitor::answer;
+use crate::disks::monitor::answer;
+use crate::disks::substitutes::{Use, find_use};
 use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
-use crate::fleet::Fleet;
-use crate::substitutes::{Use, find_use};
+use crate::membership::fleet::Fleet;
 
 /// How often a command is checked again because the list of disks has changed during its checks.
 const ATTEMPTS_MAX: usize = 4;

@@ -11,8 +11,8 @@ use crate::cluster::Cluster;
 use crate::disks::{Roster, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
-use crate::fleet::Fleet;
-use crate::nodes::{NODES, Nodes};
+use crate::membership::fleet::Fleet;
+use crate::membership::nodes::{NODES, Nodes};
 
 /// What to do with a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,14 +6,14 @@ use meta::Consensus;
 use placement::{DiskId, Losses, NodeId, Slot};
 use serde::Serialize;
 
-use crate::capacity::Capacity;
 use crate::cluster::Cluster;
-use crate::disk_state::DiskState;
 use crate::disks::Entry;
+use crate::disks::state::DiskState;
 use crate::error::Result;
-use crate::fleet::Fleet;
+use crate::health::capacity::Capacity;
+use crate::health::verdict::Verdict;
+use crate::membership::fleet::Fleet;
 use crate::topology::Topology;
-use crate::verdict::Verdict;
 
 /// The cluster at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]

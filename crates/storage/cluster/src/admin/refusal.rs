@@ -6,7 +6,7 @@ use placement::{DiskId, DiskState, NodeId};
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
-use crate::fleet::Fleet;
+use crate::membership::fleet::Fleet;
 
 /// What a command takes away.
 #[derive(Clone, Copy)]

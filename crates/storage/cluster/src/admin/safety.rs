@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
-use crate::fleet::Fleet;
+use crate::membership::fleet::Fleet;
 
 /// The answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -9,7 +9,7 @@
 //! | absent and full | absent |
 
 use super::roster::Entry;
-use crate::disk_state::{DesiredState, DiskState, ObservedState};
+use crate::disks::state::{DesiredState, DiskState, ObservedState};
 
 const MOUNT_POINT: u8 = 1;
 const LOST: u8 = 2;

@@ -90,7 +90,7 @@ mod tests {
     use env::SimFiles;
 
     use super::*;
-    use crate::small_file;
+    use crate::disks::small_file;
 
     #[test]
     fn golden_marker() {

@@ -4,13 +4,22 @@
 //! disks the node had; [`reconcile`] compares the two, and the [`DiskSet`] does what follows. The same steps serve the
 //! start of the node and, later, the monitor.
 
+pub(crate) mod additions;
 mod flags;
+pub(crate) mod handle;
 mod marker;
+pub(crate) mod member;
+pub(crate) mod monitor;
 mod no_parity;
 mod open;
+pub(crate) mod opening;
+pub(crate) mod probes;
 mod reconcile;
 mod roster;
 mod set;
+pub(crate) mod small_file;
+pub(crate) mod state;
+pub(crate) mod substitutes;
 mod survey;
 
 pub(crate) use marker::is_marked;

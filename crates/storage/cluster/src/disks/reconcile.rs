@@ -125,7 +125,7 @@ fn identity(site: &Site) -> Option<DiskId> {
 mod tests {
     use super::*;
     use crate::admin::DiskCommand;
-    use crate::disk_state::ObservedState;
+    use crate::disks::state::ObservedState;
 
     fn site(path: &str, found: Found) -> Site {
         Site { path: path.into(), found, is_mount_point: false }

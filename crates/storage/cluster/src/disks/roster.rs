@@ -10,7 +10,7 @@ use meta::{Consensus, View};
 use placement::{DiskId, NodeId};
 
 use super::flags;
-use crate::disk_state::DiskState;
+use crate::disks::state::DiskState;
 use crate::documents::{self, Document};
 use crate::error::{Error, Result};
 
@@ -172,7 +172,7 @@ mod tests {
     use parking_lot::Mutex;
 
     use super::*;
-    use crate::disk_state::{DesiredState, ObservedState};
+    use crate::disks::state::{DesiredState, ObservedState};
 
     fn roster() -> Roster {
         let entry = |path: &str, is_mount_point, observed, weight| Entry {

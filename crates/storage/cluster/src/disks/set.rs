@@ -13,9 +13,9 @@ use super::marker;
 use super::open::{admit, open_known, weight};
 use super::reconcile::Step;
 use super::roster::{Entry, Roster, RosterKeeper};
-use crate::disk_state::{DesiredState, DiskState, ObservedState};
+use crate::disks::member::Member;
+use crate::disks::state::{DesiredState, DiskState, ObservedState};
 use crate::error::Result;
-use crate::member::Member;
 
 /// Why a disk does not take part that the operator has taken offline.
 pub(crate) const OFFLINE: &str = "the operator has taken it offline";

@@ -7,8 +7,8 @@ use placement::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::identity::{NodeCredentials, NodeKey};
+use crate::disks::small_file;
 use crate::error::{Error, Result};
-use crate::small_file;
 
 const NAME: &str = "node";
 const MAGIC: [u8; 8] = *b"SCNODE\r\n";

@@ -142,7 +142,7 @@ mod tests {
         let mut samples = golden::Samples::new("document-tokens");
         samples.add(1, "token", token.to_string());
         let records = vec![TokenRecord { digest: digest(&token.secret), expires: 1_700_000_000_000 }];
-        samples.add(1, "tokens", crate::documents::Document::encode(&crate::nodes::Tokens { records }));
+        samples.add(1, "tokens", crate::documents::Document::encode(&crate::membership::nodes::Tokens { records }));
         samples.check();
     }
 }

@@ -5,7 +5,7 @@ use erasure::{BlockChecksum, ShardIdentity, block_count};
 use placement::{DiskId, Epoch, GroupId};
 use serde::{Deserialize, Serialize};
 
-use crate::handle::{Destination, ShardError};
+use crate::disks::handle::{Destination, ShardError};
 
 /// Most shards that one call looks up.
 pub(crate) const LOOKUP_MAX: usize = 4096;

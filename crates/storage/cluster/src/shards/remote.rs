@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 use super::breaker::Breaker;
 use super::budget::RetryBudget;
 use super::message::{Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, encode_checksums};
-use crate::handle::{Destination, DiskHandle, ShardError};
+use crate::disks::handle::{Destination, DiskHandle, ShardError};
 use crate::rpc::{Answer, Call, CallError, Method, Peers};
 
 /// How long a disk elsewhere may take.

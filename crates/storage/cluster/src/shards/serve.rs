@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::message::{
     Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, encode_checksums, payload_offset,
 };
-use crate::handle::{self, Destination, ShardError};
+use crate::disks::handle::{self, Destination, ShardError};
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
 use crate::topology::{Publisher, Topology};
 

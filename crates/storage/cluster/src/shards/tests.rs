@@ -11,8 +11,8 @@ use placement::{DiskId, Epoch, GroupId, NodeId, Plan, Profile, Slot, Table};
 
 use super::message::{Append, Lookup, Outcome, Read, ShardName};
 use super::*;
-use crate::handle::{Destination, DiskHandle, ShardError};
-use crate::member::Member;
+use crate::disks::handle::{Destination, DiskHandle, ShardError};
+use crate::disks::member::Member;
 use crate::rpc::{Call, Method, Peers};
 use crate::testing::{CLUSTER, Door, Listening};
 use crate::topology::Publisher;

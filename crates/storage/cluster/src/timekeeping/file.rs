@@ -7,7 +7,7 @@ use disk::Disk;
 use env::Env;
 
 use super::Reading;
-use crate::small_file;
+use crate::disks::small_file;
 
 const NAME: &str = "clock";
 const MAGIC: [u8; 8] = *b"SCCLOCK\n";

@@ -8,7 +8,7 @@ use env::{Env, UnixMillis};
 use tokio::sync::watch;
 
 use super::{Reading, Timekeeper, file};
-use crate::disk_monitor::answer;
+use crate::disks::monitor::answer;
 use crate::topology::Publisher;
 
 /// How often a reading is kept at least: after a power cut what came later is not proven by it.

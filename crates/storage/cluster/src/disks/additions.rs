@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::cluster::Cluster;
-use crate::disk_monitor::{Monitor, answer};
+use crate::disks::monitor::{Monitor, answer};
 use crate::disks::{Found, Site, look, resolve};
 use crate::error::{Error, Result};
-use crate::fleet::Fleet;
+use crate::membership::fleet::Fleet;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
 
 /// How long a node may take to make a directory a disk.

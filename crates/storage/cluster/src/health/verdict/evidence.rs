@@ -8,10 +8,10 @@ use placement::{DiskId, FaultTolerance, LiveDisk, LiveVoter, NodeId, RackId, Slo
 
 use super::words::{BEING_REBUILT, NAMED_MAX, count, since};
 use crate::cluster::Cluster;
-use crate::member::Member;
-use crate::sightings::Noted;
+use crate::disks::member::Member;
+use crate::health::sightings::Noted;
+use crate::health::verdict::Verdict;
 use crate::topology::Topology;
-use crate::verdict::Verdict;
 
 /// Disks, nodes and votes as this node sees them at one moment.
 pub(crate) struct Evidence {

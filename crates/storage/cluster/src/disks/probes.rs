@@ -7,7 +7,7 @@ use std::sync::Arc;
 use env::Env;
 use parking_lot::Mutex;
 
-use crate::disk_monitor::answer;
+use crate::disks::monitor::answer;
 
 /// Probes disks, one probe at a time for each place: a disk that hangs holds one thread for as long as it does, not one
 /// more at every probe, until there is none left for anybody.

@@ -1,4 +1,12 @@
-//! How the node is, as operators ask.
+//! The health of the cluster: failure detection, the health status, capacity and speed tests. [`Health`] is the summary
+//! of one node.
+
+pub(crate) mod capacity;
+pub(crate) mod liveness;
+pub(crate) mod sightings;
+pub(crate) mod speed;
+pub(crate) mod stored_bytes;
+pub(crate) mod verdict;
 
 use std::path::PathBuf;
 
@@ -6,8 +14,8 @@ use env::UnixMillis;
 use meta_engine::MirrorHealth;
 use placement::{DiskId, NodeId, Profile};
 
-use crate::disk_state::DiskState;
-use crate::member::Member;
+use crate::disks::member::Member;
+use crate::disks::state::DiskState;
 use crate::raft::RaftConsensus;
 use crate::topology::Topology;
 

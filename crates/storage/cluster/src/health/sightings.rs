@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use placement::{DiskId, NodeId, RackId};
 use tokio::sync::watch;
 
-use crate::capacity::DiskCapacities;
-use crate::disk_monitor::answer;
-use crate::member::Member;
+use crate::disks::member::Member;
+use crate::disks::monitor::answer;
+use crate::health::capacity::DiskCapacities;
 use crate::rpc::Peers;
 use crate::topology::{Publisher, Topology};
 

@@ -12,16 +12,16 @@ use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
 use tokio::sync::{mpsc, watch};
 
-use crate::additions::Addition;
-use crate::bootstrap::copy_node_file;
 use crate::config::ClusterConfig;
-use crate::disk_state::{DesiredState, ObservedState};
+use crate::disks::additions::Addition;
+use crate::disks::member::Member;
+use crate::disks::probes::DiskProbes;
+use crate::disks::state::{DesiredState, ObservedState};
 use crate::disks::{DiskSet, Found, OFFLINE, Roster, Site, Step, look, meta_directory, reconcile};
 use crate::documents;
 use crate::error::{Error, Result};
-use crate::member::Member;
-use crate::nodes::{NODES, Nodes};
-use crate::probes::DiskProbes;
+use crate::membership::bootstrap::copy_node_file;
+use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::topology::Publisher;
 

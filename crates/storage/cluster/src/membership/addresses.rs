@@ -24,7 +24,7 @@ use placement::NodeId;
 use tokio::sync::watch;
 
 use crate::error::Result;
-use crate::gathering::resolve;
+use crate::membership::gathering::resolve;
 use crate::rpc::{Answer, Call, DoorFault, Handler, HandlerFuture, Method, Peers, Tls};
 use crate::security::{Announcement, NodeCredentials};
 

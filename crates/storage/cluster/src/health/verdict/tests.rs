@@ -8,9 +8,9 @@ use std::time::Duration;
 use placement::{DiskId, NodeId, RackId};
 
 use super::*;
-use crate::disk_state::{DiskState, ObservedState};
-use crate::member::Member;
-use crate::sightings::Noted;
+use crate::disks::member::Member;
+use crate::disks::state::{DiskState, ObservedState};
+use crate::health::sightings::Noted;
 use crate::testing::placed_table_on;
 use crate::topology::Publisher;
 

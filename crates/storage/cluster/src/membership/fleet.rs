@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use meta::View;
 use placement::{DiskId, DiskSpec, NodeId, RackId};
 
-use crate::disk_state::{DiskState, ObservedState};
+use crate::disks::state::{DiskState, ObservedState};
 use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
 use crate::error::Result;
-use crate::nodes::{NODES, Nodes};
+use crate::membership::nodes::{NODES, Nodes};
 
 /// The cluster as its documents say.
 pub(crate) struct Fleet {
@@ -61,7 +61,7 @@ impl Fleet {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nodes::NodeRecord;
+    use crate::membership::nodes::NodeRecord;
 
     #[test]
     fn disks_of_a_node_that_leaves_are_drained() {

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::admin::DiskCommand;
-use crate::disk_state::DesiredState;
+use crate::disks::state::DesiredState;
 use crate::documents::Document;
 use crate::error::{Error, Result};
 use crate::security::{PublicKey, TokenRecord};

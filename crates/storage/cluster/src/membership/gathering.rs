@@ -22,11 +22,11 @@ use placement::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::bootstrap::refuse_unreadable;
 use crate::config::{ClusterConfig, Entry, Gathering, Purpose};
 use crate::disks::{Found, Site};
 use crate::error::Result;
 use crate::links::{Links, listen};
+use crate::membership::bootstrap::refuse_unreadable;
 use crate::rpc::{Answer, Call, DoorFault, Handler, HandlerFuture, Levels, Method, Server, Tls, ask_stranger};
 use crate::security::{Authority, ClusterSecret, JoinToken, NodeCredentials, NodeKey, fingerprint};
 

@@ -5,11 +5,11 @@ use env::Env;
 use placement::{NodeId, Profile};
 
 use crate::config::{ClusterConfig, Entry, Purpose};
+use crate::disks::opening::survey_all;
 use crate::disks::{Found, Site, format};
 use crate::error::{Error, Result};
-use crate::join::JoinClient;
 use crate::links::Links;
-use crate::opening::survey_all;
+use crate::membership::join::JoinClient;
 use crate::security::{JoinToken, NodeFile, NodeKey, read_node_file, write_node_file};
 
 /// The number of the node that begins a cluster.

@@ -10,7 +10,7 @@ use super::words::{NAMED_MAX, count};
 use crate::cluster::Cluster;
 use crate::disks::Entry;
 use crate::error::Result;
-use crate::fleet::Fleet;
+use crate::membership::fleet::Fleet;
 use crate::topology::Topology;
 
 /// Objects that lack more shards than their parity.

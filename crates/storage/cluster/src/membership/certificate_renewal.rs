@@ -9,12 +9,12 @@ use meta::Consensus;
 use placement::NodeId;
 use tokio::sync::watch;
 
-use crate::bootstrap::keep_node_file;
 use crate::documents;
 use crate::error::Result;
-use crate::join::authority;
 use crate::links::Links;
-use crate::nodes::{NODES, Nodes};
+use crate::membership::bootstrap::keep_node_file;
+use crate::membership::join::authority;
+use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::security::{LIFETIME, NodeCredentials, NodeFile, NodeKey};
 

@@ -17,10 +17,10 @@ use openraft::{BasicNode, Membership, Vote};
 use placement::NodeId;
 
 use crate::config::{ClusterConfig, Purpose};
+use crate::disks::opening::{close_disks, open_metadata};
 use crate::error::{Error, Result};
 use crate::links::Links;
 use crate::local::Local;
-use crate::opening::{close_disks, open_metadata};
 use crate::raft::offline::{append_membership, effective_membership, keep_vote, kept_vote, refuse_unreached};
 
 /// How far the term jumps.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use disk::Disk;
 use placement::NodeId;
 
-use crate::disk_state::{DesiredState, DiskState, ObservedState};
-use crate::handle::DiskHandle;
+use crate::disks::handle::DiskHandle;
+use crate::disks::state::{DesiredState, DiskState, ObservedState};
 
 /// A disk of the cluster.
 #[derive(Clone)]
