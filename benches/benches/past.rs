@@ -21,10 +21,10 @@ use meta::command::{Precondition, PutObject};
 use meta::level::{HIGHEST, LASTING_ADDRESSES, Level};
 use meta::record::{Body, Etag, IntentEpoch, ObjectRecord, WriteId};
 use rustix::time::{ClockId, clock_gettime};
-use store::body::StreamBody;
 use store::bucket::{Bucket, NewBucket};
-use store::copy::{CopyRequest, CopySource};
-use store::past::{KeySelection, TakeSnapshot};
+use store::snapshot::{KeySelection, TakeSnapshot};
+use store::write::body::StreamBody;
+use store::write::copy::{CopyRequest, CopySource};
 use store::{PutRequest, ReadConditions, Store, StoreConfig};
 use tempfile::TempDir;
 

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use cli::{Backups, IdentityChoice, RecoveryOptions, RunOptions, Secrets};
-use store::past::Schedule;
+use store::snapshot::Schedule;
 
 use crate::cli::{BackupCommand, In, Repository};
 use crate::shell::{just, mode};

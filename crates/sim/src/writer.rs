@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use store::bucket::Bucket;
-use store::complete_upload::{CompleteRequest, CompletedPart};
-use store::copy::{CopyRequest, CopySource};
-use store::get::GetRequest;
 use store::list::ListRequest;
-use store::put::{ExpectedBody, PutRequest};
-use store::upload::CreateUploadRequest;
+use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
+use store::multipart::upload::CreateUploadRequest;
+use store::read::get::GetRequest;
+use store::write::copy::{CopyRequest, CopySource};
+use store::write::put::{ExpectedBody, PutRequest};
 use store::{Deletion, Error, Store};
 
 use crate::dice::Dice;
@@ -160,7 +160,7 @@ impl Writer {
     }
 }
 
-async fn collect(body: store::get::ObjectBody) -> Result<Bytes, Error> {
+async fn collect(body: store::read::get::ObjectBody) -> Result<Bytes, Error> {
     let whole = body.try_fold(Vec::new(), |mut whole, chunk| async move {
         whole.extend_from_slice(&chunk);
         Ok(whole)

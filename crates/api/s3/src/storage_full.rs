@@ -1,6 +1,6 @@
 //! Telling a client whose write finds no space which snapshots hold some.
 
-use store::past::Held;
+use store::snapshot::Held;
 
 use crate::error::{Error, ErrorCode};
 use crate::frontend::Frontend;

@@ -6,7 +6,7 @@ use clap::Args;
 use s3_client::ETags;
 use serde::Deserialize;
 use store::StoreConfig;
-use store::past::Schedule;
+use store::snapshot::Schedule;
 
 use super::{Error, whole_number};
 use crate::cli::read_span;

@@ -13,7 +13,7 @@ use replication_wire::message;
 use replication_wire::protocol::Binding;
 use s3_client::{Checksum, ChecksumKind, Details, Histories, KeyRange, ObjectName, Upload};
 use store::list::ListRequest;
-use store::past::KeySelection;
+use store::snapshot::KeySelection;
 use store::{GetRequest, Object};
 use tokio::sync::Semaphore;
 

@@ -9,9 +9,9 @@ use env::Env;
 use futures_util::future::BoxFuture;
 use futures_util::stream;
 use s3_client::{Details, Download, Histories, KeyRange, Object, ObjectName, Service, Verifier};
-use store::get::ObjectBody;
 use store::list::{ListPage, ListRequest, ListedObject};
 use store::object::{LegalHold, Retention, RetentionMode, VersionLock};
+use store::read::get::ObjectBody;
 use store::shadow::{History, HistoryPage, OldBucket, OldVersion};
 use store::{Error, Etag, PutRequest, Result};
 

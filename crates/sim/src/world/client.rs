@@ -7,12 +7,12 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use md5::{Digest, Md5};
 use parking_lot::Mutex;
-use store::body::{Body, StreamBody};
 use store::bucket::{Bucket, NewBucket};
-use store::complete_upload::{CompleteRequest, CompletedPart};
 use store::list::ListRequest;
-use store::put::{ExpectedBody, PutRequest};
-use store::upload::CreateUploadRequest;
+use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
+use store::multipart::upload::CreateUploadRequest;
+use store::write::body::{Body, StreamBody};
+use store::write::put::{ExpectedBody, PutRequest};
 use store::{Deletion, Error, Etag, EtagCondition, GetRequest, Precondition, Store};
 
 use super::door::Missed;

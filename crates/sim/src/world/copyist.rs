@@ -11,10 +11,10 @@ use md5::{Digest, Md5};
 use parking_lot::Mutex;
 use store::annotation::{AnnotationRequest, AnnotationTarget};
 use store::bucket::{Bucket, NewBucket, deleted};
-use store::copy::{CopyRequest, CopySource};
-use store::past::{KeySelection, TakeSnapshot};
-use store::put::{ExpectedBody, PutRequest};
-use store::upload::{CreateUploadRequest, ListUploadsRequest, UploadId};
+use store::multipart::upload::{CreateUploadRequest, ListUploadsRequest, UploadId};
+use store::snapshot::{KeySelection, TakeSnapshot};
+use store::write::copy::{CopyRequest, CopySource};
+use store::write::put::{ExpectedBody, PutRequest};
 use store::{Deletion, Error, Etag, ReadConditions, Store};
 
 use super::client::{read, sleep};

@@ -13,7 +13,7 @@ use meta::query;
 use parking_lot::Mutex;
 use store::bucket::NewBucket;
 use store::list::ListRequest;
-use store::past::{KeySelection, TakeSnapshot};
+use store::snapshot::{KeySelection, TakeSnapshot};
 use store::{Deletion, Error, Store};
 
 use super::client::{BUCKET, read, sleep};

@@ -16,8 +16,8 @@ use futures_util::stream;
 use md5::{Digest, Md5};
 use meta::query;
 use store::bucket::{Bucket, Versioning};
-use store::get::ObjectBody;
 use store::list::{ListPage, ListRequest, ListedObject};
+use store::read::get::ObjectBody;
 use store::shadow::{self, Connector, HistoryPage, OldBucket, OldVersion, Source};
 use store::{Error, Etag, PutRequest, Result, Store};
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use store::Error;
 use store::bucket::Bucket;
-use store::put::PutRequest;
+use store::write::put::PutRequest;
 use tokio::sync::oneshot;
 
 use super::client::{BUCKET, read, sleep};

@@ -13,13 +13,13 @@ use tokio::sync::mpsc;
 
 use crate::active::{ActiveRead, ActiveWrite};
 use crate::budget::MemoryBudget;
-use crate::decrypt::{Sources, decrypt_small};
-use crate::download::Download;
 use crate::error::{Error, Result};
-use crate::etag_hasher::EtagHasher;
-use crate::get::ObjectBody;
 use crate::metadata::Metadata;
+use crate::read::decrypt::{Sources, decrypt_small};
+use crate::read::download::Download;
+use crate::read::get::ObjectBody;
 use crate::shards::{Shards, Stripe};
+use crate::write::etag_hasher::EtagHasher;
 
 /// Stores and reads bodies, within the memory that all of them share. Knows nothing of keys and buckets: `body_writer`
 /// writes a body, `download` reads one, `commit` has the metadata name what was written.

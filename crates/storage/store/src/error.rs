@@ -3,9 +3,9 @@
 use meta::Refusal;
 use meta::command::CONFIGURATION_SIZE_MAX;
 
-use crate::body::BodyError;
 use crate::condition::Precondition;
 use crate::version::{DeleteMarker, VersionName};
+use crate::write::body::BodyError;
 
 /// Result of an operation on objects.
 pub type Result<T, E = Error> = std::result::Result<T, E>;

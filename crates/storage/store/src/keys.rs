@@ -8,9 +8,9 @@ use meta::BucketId;
 use meta::command::ObjectDetail;
 use meta::record::EncryptionRecord;
 
-use crate::encrypt::{ObjectEncryptor, record_of};
 use crate::error::{Error, Result};
 use crate::object::Object;
+use crate::write::encrypt::{ObjectEncryptor, record_of};
 
 /// How an object is encrypted.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -20,73 +20,45 @@
 //! that a manifest names is never deleted. This crate knows nothing of HTTP or XML.
 
 pub mod annotation;
-pub mod append;
 pub mod bucket;
-pub mod complete_upload;
-pub mod copy;
-pub mod delete;
 pub mod documents;
 pub mod events;
-pub mod get;
-pub mod get_part;
 pub mod lifecycle;
 pub mod list;
+pub mod multipart;
 pub mod object;
 pub mod object_settings;
-pub mod past;
-pub mod put;
-pub mod records;
-pub mod rename;
+pub mod read;
+pub mod replication;
 pub mod shadow;
-pub mod upload;
+pub mod snapshot;
 pub mod version;
+pub mod write;
 
-pub mod body;
 pub mod checksum;
 pub mod condition;
 pub mod etag;
 
 mod active;
 mod body_store;
-mod body_writer;
 mod budget;
-mod commit;
-mod copy_record;
-mod decrypt;
-mod digests;
-mod download;
-mod encrypt;
-mod etag_hasher;
 mod hedge;
 mod keys;
 mod latency;
 mod layout;
 mod metadata;
-mod part;
 mod presence;
-mod relocate;
-mod retarget;
-mod shard_cache;
-mod shard_targets;
 mod shards;
-mod spill;
 mod store;
-mod stripe_reader;
-mod stripe_receiver;
-mod stripe_writer;
 
 mod error;
 mod maintenance;
 
-pub use body::{Body, BodyError, StreamBody};
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumKind, ChecksumRequest, checksum_of};
 pub use cluster::Capacity;
 pub use condition::{EtagCondition, Precondition, ReadConditions};
-pub use delete::Deletion;
 pub use error::{Error, Result};
 pub use etag::Etag;
-pub use etag_hasher::{EtagHasher, EtagStream};
-pub use get::{ByteRange, GetRequest, ObjectReader, Selection};
 pub use keys::{ObjectEncryption, ObjectKeys};
 pub use maintenance::{
     Background, BackupAges, Census, CensusReport, FsckReport, HealReport, LostVersion, Maintenance, NodeWork, Problem,
@@ -94,6 +66,10 @@ pub use maintenance::{
     Waiting, WorkReport,
 };
 pub use object::{Attributes, Object, PartSummary};
-pub use put::{PutRequest, PutResult};
+pub use read::get::{ByteRange, GetRequest, ObjectReader, Selection};
 pub use store::{Store, StoreConfig};
 pub use version::{DeleteMarker, Deleted, VersionName};
+pub use write::body::{Body, BodyError, StreamBody};
+pub use write::delete::Deletion;
+pub use write::etag_hasher::{EtagHasher, EtagStream};
+pub use write::put::{PutRequest, PutResult};

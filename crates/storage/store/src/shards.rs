@@ -21,10 +21,10 @@ use crate::active::ActiveWrite;
 use crate::error::{Error, Result};
 use crate::hedge::HedgeBudget;
 use crate::latency::Latency;
-use crate::shard_cache::ShardCache;
-use crate::shard_targets::ShardTargets;
+use crate::read::shard_cache::ShardCache;
 use crate::store::StoreConfig;
-use crate::stripe_writer::WrittenStripe;
+use crate::write::shard_targets::ShardTargets;
+use crate::write::stripe_writer::WrittenStripe;
 
 /// Hedging starts no earlier than this: below, the scheduler's noise would trigger it.
 const HEDGE_DELAY_MIN: Duration = Duration::from_millis(20);

@@ -14,18 +14,18 @@ use crate::body_store::BodyStore;
 use crate::bucket::Buckets;
 use crate::budget::MemoryBudget;
 use crate::error::{Error, Result};
-use crate::etag_hasher::EtagHasher;
 use crate::events::Events;
 use crate::keys::ObjectKeys;
 use crate::list::Listings;
 use crate::maintenance::{Maintenance, Queues};
 use crate::metadata::Metadata;
+use crate::multipart::upload::Uploads;
 use crate::object_settings::ObjectSettings;
-use crate::past::{HeldCache, Past, Schedule};
-use crate::records::Scans;
+use crate::replication::Scans;
 use crate::shadow::{ShadowState, Shadows};
 use crate::shards::Shards;
-use crate::upload::Uploads;
+use crate::snapshot::{HeldCache, Past, Schedule};
+use crate::write::etag_hasher::EtagHasher;
 
 /// Requests to repair or to discard that may wait; the rest is found again by census and orphan collection.
 const QUEUE_SIZE: usize = 4096;

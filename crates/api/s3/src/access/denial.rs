@@ -7,7 +7,7 @@ use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
 use encryption::Method;
 use iam::condition::{ConditionKey, Context, Value, Values};
 use iam::{AccessRequest, Action, Decision, Denied, Resource, evaluate, may_exclude_objects};
-use store::past::{Attribute, Effect, EffectKind};
+use store::snapshot::{Attribute, Effect, EffectKind};
 
 use super::relative::UNLIKE_KEYS;
 use super::{BucketAccess, ConditionContext, header_of, resource_name};

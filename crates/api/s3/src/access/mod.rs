@@ -21,8 +21,8 @@ use bucket_config::Payer;
 use http::HeaderMap;
 use iam::{AccessRequest, Action, Allowed, Decision, Denied, Resource, ResourcePolicies, evaluate};
 use store::bucket::Bucket;
-use store::copy::CopySource;
-use store::get_part::{PartSource, UploadStatus};
+use store::multipart::get_part::{PartSource, UploadStatus};
+use store::write::copy::CopySource;
 use store::{Object, VersionName};
 
 use crate::error::{Error, ErrorCode, Result};

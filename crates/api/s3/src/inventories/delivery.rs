@@ -11,7 +11,7 @@ use iam::Account;
 use s3_wire::inventory::{File, Layout, Report};
 use store::PutRequest;
 use store::bucket::Bucket;
-use store::past::TakeSnapshot;
+use store::snapshot::TakeSnapshot;
 use store::version::{ListVersionsRequest, Listed};
 
 use super::row::{self, Version};

@@ -11,7 +11,7 @@ use store::annotation::{
     Annotation, AnnotationPage, AnnotationReader, AnnotationRequest, AnnotationTarget, COUNT_MAX, ListAnnotations,
     NAME_SIZE_MAX,
 };
-use store::copy::{AnnotationDirective, CopySource};
+use store::write::copy::{AnnotationDirective, CopySource};
 use store::{Checksum, EtagCondition, Object, VersionName};
 
 use crate::access::CopiedAttribute;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bucket_config::BucketEncryption;
 use encryption::Method;
 use store::bucket::Bucket;
-use store::past::{Effect, Growth, MissingKeys, Plan};
+use store::snapshot::{Effect, Growth, MissingKeys, Plan};
 
 use crate::access::denial::{check_effects, may_deny_attributes, may_deny_effects};
 use crate::error::{Error, ErrorCode, Result};

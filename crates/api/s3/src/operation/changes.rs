@@ -5,7 +5,7 @@ use iam::Action;
 use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions, Side};
 use s3_wire::timestamp::iso_8601;
 use store::lifecycle::{self, Lifecycle};
-use store::past::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, ObjectBase, Plan};
+use store::snapshot::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, ObjectBase, Plan};
 
 use crate::access::denial::is_denied;
 use crate::error::{Error, Result};

@@ -5,7 +5,7 @@ use http::header::HOST;
 use iam::Action;
 use s3_wire::uri;
 use s3_wire::xml::{Element, Writer};
-use store::complete_upload::{CompleteRequest, CompletedPart};
+use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
 
 use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};

@@ -6,7 +6,7 @@ use ::encryption::CustomerKey;
 use s3_wire::timestamp;
 use s3_wire::uri;
 use s3_wire::xml::Writer;
-use store::copy::{AnnotationDirective, Copied, CopyRequest, CopySource};
+use store::write::copy::{AnnotationDirective, Copied, CopyRequest, CopySource};
 use store::{Object, VersionName};
 
 use crate::access::CopiedAttribute;

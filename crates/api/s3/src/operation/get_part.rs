@@ -3,7 +3,7 @@
 use axum::body::Body;
 use http::header::{ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use store::get_part::{PartReader, UploadStatus};
+use store::multipart::get_part::{PartReader, UploadStatus};
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;

@@ -18,10 +18,10 @@ pub(super) async fn list_key_usage(frontend: &Frontend, request: Request) -> Res
 ///
 /// # Errors
 ///
-/// As [`store::past::Past::key_usage`].
+/// As [`store::snapshot::Past::key_usage`].
 pub async fn key_usage_page(store: &Store, after: &str) -> store::Result<KeyUsagePage> {
     let (rows, next) = store.past().key_usage(after).await?;
-    let encode = |store::past::KeyUsage { key, bucket, kind, versions, unreadable }| KeyUsage {
+    let encode = |store::snapshot::KeyUsage { key, bucket, kind, versions, unreadable }| KeyUsage {
         key,
         bucket,
         kind: kind.to_owned(),

@@ -6,10 +6,10 @@ use ::encryption::CustomerKey;
 use http::header::TRANSFER_ENCODING;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use iam::Action;
-use store::append::Append;
 use store::lifecycle::Facts;
 use store::object::VersionLock;
-use store::put::ExpectedBody;
+use store::write::append::Append;
+use store::write::put::ExpectedBody;
 use store::{ChecksumRequest, PutRequest, PutResult};
 
 use crate::error::{Error, ErrorCode, Result};

@@ -7,7 +7,7 @@ use replication_wire::Record;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{BATCH_COUNT_MAX, Binding, Claim, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
 use store::bucket::Hlc;
-use store::records::Payload;
+use store::replication::Payload;
 
 use crate::access::BucketAccess;
 use crate::error::{Error, ErrorCode, Result};

@@ -3,7 +3,7 @@
 use http::{HeaderMap, StatusCode};
 use iam::Action;
 use s3_wire::uri;
-use store::rename::{RenameCondition, RenameRequest};
+use store::write::rename::{RenameCondition, RenameRequest};
 use store::{Precondition, ReadConditions};
 
 use crate::error::{Error, ErrorCode, Result};

@@ -4,7 +4,7 @@ use iam::Action;
 use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME};
 use s3_wire::timestamp;
 use store::Etag;
-use store::put::Replica;
+use store::write::put::Replica;
 
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;

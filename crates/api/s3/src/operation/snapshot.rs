@@ -8,7 +8,7 @@ use replication_wire::protocol::Hold;
 use s3_wire::past::{self, SnapshotList};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
-use store::past::{
+use store::snapshot::{
     KeySelection, Schedule, Snapshot, SnapshotKind, SnapshotSize, SnapshotTerm, TakeSnapshot, is_time_name, time_name,
 };
 

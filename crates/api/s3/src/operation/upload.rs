@@ -3,7 +3,7 @@
 use http::{HeaderMap, HeaderName, StatusCode};
 use s3_wire::timestamp;
 use s3_wire::xml::Writer;
-use store::upload::{CreateUploadRequest, UploadId};
+use store::multipart::upload::{CreateUploadRequest, UploadId};
 use store::{ChecksumAlgorithm, ChecksumKind};
 
 use crate::error::{Error, ErrorCode, Result};

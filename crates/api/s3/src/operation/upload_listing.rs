@@ -4,7 +4,7 @@ use iam::Account;
 use s3_wire::timestamp;
 use s3_wire::xml::Writer;
 use store::ChecksumAlgorithm;
-use store::upload::{ListUploadsRequest, Upload};
+use store::multipart::upload::{ListUploadsRequest, Upload};
 
 use crate::error::Result;
 use crate::frontend::Frontend;

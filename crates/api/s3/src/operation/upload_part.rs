@@ -1,6 +1,6 @@
 //! UploadPart and UploadPartCopy.
 
-use store::upload::PartTarget;
+use store::multipart::upload::PartTarget;
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;

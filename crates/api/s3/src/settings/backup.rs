@@ -9,7 +9,7 @@ use iam::{ObjectOwnership, PublicAccessBlock};
 use replication_wire::protocol::{LifecycleRules, Settings};
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod};
 use store::object::RetentionMode;
-use store::past::Schedule;
+use store::snapshot::Schedule;
 use store::{Store, lifecycle};
 
 use super::kind;

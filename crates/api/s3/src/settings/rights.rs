@@ -9,7 +9,7 @@ use bucket_config::{
 use iam::acl::Acl;
 use iam::{Action, ObjectOwnership, PublicAccessBlock};
 use replication_wire::settings::{Offer, RETENTION, Value};
-use store::past::Schedule;
+use store::snapshot::Schedule;
 
 use super::inherited::all_kinds;
 use super::{Settings, translation};

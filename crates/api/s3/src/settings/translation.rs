@@ -6,7 +6,7 @@ use iam::acl::Acl;
 use replication_wire::settings::{Offer, QUOTA, RETENTION, Value, Values};
 use serde_json::Value as Json;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
-use store::past::Schedule;
+use store::snapshot::Schedule;
 
 use super::{backup, wildcards};
 use crate::error::{Error, ErrorCode, Result};

@@ -14,7 +14,7 @@ use replication_wire::protocol::{
 use replication_wire::{Name, Page, Span, Sum};
 use store::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
 use store::object::RetentionMode;
-use store::records::{Payload, Records};
+use store::replication::{Payload, Records};
 use store::{BodyError, StreamBody};
 
 use super::{BySide, Pair, Side};

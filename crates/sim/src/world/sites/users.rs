@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use replication::{Existing, Overwrites};
 use s3_wire::sites::{LostVersion, NewSite, SiteOptions, TargetState, TargetStatus};
 use store::bucket::{Bucket, NewBucket, Quota, Versioning};
-use store::put::PutRequest;
+use store::write::put::PutRequest;
 use store::{Deletion, Precondition, Store};
 
 use super::front::{ACCESS_KEY, Link, PORT, SECRET_KEY};

@@ -12,11 +12,11 @@ use crate::active::ActiveWrite;
 use crate::body_store::BodyStore;
 use crate::bucket::Bucket;
 use crate::checksum::ChecksumRequest;
-use crate::copy::{CopySource, SourceBody};
 use crate::error::{Error, Result};
 use crate::object::{Object, find_without_body};
-use crate::put::ExpectedBody;
-use crate::retarget::WrittenTargets;
+use crate::write::copy::{CopySource, SourceBody};
+use crate::write::put::ExpectedBody;
+use crate::write::retarget::WrittenTargets;
 
 /// Bytes of annotations that one copy commits inside of the metadata; others become stripes, however small they are. A
 /// thousand small ones in one command would keep the log from everybody else.

@@ -16,21 +16,21 @@ use meta::{Command, Refusal, Reply};
 pub(crate) use self::copy::StoredAnnotations;
 use self::text::TextBody;
 use crate::active::{ActiveRead, ActiveWrite};
-use crate::body::Body;
-use crate::body_writer::{BodyPlan, Content, store_body};
 use crate::bucket::Bucket;
 use crate::checksum::Checksum;
 use crate::condition::{EtagCondition, Precondition};
-use crate::encrypt::ObjectEncryptor;
 use crate::error::{Error, ProposeError, Result};
 use crate::etag::Etag;
-use crate::get::{ObjectBody, RESTARTS_MAX};
 use crate::keys::ObjectEncryption;
 use crate::object::{Found, Governance, find_without_body};
-use crate::put::{CHECKSUM_DEFAULT, ExpectedBody, PutResult};
-use crate::retarget::WrittenTargets;
+use crate::read::get::{ObjectBody, RESTARTS_MAX};
 use crate::store::Store;
 use crate::version::VersionName;
+use crate::write::body::Body;
+use crate::write::body_writer::{BodyPlan, Content, store_body};
+use crate::write::encrypt::ObjectEncryptor;
+use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, PutResult};
+use crate::write::retarget::WrittenTargets;
 
 /// Most annotations of one version, and so on a page of them.
 pub const COUNT_MAX: u64 = meta::command::ANNOTATION_COUNT_MAX;

@@ -8,8 +8,8 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 
-use crate::body::{Body, BodyError};
 use crate::checksum::Checksum;
+use crate::write::body::{Body, BodyError};
 
 /// Passes UTF-8 on, and fails where it is none.
 pub(super) struct TextBody {
@@ -75,7 +75,7 @@ mod tests {
     use futures_util::stream;
 
     use super::*;
-    use crate::body::StreamBody;
+    use crate::write::body::StreamBody;
 
     /// Whether the chunks pass, and whether they are found to be text.
     fn check(chunks: &[&'static [u8]]) -> (bool, bool) {

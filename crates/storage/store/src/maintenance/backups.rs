@@ -13,7 +13,7 @@ use replication_wire::protocol::Hold;
 use crate::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use crate::error::Result;
 use crate::maintenance::Maintenance;
-use crate::records::backup_term::is_confirmed;
+use crate::replication::backup_term::is_confirmed;
 
 /// Buckets that are listed at a time.
 const PAGE_SIZE: usize = 1000;

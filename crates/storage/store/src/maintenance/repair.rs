@@ -26,9 +26,9 @@ use crate::layout::Layout;
 use crate::maintenance::garbage::StrayDeletion;
 use crate::maintenance::shard_work::{Reason, Tally};
 use crate::maintenance::work_progress::WorkProgress;
+use crate::read::stripe_reader::reconstruct;
 use crate::shards::{FaultyStripe, Stripe};
 use crate::store::Store;
-use crate::stripe_reader::reconstruct;
 
 /// Entries of the repair index read at a time.
 const PAGE_SIZE: usize = 256;

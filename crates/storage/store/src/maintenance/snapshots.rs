@@ -10,7 +10,7 @@ use meta::record::{SnapshotKind, SnapshotRecord};
 use meta::{Command, Refusal, TreeId, View, query};
 
 use crate::error::{Error, ProposeError, Result};
-use crate::past::{Schedule, time_name};
+use crate::snapshot::{Schedule, time_name};
 use crate::store::Store;
 
 /// How often the buckets are looked at, unless a period begins sooner.

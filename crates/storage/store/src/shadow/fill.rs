@@ -14,16 +14,16 @@ use tokio::sync::oneshot;
 use super::splitter::Splitter;
 use super::{History, OldBucket, OldVersion, Shadows};
 use crate::bucket::{Bucket, BucketId};
-use crate::complete_upload::{CompleteRequest, CompletedPart};
 use crate::condition::Precondition;
-use crate::copy::SourceBody;
-use crate::delete::Deletion;
 use crate::error::{Error, Result};
-use crate::get::ObjectBody;
 use crate::list::ListRequest;
-use crate::put::{ExpectedBody, PutRequest};
+use crate::multipart::complete_upload::{CompleteRequest, CompletedPart};
+use crate::multipart::upload::{CreateUploadRequest, UploadId};
+use crate::read::get::ObjectBody;
 use crate::store::Store;
-use crate::upload::{CreateUploadRequest, UploadId};
+use crate::write::copy::SourceBody;
+use crate::write::delete::Deletion;
+use crate::write::put::{ExpectedBody, PutRequest};
 
 /// Keys that one node copies at a time for requests that wait.
 const FILLS_MAX: usize = 1024;

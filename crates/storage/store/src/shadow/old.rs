@@ -11,10 +11,10 @@ use super::Source;
 use crate::bucket::Bucket;
 use crate::error::Result;
 use crate::etag::Etag;
-use crate::get::ObjectBody;
 use crate::list::{ListPage, ListRequest};
-use crate::put::PutRequest;
+use crate::read::get::ObjectBody;
 use crate::store::Store;
+use crate::write::put::PutRequest;
 
 /// Reaches old stores.
 pub trait Connector: Send + Sync {

@@ -6,9 +6,9 @@ use super::Shadows;
 use super::fill::KeyCopy;
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
-use crate::get::{GetRequest, ObjectReader, Selection};
 use crate::object::Object;
-use crate::put::PutRequest;
+use crate::read::get::{GetRequest, ObjectReader, Selection};
+use crate::write::put::PutRequest;
 
 /// A read waits for the copy of at most so many versions, with the bytes of at most so many shards (8 MiB).
 const AWAITED_MAX: usize = 16;

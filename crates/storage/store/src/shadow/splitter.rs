@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use parking_lot::Mutex;
 
-use crate::get::ObjectBody;
+use crate::read::get::ObjectBody;
 
 /// A body, and the rest of the piece that was read last.
 pub(super) struct Splitter(Arc<Mutex<(ObjectBody, Bytes)>>);

@@ -5,9 +5,9 @@ use encryption::{Method, Protection};
 use futures_util::TryStreamExt;
 use store::annotation::{AnnotationRequest, AnnotationTarget, ListAnnotations};
 use store::bucket::Versioning;
-use store::copy::{AnnotationDirective, CopyRequest, CopySource};
 use store::object::Governance;
-use store::rename::RenameRequest;
+use store::write::copy::{AnnotationDirective, CopyRequest, CopySource};
+use store::write::rename::RenameRequest;
 use store::{Deletion, Error, EtagCondition, PutRequest, PutResult, ReadConditions, Result, VersionName};
 
 use crate::encryption as encrypted;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use encryption::Protection;
-use store::append::Append;
-use store::complete_upload::{CompleteRequest, CompletedPart};
-use store::put::ExpectedBody;
-use store::rename::RenameRequest;
-use store::upload::CreateUploadRequest;
+use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
+use store::multipart::upload::CreateUploadRequest;
+use store::write::append::Append;
+use store::write::put::ExpectedBody;
+use store::write::rename::RenameRequest;
 use store::{
     ByteRange, Checksum, ChecksumAlgorithm, ChecksumKind, ChecksumRequest, Error, Etag, GetRequest, PutRequest,
     PutResult, Result, checksum_of,

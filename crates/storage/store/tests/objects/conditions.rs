@@ -5,9 +5,9 @@ use env::SimFiles;
 use futures_util::{future, stream};
 use store::bucket::NewBucket;
 use store::condition::Precondition;
-use store::copy::{CopyRequest, CopySource};
 use store::list::ListRequest;
-use store::put::ExpectedBody;
+use store::write::copy::{CopyRequest, CopySource};
+use store::write::put::ExpectedBody;
 use store::{
     BodyError, Checksum, ChecksumAlgorithm, ChecksumKind, ChecksumRequest, Deletion, Error, EtagCondition, GetRequest,
     PutRequest, ReadConditions, StoreConfig, StreamBody,

@@ -8,10 +8,10 @@ use encryption::{
 };
 use env::{Env, Files, OpenMode, SimFiles};
 use store::bucket::NewBucket;
-use store::complete_upload::{CompleteRequest, CompletedPart};
-use store::copy::{CopyRequest, CopySource};
-use store::put::ExpectedBody;
-use store::upload::{CreateUploadRequest, PartTarget, Upload};
+use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
+use store::multipart::upload::{CreateUploadRequest, PartTarget, Upload};
+use store::write::copy::{CopyRequest, CopySource};
+use store::write::put::ExpectedBody;
 use store::{ByteRange, Error, GetRequest, Object, PutRequest, ReadConditions, Result, StoreConfig};
 
 use crate::node::{Node, bytes, disk_path};

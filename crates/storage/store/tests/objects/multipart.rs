@@ -1,12 +1,12 @@
 //! Multipart uploads.
 
 use bytes::Bytes;
-use store::complete_upload::{CompleteRequest, CompletedPart};
 use store::condition::Precondition;
-use store::copy::CopySource;
-use store::get::GetRequest;
-use store::put::ExpectedBody;
-use store::upload::{CreateUploadRequest, ListUploadsRequest, Upload};
+use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
+use store::multipart::upload::{CreateUploadRequest, ListUploadsRequest, Upload};
+use store::read::get::GetRequest;
+use store::write::copy::CopySource;
+use store::write::put::ExpectedBody;
 use store::{ByteRange, ChecksumAlgorithm, ChecksumKind, Deletion, Error, Etag, ReadConditions};
 
 use crate::node::{Node, bytes};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use erasure::FramedShard;
 use futures_util::future::join_all;
-use store::delete::Deletion;
+use store::write::delete::Deletion;
 
 use crate::node::{Node, bytes, disk_path, held_by};
 

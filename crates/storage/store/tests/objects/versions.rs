@@ -3,8 +3,8 @@
 use env::SeededEntropy;
 use futures_util::TryStreamExt;
 use store::bucket::Versioning;
-use store::copy::{CopyRequest, CopySource};
 use store::version::{ListVersionsRequest, Listed};
+use store::write::copy::{CopyRequest, CopySource};
 use store::{Deletion, Error, GetRequest, ReadConditions, Result, VersionName};
 
 use crate::node::{Node, bytes, shard_count};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use store::bucket::NewBucket;
-use store::complete_upload::{CompleteRequest, CompletedPart};
 use store::list::ListRequest;
-use store::put::ExpectedBody;
-use store::upload::CreateUploadRequest;
+use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
+use store::multipart::upload::CreateUploadRequest;
+use store::write::put::ExpectedBody;
 use store::{ByteRange, Deletion, Error, GetRequest};
 
 use bytes::Bytes;

@@ -13,8 +13,8 @@ use futures_util::stream::FuturesUnordered;
 use placement::{DiskId, Epoch, GroupId};
 
 use crate::error::{Error, Result};
-use crate::shard_targets::ShardTargets;
 use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
+use crate::write::shard_targets::ShardTargets;
 
 /// Most attempts to write a stripe. An attempt is repeated when the placement changes, and once as the last resort.
 const ATTEMPTS_MAX: usize = 5;

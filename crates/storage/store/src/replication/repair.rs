@@ -20,13 +20,13 @@ use super::inspect::{StoredPieces, stored_pieces};
 use super::receive::PieceWriter;
 use super::{Payload, Records};
 use crate::bucket::Bucket;
-use crate::decrypt::name_of;
-use crate::encrypt::SegmentEncryptor;
 use crate::error::{Error, Result};
 use crate::keys::ObjectEncryption;
 use crate::layout::Layout;
+use crate::read::decrypt::name_of;
 use crate::shards::{ShardFault, Stripe};
-use crate::stripe_writer::frame;
+use crate::write::encrypt::SegmentEncryptor;
+use crate::write::stripe_writer::frame;
 
 /// The verified bytes of a piece, in a temporary write.
 struct GoodCopy {

@@ -12,17 +12,17 @@ use meta::{Command, ObjectPut, Reply};
 
 use crate::active::ActiveWrite;
 use crate::annotation::StoredAnnotations;
-use crate::body;
-use crate::body_writer::{BodyPlan, Content, store_body};
 use crate::bucket::Bucket;
 use crate::checksum::{Checksum, ChecksumAlgorithm, ChecksumRequest};
 use crate::condition::Precondition;
-use crate::encrypt::ObjectEncryptor;
 use crate::error::{Error, Result};
 use crate::etag::Etag;
-use crate::retarget::WrittenTargets;
 use crate::store::Store;
 use crate::version::VersionName;
+use crate::write::body;
+use crate::write::body_writer::{BodyPlan, Content, store_body};
+use crate::write::encrypt::ObjectEncryptor;
+use crate::write::retarget::WrittenTargets;
 
 /// Largest body of a PUT, of a part and of a copy.
 pub(crate) const OBJECT_SIZE_MAX: u64 = 5 << 30;

@@ -16,14 +16,14 @@ use super::convert::{self, INVALID};
 use super::{Payload, Records};
 use crate::active::ActiveWrite;
 use crate::annotation::COUNT_MAX;
-use crate::body_writer::{BodyPlan, Content, DiscardOnDrop, store_body};
 use crate::bucket::{self, Bucket, BucketLock};
 use crate::checksum::{Checksum, ChecksumKind, ChecksumRequest};
-use crate::encrypt::ObjectEncryptor;
 use crate::error::Result;
-use crate::put::{ExpectedBody, OBJECT_SIZE_MAX};
-use crate::retarget::WrittenTargets;
 use crate::store::Store;
+use crate::write::body_writer::{BodyPlan, Content, DiscardOnDrop, store_body};
+use crate::write::encrypt::ObjectEncryptor;
+use crate::write::put::{ExpectedBody, OBJECT_SIZE_MAX};
+use crate::write::retarget::WrittenTargets;
 
 /// Pieces of one version that may travel inside its command. Further ones become stripes, however small they are.
 const INLINE_COUNT_MAX: usize = 64;

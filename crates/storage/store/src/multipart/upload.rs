@@ -11,17 +11,17 @@ use meta::query::{self, UploadEntry};
 use meta::record::UploadRecord;
 use meta::{Command, Reply};
 
-use crate::body::Body;
 use crate::bucket::{Bucket, BucketId};
 use crate::checksum::{Checksum, ChecksumAlgorithm, ChecksumKind, ChecksumRequest};
-use crate::encrypt::ObjectEncryptor;
 use crate::error::{Error, Result};
 use crate::etag::Etag;
 use crate::keys::ObjectEncryption;
+use crate::multipart::part::{PartPlan, StoredPart, store_part};
 use crate::object::VersionLock;
-use crate::part::{PartPlan, StoredPart, store_part};
-use crate::put::{CHECKSUM_DEFAULT, ExpectedBody, OBJECT_SIZE_MAX, PutResult};
 use crate::store::Store;
+use crate::write::body::Body;
+use crate::write::encrypt::ObjectEncryptor;
+use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, OBJECT_SIZE_MAX, PutResult};
 
 /// Names one upload of a bucket: what the client sends with every request of it.
 #[derive(Clone, Debug, PartialEq, Eq)]

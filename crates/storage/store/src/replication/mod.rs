@@ -27,8 +27,8 @@ pub(crate) use self::scan::Scans;
 use crate::annotation::AnnotationTarget;
 use crate::bucket::{self, Bucket, BucketId};
 use crate::error::{Error, Result};
-use crate::get::{ByteRange, GetRequest, ObjectBody};
-use crate::past::{Snapshot, TakeSnapshot};
+use crate::read::get::{ByteRange, GetRequest, ObjectBody};
+use crate::snapshot::{Snapshot, TakeSnapshot};
 use crate::store::Store;
 
 /// Most changes of a page.

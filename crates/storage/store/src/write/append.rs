@@ -10,19 +10,19 @@ use meta::command::{AppendObject, ObjectBase, StripeBody};
 use meta::record::{Body as RecordBody, ObjectRecord, PART_NUMBER_MAX, PartRecord};
 use meta::{BucketId, Command, Refusal};
 
-use crate::body::Body;
 use crate::bucket::Bucket;
 use crate::checksum::{Checksum, ChecksumKind, combine};
-use crate::complete_upload::MULTIPART_SIZE_MAX;
 use crate::condition::EtagCondition;
-use crate::decrypt::decrypt_small;
-use crate::encrypt::ObjectEncryptor;
 use crate::error::{Error, NO_APPENDING_TO_VERSIONS, ProposeError, Result};
 use crate::etag::Etag;
 use crate::keys::ObjectEncryption;
-use crate::part::{PartPlan, StoredPart, store_part};
-use crate::put::{CHECKSUM_DEFAULT, ExpectedBody, OBJECT_SIZE_MAX, PutRequest, PutResult};
+use crate::multipart::complete_upload::MULTIPART_SIZE_MAX;
+use crate::multipart::part::{PartPlan, StoredPart, store_part};
+use crate::read::decrypt::decrypt_small;
 use crate::store::Store;
+use crate::write::body::Body;
+use crate::write::encrypt::ObjectEncryptor;
+use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, OBJECT_SIZE_MAX, PutRequest, PutResult};
 
 /// Where to append, and how.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use placement::Group;
 use crate::active::ActiveWrite;
 use crate::body_store::BodyStore;
 use crate::error::ProposeError;
-use crate::retarget::{WrittenTargets, retarget};
+use crate::write::retarget::{WrittenTargets, retarget};
 
 /// How often a commit is proposed again because the placement changed meanwhile.
 const RETARGETS_MAX: usize = 4;

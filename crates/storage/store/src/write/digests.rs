@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use env::Env;
 
-use crate::body::BodyError;
 use crate::checksum::{Checksum, ChecksumAlgorithm, ChecksumKind, ChecksumRequest, Hasher};
 use crate::error::{Error, Result};
-use crate::put::ExpectedBody;
+use crate::write::body::BodyError;
+use crate::write::put::ExpectedBody;
 
 /// Larger chunks are summed off the reactor: SHA-256 takes 100 µs for 128 KiB, a CRC for 2 MiB.
 const INLINE_SIZE_MAX: usize = 128 * 1024;

@@ -8,8 +8,8 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::body::{Body, BodyError};
 use crate::error::Result;
+use crate::write::body::{Body, BodyError};
 
 /// The pieces of a version, as they arrive.
 pub struct Payload(Arc<Mutex<Unread>>);

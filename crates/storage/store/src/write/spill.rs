@@ -9,13 +9,13 @@ use encryption::{DataKey, Ending, SegmentCipher, SegmentName};
 
 use crate::active::ActiveWrite;
 use crate::body_store::BodyStore;
-use crate::body_writer::DiscardOnDrop;
 use crate::budget::Reservation;
 use crate::error::Result;
 use crate::layout::{self, StripeRange};
+use crate::read::stripe_reader::read_stripe;
 use crate::shards::{Stripe, WriteTicket};
-use crate::stripe_reader::read_stripe;
-use crate::stripe_writer::write_stripe;
+use crate::write::body_writer::DiscardOnDrop;
+use crate::write::stripe_writer::write_stripe;
 
 /// Bytes on the disks that no manifest names. They are deleted when this is dropped, or found by the orphan collection.
 pub(crate) struct Spill<'a> {

@@ -10,9 +10,9 @@ use meta::{BucketId, View};
 use replication_wire::{Annotation, Content, Encryption, Local, Name, Object, Part, Record};
 
 use crate::checksum::{Checksum, ChecksumAlgorithm, ChecksumKind};
-use crate::complete_upload::MULTIPART_SIZE_MAX;
 use crate::error::{Error, Result};
 use crate::etag::Etag;
+use crate::multipart::complete_upload::MULTIPART_SIZE_MAX;
 use crate::object::{LegalHold, Retention, RetentionMode, VersionLock};
 
 /// What is answered to a record that no version can have.

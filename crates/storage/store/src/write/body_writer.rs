@@ -14,20 +14,20 @@ use futures_util::stream::FuturesUnordered;
 use meta::record::{Segment, StripeException, StripeSlot, WriteId};
 
 use crate::active::ActiveWrite;
-use crate::body::{Body, BodyError, BodyReader};
 use crate::body_store::BodyStore;
 use crate::checksum::ChecksumAlgorithm;
-use crate::digests::{BodyDigests, Digests};
-use crate::encrypt::{ObjectEncryptor, SegmentEncryptor};
 use crate::error::{Error, Result};
 use crate::etag::Etag;
-use crate::etag_hasher::EtagStream;
 use crate::layout;
-use crate::put::ExpectedBody;
-use crate::retarget::WrittenTargets;
 use crate::shards::WriteTicket;
-use crate::stripe_receiver::{ReceivedStripe, StripePlan, StripeReceiver};
-use crate::stripe_writer::{WrittenStripe, write_stripe};
+use crate::write::body::{Body, BodyError, BodyReader};
+use crate::write::digests::{BodyDigests, Digests};
+use crate::write::encrypt::{ObjectEncryptor, SegmentEncryptor};
+use crate::write::etag_hasher::EtagStream;
+use crate::write::put::ExpectedBody;
+use crate::write::retarget::WrittenTargets;
+use crate::write::stripe_receiver::{ReceivedStripe, StripePlan, StripeReceiver};
+use crate::write::stripe_writer::{WrittenStripe, write_stripe};
 
 /// Stripes of one body that may be on their way to the disks at once.
 const STRIPES_WRITING_MAX: usize = 3;

@@ -10,17 +10,17 @@ use encryption::{CustomerKey, Protection};
 use parking_lot::Mutex;
 
 use crate::annotation::StoredAnnotations;
-use crate::body::{Body, BodyError};
 use crate::bucket::Bucket;
 use crate::checksum::{ChecksumAlgorithm, ChecksumKind, ChecksumRequest};
 use crate::condition::{Precondition, ReadConditions};
 use crate::error::{Error, Result};
-use crate::get::{ByteRange, GetRequest, ObjectBody, ObjectReader};
+use crate::multipart::upload::{PartTarget, UploadId, Uploads};
 use crate::object::VersionLock;
-use crate::put::{CHECKSUM_DEFAULT, ExpectedBody, PutRequest, PutResult};
+use crate::read::get::{ByteRange, GetRequest, ObjectBody, ObjectReader};
 use crate::store::Store;
-use crate::upload::{PartTarget, UploadId, Uploads};
 use crate::version::VersionName;
+use crate::write::body::{Body, BodyError};
+use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, PutRequest, PutResult};
 
 /// Where a copy reads.
 #[derive(Clone, Debug)]

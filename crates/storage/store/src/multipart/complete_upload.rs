@@ -11,8 +11,8 @@ use crate::condition::Precondition;
 use crate::error::{Error, Result};
 use crate::etag::{self, Etag};
 use crate::keys::ObjectEncryption;
-use crate::put::{CHECKSUM_DEFAULT, PutResult};
-use crate::upload::{UploadId, Uploads};
+use crate::multipart::upload::{UploadId, Uploads};
+use crate::write::put::{CHECKSUM_DEFAULT, PutResult};
 
 /// A part as a completion names it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -22,9 +22,9 @@ use parking_lot::Mutex;
 use crate::active::ActiveRead;
 use crate::body_store::BodyStore;
 use crate::budget::{Reclaimable, Reservation};
-use crate::decrypt::{Portion, Sources};
 use crate::error::Result;
-use crate::stripe_reader::read_stripe;
+use crate::read::decrypt::{Portion, Sources};
+use crate::read::stripe_reader::read_stripe;
 
 /// Portions that are being read, or have been, for one client: at first, and at most.
 const WINDOW_MIN: usize = 2;

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use env::Buffer;
 
-use crate::body::BodyReader;
 use crate::body_store::BodyStore;
 use crate::budget::Reservation;
 use crate::error::Result;
-use crate::spill::Spill;
+use crate::write::body::BodyReader;
+use crate::write::spill::Spill;
 
 /// What every upload may hold without asking. Most bodies are smaller, and wait for nobody.
 const FREE_SIZE: usize = 16 * 1024;

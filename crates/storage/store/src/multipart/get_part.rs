@@ -12,9 +12,9 @@ use crate::bucket::{Bucket, BucketId};
 use crate::checksum::Checksum;
 use crate::error::{Error, Result};
 use crate::etag::Etag;
-use crate::get::{ByteRange, ObjectBody, RESTARTS_MAX};
 use crate::keys::ObjectEncryption;
-use crate::upload::{UploadId, Uploads};
+use crate::multipart::upload::{UploadId, Uploads};
+use crate::read::get::{ByteRange, ObjectBody, RESTARTS_MAX};
 use crate::version::VersionName;
 
 /// How far an upload is.

@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, Result};
-use crate::put::PutResult;
 use crate::store::Store;
+use crate::write::put::PutResult;
 
 /// What to rename, and when.
 #[derive(Clone, Debug, Default)]

@@ -8,7 +8,7 @@ use replication_wire::protocol::BACKUP_HOLD_MILLIS;
 
 use super::Records;
 use crate::error::{Error, Result};
-use crate::past::{Snapshot, SnapshotTerm};
+use crate::snapshot::{Snapshot, SnapshotTerm};
 
 const UNCONFIRMED_MILLIS: u64 = BACKUP_HOLD_MILLIS - 1;
 /// A new term counts from the leader's clock, so it may miss its aim by this much.

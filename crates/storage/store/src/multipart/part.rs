@@ -4,15 +4,15 @@ use encryption::SegmentName;
 use meta::record::{Hlc, PartRecord, UnknownFields};
 
 use crate::active::ActiveWrite;
-use crate::body::Body;
 use crate::body_store::BodyStore;
-use crate::body_writer::{BodyPlan, Content, store_body};
 use crate::checksum::ChecksumAlgorithm;
-use crate::digests::Digests;
-use crate::encrypt::ObjectEncryptor;
 use crate::error::Result;
-use crate::put::ExpectedBody;
-use crate::retarget::WrittenTargets;
+use crate::write::body::Body;
+use crate::write::body_writer::{BodyPlan, Content, store_body};
+use crate::write::digests::Digests;
+use crate::write::encrypt::ObjectEncryptor;
+use crate::write::put::ExpectedBody;
+use crate::write::retarget::WrittenTargets;
 
 /// How to store a part.
 pub(crate) struct PartPlan<'a> {

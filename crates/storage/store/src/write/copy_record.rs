@@ -9,14 +9,14 @@ use meta::{Command, Refusal, Reply, level};
 
 use crate::bucket::Bucket;
 use crate::checksum::ChecksumKind;
-use crate::copy::{AnnotationDirective, Copied, CopyRequest, CopySource, with_own};
 use crate::error::{Error, ProposeError, Result};
 use crate::etag::Etag;
-use crate::get::ByteRange;
+use crate::multipart::upload::{PartTarget, UploadId, Uploads};
 use crate::object::Object;
-use crate::put::{CHECKSUM_DEFAULT, OBJECT_SIZE_MAX, PutResult};
+use crate::read::get::ByteRange;
 use crate::store::Store;
-use crate::upload::{PartTarget, UploadId, Uploads};
+use crate::write::copy::{AnnotationDirective, Copied, CopyRequest, CopySource, with_own};
+use crate::write::put::{CHECKSUM_DEFAULT, OBJECT_SIZE_MAX, PutResult};
 
 impl Store {
     /// Copies the record of an object. `None`: nothing has happened, and a copy of the bytes has to do it, or to say
