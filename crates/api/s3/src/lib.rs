@@ -53,7 +53,7 @@ pub use hold::hold;
 pub use iam_api::Logins;
 pub use iam_call::iam_router;
 pub use observer::{LoggedObject, ObservedRequest, Observer, RedactedHead};
-pub use operation::key_usage::key_usage_page;
+pub use operation::extension::key_usage::key_usage_page;
 pub use remote::{Peer, Remote, TlsSession};
 pub use serve::{router, serve};
 pub use signed::{observed, signed, signed_whole};

@@ -14,7 +14,7 @@ use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{self, single};
-use crate::operation::snapshot::{create_snapshot, log_if_pinned};
+use crate::operation::extension::snapshot::{create_snapshot, log_if_pinned};
 use crate::operation::{bucket_configuration, fork};
 use crate::request::Request;
 use crate::response::{self, Response};

@@ -11,8 +11,9 @@ use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{checksum, condition, encryption, single};
+use crate::operation::extension::replica;
+use crate::operation::lifecycle;
 use crate::operation::upload::upload_id;
-use crate::operation::{lifecycle, replica};
 use crate::request::Request;
 use crate::response::{self, Response};
 

@@ -11,7 +11,8 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::condition::{self, IfRange};
 use crate::header::{encryption, metadata, range, single};
-use crate::operation::{lifecycle, object_lock, smart_storage};
+use crate::operation::extension::smart_storage;
+use crate::operation::{lifecycle, object_lock};
 use crate::request::Request;
 use crate::response::{self, Response};
 

@@ -9,7 +9,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 
 /// `GET /?stonecrop-keys`.
-pub(super) async fn list_key_usage(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(crate) async fn list_key_usage(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&["after"])?;
     Ok(response::json(&key_usage_page(&frontend.store, request.query.get("after").unwrap_or_default()).await?))
 }

@@ -24,7 +24,7 @@ const SECONDS_MAX: u64 = 36_500 * 86_400;
 const NAMESAKES_MAX: u32 = 20;
 
 /// CreateBucket with the name of a snapshot.
-pub(super) async fn create_snapshot(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn create_snapshot(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let full_name = request.bucket().to_owned();
     let (bucket, name) = snapshot_name(&full_name).ok_or(ErrorCode::InvalidBucketName)?;
     let access = frontend.authorize_other(&mut request, bucket, Action::CreateSnapshot).await?;
@@ -36,7 +36,7 @@ pub(super) async fn create_snapshot(frontend: &Frontend, mut request: Request) -
 }
 
 /// `POST ?stonecrop-snapshots`.
-pub(super) async fn take_snapshot(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(crate) async fn take_snapshot(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&["name", "lock", "expire"])?;
     let span = |name| request.query.get(name).map(|text| millis(name, text)).transpose();
     let (lock_millis, expiry_millis) = (span("lock")?, span("expire")?);
@@ -58,7 +58,7 @@ pub(super) async fn take_snapshot(frontend: &Frontend, request: Request) -> Resu
 }
 
 /// `GET ?stonecrop-snapshots`.
-pub(super) async fn list_snapshots(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(crate) async fn list_snapshots(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&["sizes", "undo-key", "undo-prefix"])?;
     let (past, bucket) = (frontend.store.past(), request.found());
     let snapshots = if request.flag("sizes")? {
@@ -78,13 +78,13 @@ pub(super) async fn list_snapshots(frontend: &Frontend, request: Request) -> Res
 }
 
 /// `POST ?stonecrop-lock`.
-pub(super) async fn lock_snapshot(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(crate) async fn lock_snapshot(frontend: &Frontend, request: Request) -> Result<Response> {
     let term = SnapshotTerm::Lock(millis("seconds", request.required("seconds")?)?);
     set_term(frontend, request, term).await
 }
 
 /// `POST ?stonecrop-expiry`.
-pub(super) async fn put_snapshot_expiry(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(crate) async fn put_snapshot_expiry(frontend: &Frontend, request: Request) -> Result<Response> {
     let span = match request.required("seconds")? {
         "never" => None,
         text => Some(millis("seconds", text)?),
@@ -105,7 +105,7 @@ async fn set_term(frontend: &Frontend, request: Request, term: SnapshotTerm) -> 
 
 /// Logs a warning if `changed` is a snapshot that a replication or a backup has pinned. Those release their own
 /// snapshots by other requests.
-pub(super) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
+pub(crate) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
     let name = changed.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default();
     if changed.snapshot_of.is_some() && Hold::is_name(name) {
         tracing::warn!(
@@ -118,7 +118,7 @@ pub(super) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
 }
 
 /// `POST ?stonecrop-schedule`.
-pub(super) async fn put_snapshot_schedule(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(crate) async fn put_snapshot_schedule(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&["rules"])?;
     let schedule = match request.required("rules")? {
         "off" => None,
@@ -132,7 +132,7 @@ pub(super) async fn put_snapshot_schedule(frontend: &Frontend, request: Request)
 }
 
 /// A name that a client has chosen for a snapshot of `bucket`.
-pub(super) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
+pub(crate) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
     let message = if snapshot_name(&format!("{bucket}{SNAPSHOT_SEPARATOR}{name}")) != Some((bucket, name)) {
         "The name of a snapshot has 1 to 40 of a-z, 0-9 and '-', with no '-' at an end and no two in a row."
     } else if is_time_name(name) {
@@ -147,7 +147,7 @@ pub(super) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
 
 /// The error of taking the snapshot `name`. Unlike a bucket, which is the same whoever asks for it again, a second one
 /// would be of another moment.
-pub(super) fn taken(name: &str) -> impl FnOnce(store::Error) -> Error {
+pub(crate) fn taken(name: &str) -> impl FnOnce(store::Error) -> Error {
     move |error| match error {
         store::Error::BucketExists => {
             let message = format!("The bucket has a snapshot {name}. Take one with another name.");

@@ -14,7 +14,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 
 /// GetPart.
-pub(super) async fn get_part(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn get_part(frontend: &Frontend, mut request: Request) -> Result<Response> {
     frontend.authorize_upload(&mut request).await?;
     encryption::check_reader(&request.headers)?;
     if encryption::customer_key(&request.headers)?.is_some() {

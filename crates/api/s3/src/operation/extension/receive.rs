@@ -13,7 +13,7 @@ use crate::access::BucketAccess;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::metadata;
-use crate::operation::export::answer;
+use crate::operation::extension::export::answer;
 use crate::request::Request;
 use crate::response::Response;
 use crate::settings::backup;
@@ -34,7 +34,7 @@ struct Receiver<'a> {
 }
 
 /// `POST ?stonecrop-receive`.
-pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let body = request.body.read_whole(&frontend.buffered_bodies, MESSAGE_SIZE_MAX).await?;
     let (order, payload) = message::decode_with(&body)?;
     let (store, bucket) = (&frontend.store, request.found());
@@ -87,7 +87,7 @@ pub(super) async fn receive_replica(frontend: &Frontend, mut request: Request) -
 }
 
 /// `POST ?stonecrop-version`: one write, of any size.
-pub(super) async fn receive_version(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(crate) async fn receive_version(frontend: &Frontend, request: Request) -> Result<Response> {
     let receiver = Receiver::of(frontend, &request);
     let payload = Payload::new(request.into_body());
     let size = payload.read(8).await?.try_into().map(u64::from_be_bytes).ok().filter(|size| *size <= HEAD_SIZE_MAX);

@@ -20,7 +20,7 @@ const AHEAD_MILLIS_MAX: u64 = 15 * 60_000;
 /// # Errors
 ///
 /// `InvalidArgument`; `AccessDenied` and `NotImplemented` for those who insist.
-pub(super) fn requested(frontend: &Frontend, request: &Request, action: Action) -> Result<Option<Replica>> {
+pub(crate) fn requested(frontend: &Frontend, request: &Request, action: Action) -> Result<Option<Replica>> {
     let headers = &request.headers;
     let Some(date) = single(headers, SOURCE_MTIME)? else { return Ok(None) };
     if let Err(refused) = check(frontend, request, action) {

@@ -21,7 +21,7 @@ const PAGE_COUNT_MAX: usize = 100;
 const READABILITY_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The method by which a whole bucket is restored.
-pub(super) enum Whole {
+pub(crate) enum Whole {
     /// In one step.
     Atomic {
         /// Where a dry run continues its check.
@@ -34,7 +34,7 @@ pub(super) enum Whole {
 }
 
 /// Checks one page of keys. Returns `checked` for the next page, if the bucket has a quota.
-pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan: &Plan) -> Result<Option<String>> {
+pub(crate) async fn check_page(frontend: &Frontend, request: &mut Request, plan: &Plan) -> Result<Option<String>> {
     check_effects(frontend, request, plan.effects())?;
     refuse_blocked_encryption(request, plan.effects())?;
     let earlier = request.query.get("checked").map(parse_growth).transpose()?.unwrap_or_default();
@@ -55,7 +55,7 @@ pub(super) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
 }
 
 /// Checks the restore of a whole bucket to `snapshot`, and decides how it is made.
-pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snapshot: &Bucket) -> Result<Whole> {
+pub(crate) async fn check_whole(frontend: &Frontend, request: &mut Request, snapshot: &Bucket) -> Result<Whole> {
     let (mut checks_reading, may_deny) = (!request.flag("allow-unreadable")?, may_deny_effects(frontend, request));
     if !checks_reading && !may_deny {
         return Ok(Whole::Atomic { checked: None, warning: None });
@@ -91,7 +91,7 @@ pub(super) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
 }
 
 /// Returns a warning if `effects` put an object that the bucket's encryption settings would not admit as it is.
-pub(super) fn encryption_warning(request: &Request, effects: &[Effect]) -> Option<String> {
+pub(crate) fn encryption_warning(request: &Request, effects: &[Effect]) -> Option<String> {
     if let Some(key) = blocked_key(request, effects) {
         return Some(format!("objects such as {key} are encrypted with SSE-C, which the bucket blocks"));
     }

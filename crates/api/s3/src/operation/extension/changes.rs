@@ -10,8 +10,8 @@ use store::snapshot::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, Object
 use crate::access::denial::is_denied;
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
-use crate::operation::change_checks::{Whole, check_page, check_whole, encryption_warning};
-use crate::operation::snapshot::{chosen_name, taken};
+use crate::operation::extension::change_checks::{Whole, check_page, check_whole, encryption_warning};
+use crate::operation::extension::snapshot::{chosen_name, taken};
 use crate::request::Request;
 use crate::response::{self, Response};
 
@@ -26,7 +26,7 @@ const LOST_BASE: &str = "a merge base is deleted. Each key that differs from the
                          deleted, is not merged";
 
 /// `GET ?stonecrop-diff`.
-pub(super) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let selection = selection(&request, &["from"])?;
     let from = request.required("from")?.to_owned();
     let from = frontend.authorize_other(&mut request, &from, Action::ListBucketVersions).await?;
@@ -36,7 +36,7 @@ pub(super) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Re
 }
 
 /// `POST ?stonecrop-restore`.
-pub(super) async fn restore_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let selection = selection(&request, &[&CHANGING[..], &["to", "keep-lifecycle"]].concat())?;
     let (past, bucket) = (frontend.store.past(), request.found().clone());
     let (undo, keeps_lifecycle) = (undo_name(&request)?, request.flag("keep-lifecycle")?);
@@ -81,7 +81,7 @@ pub(super) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
 }
 
 /// `POST ?stonecrop-merge`.
-pub(super) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let selection = selection(&request, &[&CHANGING[..], &["from", "conflicts"]].concat())?;
     let conflicts = match request.query.get("conflicts") {
         None => Conflicts::Report,

@@ -13,10 +13,10 @@ use crate::request::Request;
 use crate::response::{self, Response};
 
 /// The tag of a CreateBucket that names the bucket or snapshot of which it makes a fork.
-pub(super) const FORK_OF: &str = "stonecrop:fork-of";
+pub(crate) const FORK_OF: &str = "stonecrop:fork-of";
 
 /// `POST ?stonecrop-fork`.
-pub(super) async fn fork_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn fork_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
     request.check_parameters(&["to"])?;
     let name = request.required("to")?;
     if !is_valid_bucket_name(name) || name.contains(SNAPSHOT_SEPARATOR) {
@@ -33,7 +33,7 @@ pub(super) async fn fork_bucket(frontend: &Frontend, mut request: Request) -> Re
 }
 
 /// Makes a fork for a request that may fork `source` and create `fork`.
-pub(super) async fn create(
+pub(crate) async fn create(
     frontend: &Frontend,
     request: &mut Request,
     source: &BucketAccess,
@@ -56,7 +56,7 @@ pub(super) async fn create(
 }
 
 /// `POST ?stonecrop-remove`.
-pub(super) async fn remove_bucket(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(crate) async fn remove_bucket(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&[])?;
     denial::check_removal(frontend, &request)?;
     frontend.store.buckets().remove(request.found()).await?;

@@ -24,12 +24,12 @@ const READS_AT_ONCE: usize = 8;
 const BUCKET_PAGE_SIZE: usize = 1000;
 
 /// `GET /?stonecrop-hello`.
-pub(super) async fn greet_peer(_: &Frontend, _: Request) -> Result<Response> {
+pub(crate) async fn greet_peer(_: &Frontend, _: Request) -> Result<Response> {
     Ok(answer(&()))
 }
 
 /// `POST ?stonecrop-export`.
-pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn export_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let export = message::decode(&request.body.read_whole(&frontend.buffered_bodies, EXPORT_SIZE_MAX).await?)?;
     if matches!(export, Export::Read(..)) && !request.caller.is_operator() {
         frontend.check_reads_all(&request, request.access())?;
@@ -70,7 +70,7 @@ pub(super) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
 }
 
 /// `POST /?stonecrop-cluster`.
-pub(super) async fn ask_cluster(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn ask_cluster(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let asked = message::decode(&request.body.read_whole(&frontend.buffered_bodies, MESSAGE_SIZE_MAX).await?)?;
     let Frontend { store, directory, .. } = frontend;
     Ok(match asked {
@@ -99,7 +99,7 @@ pub(super) async fn ask_cluster(frontend: &Frontend, mut request: Request) -> Re
     })
 }
 
-pub(super) fn answer(value: &impl Serialize) -> Response {
+pub(crate) fn answer(value: &impl Serialize) -> Response {
     Response::new(message::encode(value).into())
 }
 

@@ -18,7 +18,7 @@ const SYSTEM: &str = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/system.xml";
 const CAPACITY: &str = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/capacity.xml";
 
 /// Reads `key`, which is not in `bucket`, if it is one of these documents.
-pub(super) async fn read(
+pub(crate) async fn read(
     frontend: &Frontend,
     (bucket, key): (&Bucket, &str),
     wanted: &mut GetRequest,

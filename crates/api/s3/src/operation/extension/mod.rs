@@ -1,0 +1,13 @@
+//! Operations and headers that Amazon S3 does not have: snapshots, forks, replication between clusters, and the
+//! extensions of other products.
+
+pub(crate) mod change_checks;
+pub(crate) mod changes;
+pub(crate) mod export;
+pub(crate) mod fork;
+pub(crate) mod get_part;
+pub(crate) mod key_usage;
+pub(crate) mod receive;
+pub(crate) mod replica;
+pub(crate) mod smart_storage;
+pub(crate) mod snapshot;
