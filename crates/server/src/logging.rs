@@ -11,7 +11,7 @@ use crate::config::LogFormat;
 pub(crate) fn start(format: Option<LogFormat>, filter: &str) -> anyhow::Result<()> {
     // `ldap3` turns on the log of `rustls`, in which any client could have warnings written.
     let is_tls_wanted = filter.contains("rustls");
-    let filter = EnvFilter::try_new(filter)
+    let filter = EnvFilter::try_new(with_current_names(filter))
         .map_err(|error| anyhow!("--log takes a filter such as `info` or `warn,s3=debug`; got {filter:?}: {error}"))?;
     let filter = if is_tls_wanted { filter } else { filter.add_directive("rustls=off".parse()?) };
     // These libraries may log what they send, passwords too. `notify` tells why they fail.
@@ -26,4 +26,24 @@ pub(crate) fn start(format: Option<LogFormat>, filter: &str) -> anyhow::Result<(
         LogFormat::Json => builder.json().flatten_event(true).with_current_span(false).with_span_list(false).init(),
     }
     Ok(())
+}
+
+/// Replaces the crate name `sites`, which earlier releases used, by `replication` in the directives of `filter`.
+fn with_current_names(filter: &str) -> String {
+    let rename = |directive: &str| match directive.trim_start().strip_prefix("sites") {
+        Some(rest) if rest.is_empty() || rest.starts_with(['=', ':', '[']) => format!("replication{rest}"),
+        _ => directive.to_owned(),
+    };
+    filter.split(',').map(rename).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_for_sites_selects_replication() {
+        assert_eq!(with_current_names("warn,sites=debug,sites::pair"), "warn,replication=debug,replication::pair");
+        assert_eq!(with_current_names("sitesmith=off,s3::sites=off"), "sitesmith=off,s3::sites=off");
+    }
 }
