@@ -1,4 +1,4 @@
-//! Writes and reads in progress: what garbage collection must wait for.
+//! Tracks the writes and reads in progress, whose shards garbage collection must not delete.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

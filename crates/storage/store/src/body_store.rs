@@ -1,4 +1,4 @@
-//! [`BodyStore`]: what the bytes of objects, parts and annotations pass through on their way to the disks and back.
+//! [`BodyStore`]: the shared state for writing and reading the data of objects, parts and annotations.
 
 use std::ops::Range;
 use std::sync::Arc;

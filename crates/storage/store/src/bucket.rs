@@ -1,4 +1,4 @@
-//! Buckets.
+//! Bucket operations and bucket configuration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

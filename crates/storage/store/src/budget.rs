@@ -1,12 +1,11 @@
-//! The memory that bodies in flight may use.
+//! The memory budget for request and response bodies in flight.
 //!
-//! Whoever has a [`Reservation`] works with it and waits for disks only. What has to wait for a client is kept
-//! elsewhere: uploads that arrive slowly have a share of their own ([`MemoryBudget::hold`]), and what was read for a
-//! download is given up when its client takes nothing and others need the memory
-//! ([`MemoryBudget::add_reclaimable`]). Small requests have a share of their own, too: they never stand behind large
-//! ones.
+//! The holder of a [`Reservation`] waits only for disks, never for a client. Slow uploads are buffered in a separate
+//! share ([`MemoryBudget::hold`]). Data that was read for a stalled download is dropped when other requests need the
+//! memory ([`MemoryBudget::add_reclaimable`]). Small requests also have a separate share, so they never queue behind
+//! large ones.
 //!
-//! Every wait of an upload has a timeout and ends in `SlowDown`.
+//! An upload waits for memory only until a timeout, and then fails with `SlowDown`.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};

@@ -1,4 +1,4 @@
-//! The checksums that S3 clients ask for, beside the MD5 of the Etag.
+//! The checksums that S3 clients can request in addition to the MD5 of the ETag.
 
 use std::hash::Hasher as _;
 

@@ -1,7 +1,7 @@
-//! Conditional requests: RFC 9110 §13, with the meanings S3 gives them.
+//! Conditional requests: RFC 9110 §13, with the semantics of S3.
 //!
-//! [`ReadConditions`] are decided here. The [`Precondition`] of a write is decided by the metadata when it applies the
-//! write, so that it is a compare-and-swap.
+//! [`ReadConditions`] are evaluated here. The metadata state machine evaluates the [`Precondition`] of a write when it
+//! applies the write, which makes the write a compare-and-swap.
 
 use env::UnixMillis;
 pub use meta::command::{EtagCondition, Precondition};

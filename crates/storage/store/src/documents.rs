@@ -1,4 +1,4 @@
-//! [`Documents`]: named values in the metadata, for background work that lives above this crate.
+//! [`Documents`]: named values in the metadata, for the background tasks of higher layers.
 
 use bytes::Bytes;
 use meta::command::{DocumentState, SetDocument, SetDocuments};

@@ -1,4 +1,4 @@
-//! Why an operation on objects failed.
+//! The errors of object operations.
 
 use meta::Refusal;
 use meta::command::CONFIGURATION_SIZE_MAX;

@@ -1,4 +1,4 @@
-//! Entity tags: the MD5 of a body, or of the MD5s of its parts.
+//! ETags: the MD5 of a body, or the MD5 of the MD5s of its parts.
 
 pub use meta::record::Etag;
 

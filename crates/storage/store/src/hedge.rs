@@ -1,5 +1,5 @@
-//! How many shards may be read, or written elsewhere, in place of slow ones: one in ten, so that disks which are all
-//! slow because they have much to do are not given more.
+//! The budget for hedged reads and writes: one shard in ten. The limit keeps hedging from adding load when all disks
+//! are slow because they are busy.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,4 +1,4 @@
-//! The keys of encrypted objects: where they come from, and who may use them.
+//! The encryption keys of objects: their sources and access checks.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

@@ -1,4 +1,4 @@
-//! What is usual: a running estimate of one quantile of a latency.
+//! A running estimate of one latency quantile.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! Where the bytes of a segment lie: which stripe, which shard, which bytes of it.
+//! Maps the byte offsets of a segment to stripes, shards and offsets within a shard.
 //!
-//! A segment of `size` bytes is cut into stripes of `data_count * unit` bytes. The last stripe holds the rest; its
-//! shards are only as long as they must be, and the last of them ends in zeros. Data shards hold consecutive bytes,
-//! so that a short range touches one shard.
+//! A segment of `size` bytes is cut into stripes of `data_count * unit` bytes. The last stripe holds the remainder. Its
+//! shards are only as long as necessary, and its data is padded with zeros. Data shards hold consecutive bytes, so that
+//! a short range touches one shard.
 
 use std::ops::Range;
 

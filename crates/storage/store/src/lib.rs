@@ -1,23 +1,35 @@
-//! Objects: put, get, copy, multipart, delete and list over erasure-coded shards and metadata.
+//! Object operations (put, get, copy, multipart, delete and list) on erasure-coded shards and metadata.
 //!
-//! A PUT streams its [`Body`] through `put`: the bytes are cut into stripes (`stripe_writer`), each stripe is encoded
-//! and its shards are appended to the disks of one placement group in parallel, and once enough of them are durable one
-//! metadata command names them (`commit`; `docs/design.md`, *A write*). A GET (`get`) reads the manifest at a read
-//! index, then `stripe_reader` fetches only the touched blocks, verifies each, and decodes around what is missing. What
-//! is to be encrypted is so between its digests and its stripes (`encrypt`), and is decrypted behind them (`decrypt`).
-//! What no request waits for is in `maintenance`: repair, rebuild, census, scrub, garbage, expiration, and the offline
-//! check.
+//! The write path is in `write`. A PUT streams its [`Body`] through `write::put`, which cuts it into stripes.
+//! `write::stripe_writer` encodes each stripe and appends its shards to the disks of one placement group in parallel.
+//! Once a write quorum is durable, one metadata command references the shards (`write::commit`; `docs/design.md`, *A
+//! write*). Encryption runs after hashing and before striping (`write::encrypt`).
 //!
-//! [`Store`] has the operations on objects, and leads to the types for everything else: `Buckets` (`bucket`), `Uploads`
-//! (`upload`, `complete_upload`, `get_part`), `Listings` (`list`, `version`), `Annotations` (`annotation`),
-//! `ObjectSettings` (`object_settings`) and `Past` (`past`). They read and change records through `metadata`; bytes
-//! pass through `body_store`. `Shadows` (`shadow`) has what a bucket lacks brought from an old store.
-//! `Events` (`events`) reads and trims the queues of notifications and change feeds.
-//! `Records` (`records`) reads and writes versions for sites and backups.
+//! The read path is in `read`. A GET (`read::get`) reads the manifest at a read index. `read::stripe_reader` fetches
+//! only the blocks in the range, verifies each, and reconstructs missing shards from parity. `read::decrypt` follows.
 //!
-//! Invariants: an acknowledged object is durable on at least `k + ⌈m/2⌉` disks; a body is byte-identical to one
-//! committed version or it ends in an error; memory grows with stripes in flight, never with object size; a shard
-//! that a manifest names is never deleted. This crate knows nothing of HTTP or XML.
+//! Background work is in `maintenance`: repair, rebuild, shard audit (`census`), scrubbing, garbage collection and
+//! lifecycle expiration. The offline check (`fsck`) is there too.
+//!
+//! [`Store`] has the object operations, and returns a handle for each other area:
+//!
+//! * `Buckets` (`bucket`), `Listings` (`list`, `version`), `Annotations` (`annotation`) and `ObjectSettings`
+//!   (`object_settings`).
+//! * `Uploads` (`multipart`): multipart uploads.
+//! * `Past` (`snapshot`): snapshots, restores, forks and merges.
+//! * `Records` (`replication`): exports and imports versions for replication and backups.
+//! * `Shadows` (`shadow`): fetches objects from a migration source on demand.
+//! * `Events` (`events`): reads and trims the queues of notifications and change feeds.
+//!
+//! All of them access records through `metadata` and object data through `body_store`. This crate knows nothing of HTTP
+//! or XML.
+//!
+//! Invariants:
+//!
+//! * An acknowledged object is durable on at least `k + ⌈m/2⌉` disks.
+//! * A response body is byte-identical to one committed version, or it ends in an error.
+//! * Memory use grows with the stripes in flight, never with object size.
+//! * A shard that a manifest references is never deleted.
 
 pub mod annotation;
 pub mod bucket;

@@ -1,4 +1,4 @@
-//! The lifecycle rules of buckets. What they say is carried out in the background (`maintenance/expiration.rs`).
+//! The lifecycle rules of buckets. `maintenance/expiration.rs` enforces them in the background.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! [`Metadata`]: what this process reads and changes in the records of the cluster, and what keeps shards meanwhile.
+//! [`Metadata`]: queries and proposals on the cluster's metadata, and the protection of shards that are in use.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

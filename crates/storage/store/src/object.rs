@@ -1,4 +1,4 @@
-//! What is known about an object without its bytes.
+//! The metadata of an object, without its data.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! [`ObjectSettings`]: what can be changed of an object without its bytes.
+//! [`ObjectSettings`]: the properties of an object that can change without rewriting its data.
 
 use std::collections::BTreeMap;
 

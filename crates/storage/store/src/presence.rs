@@ -1,7 +1,7 @@
-//! Where shards are, as far as the disks' indexes know, and which node takes care of which.
+//! Looks up shards in the disk indexes, and determines which node is responsible for each shard.
 //!
-//! Each node cares for the shards that belong on its own disks: it counts them, fills their slots and repairs them.
-//! Those that belong on no disk that answers are counted by the leader, so that every shard is somebody's.
+//! Each node audits, rebuilds and repairs the shards that belong on its own disks. The leader audits the shards that
+//! belong on no reachable disk, so that every shard has a responsible node.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Reaches the shards of a stripe on the disks that hold them.
+//! Reads and writes the shards of a stripe on the disks that hold them.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

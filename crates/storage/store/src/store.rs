@@ -1,4 +1,4 @@
-//! [`Store`]: the handle that every operation hangs on.
+//! [`Store`]: the entry point of all operations.
 
 use std::sync::Arc;
 use std::time::Duration;

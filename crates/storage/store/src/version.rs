@@ -1,4 +1,4 @@
-//! Versions: how they are named and listed, and what a deletion tells of them.
+//! Object versions: their ids, their listing, and the result of deleting one.
 
 use env::UnixMillis;
 use meta::ObjectDeleted;

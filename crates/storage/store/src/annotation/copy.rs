@@ -1,4 +1,4 @@
-//! Copying the annotations of an object along with it.
+//! Copies the annotations of an object when the object is copied.
 
 use std::collections::BTreeMap;
 

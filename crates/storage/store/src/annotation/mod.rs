@@ -1,7 +1,8 @@
-//! Annotations: named texts that belong to a version of an object and are deleted with it.
+//! Annotations: named texts that belong to an object version and are deleted with it.
 //!
-//! The bytes of an annotation go the way of an object's: small ones into the metadata, others into stripes, encrypted
-//! as its object is. So they are repaired, scrubbed and collected like these. Copies take annotations along.
+//! An annotation is stored like an object: inline in the metadata if it is small, otherwise in stripes. It is encrypted
+//! in the same way as its object. Repair, scrubbing and garbage collection therefore cover it too. Copies of an object
+//! include its annotations.
 
 mod copy;
 mod text;

@@ -1,4 +1,4 @@
-//! Whether a body is text, found out while it passes.
+//! Checks that a body is text while it streams.
 
 use std::borrow::Cow;
 use std::pin::Pin;

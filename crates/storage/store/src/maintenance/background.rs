@@ -1,4 +1,4 @@
-//! [`Background`]: the tasks that do the maintenance of a running node, each at its own times.
+//! [`Background`]: the tasks that run the maintenance of a node, each on its own schedule.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,30 +21,30 @@ use crate::maintenance::scrub::{Pace, ScrubProgress};
 use crate::maintenance::snapshots::SnapshotScheduler;
 use crate::shards::FaultyStripe;
 
-/// How often the repair index and the slots are looked at without a special reason.
+/// Interval between routine checks of the repair index and the slots.
 const REPAIR_PERIOD: Duration = Duration::from_secs(10);
 
-/// Times in an intent epoch that a node looks whether it is over.
+/// How many times per intent epoch a node checks whether the epoch has advanced.
 const LOOKS_PER_EPOCH: u32 = 8;
 
 /// How often retired segments are freed.
 const FREE_PERIOD: Duration = Duration::from_secs(2);
 
-/// The running tasks. Dropped, they go on; end them with [`Background::stop`].
+/// The running maintenance tasks. Dropping this value does not stop them; call [`Background::stop`].
 pub struct Background {
     tasks: Vec<Task>,
     cancelled: CancellationToken,
 }
 
 impl Background {
-    /// Starts all of `maintenance`.
+    /// Starts all maintenance tasks.
     pub fn start(maintenance: &Maintenance, queues: Queues) -> Self {
         let cancelled = CancellationToken::new();
         let Queues { faults, discarded } = queues;
         let spawn = |name, work: Work| {
             let token = cancelled.clone();
             let task = async move {
-                // Cancelled between any two awaits: each step is safe to repeat.
+                // Cancellation can occur at any await point, so each step is safe to repeat.
                 tokio::select! {
                     biased;
                     () = token.cancelled() => {}
@@ -69,7 +69,7 @@ impl Background {
         Self { tasks, cancelled }
     }
 
-    /// Ends the background work and waits for it.
+    /// Cancels the tasks and waits for them to end.
     pub async fn stop(self) {
         self.cancelled.cancel();
         for task in self.tasks {
@@ -82,14 +82,14 @@ impl Background {
 
 type Work = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Enters what reads find damaged into the repair index, and has it repaired at once.
+/// Adds the stripes that reads found damaged to the repair index, and repairs them immediately.
 async fn repair_on_read(maintenance: Maintenance, mut faults: mpsc::Receiver<FaultyStripe>) {
     while let Some(faulty) = faults.recv().await {
         log_failure("repair on read", maintenance.repairer().repair_faulty(&faulty).await);
     }
 }
 
-/// Works on the repair index and on open slots, now and then and whenever disks come or go.
+/// Processes the repair index and the open slots, periodically and whenever the topology changes.
 async fn repair(maintenance: Maintenance) {
     let mut topologies = maintenance.shared.store.cluster().subscribe();
     let mut paused = maintenance.shared.store.cluster().subscribe_paused_work();
@@ -108,7 +108,7 @@ async fn repair(maintenance: Maintenance) {
             Ok(()) = topologies.changed() => {
                 let now = disks_to_count(&maintenance);
                 if now != counted {
-                    // A disk that is back is not trusted to have everything that it had.
+                    // A disk that has returned may have lost shards.
                     log_failure("census", maintenance.census_taker().run().await);
                     counted = now;
                 }
@@ -117,9 +117,11 @@ async fn repair(maintenance: Maintenance) {
     }
 }
 
-/// The disks whose shards this node counts, as they are: where the open ones of its own are in memory, since one that
-/// was opened again is another; on the leader, also which ones of other nodes do not answer. With them the disks that
-/// are being emptied and have no slot any more: shards that lie there in place of others are to be brought home.
+/// Returns the state of the disks that this node audits; a change triggers a new audit.
+///
+/// The map has the local disks with the address of their handle, which changes when a disk is reopened. On the leader
+/// it also has the unreachable disks of other nodes. The set has the draining disks that no longer have a slot, whose
+/// handoff shards must be moved to their slots.
 fn disks_to_count(maintenance: &Maintenance) -> (BTreeMap<DiskId, Option<usize>>, BTreeSet<DiskId>) {
     let topology = maintenance.shared.store.cluster().topology();
     let leads = maintenance.shared.store.cluster().is_leader();
@@ -137,7 +139,7 @@ async fn census(maintenance: Maintenance) {
     }
 }
 
-/// Scrubs all disks side by side, each at its own pace, when they are due or operators want it.
+/// Scrubs all local disks concurrently, each at its own rate, when a pass is due or an operator requests one.
 async fn scrub(maintenance: Maintenance) {
     let mut orders = maintenance.scrubber().orders.subscribe();
     let mut passes = FuturesUnordered::new();
@@ -154,7 +156,7 @@ async fn scrub(maintenance: Maintenance) {
         tokio::select! {
             biased;
             Ok(()) = orders.changed() => {
-                // Whatever goes on slowly begins anew.
+                // Slow passes in progress restart from the beginning.
                 let pass = |disk| scrub_pass(maintenance.clone(), disk, Pace::Fast).boxed();
                 passes = maintenance.shared.store.local_disks().into_iter().map(pass).collect();
                 busy = maintenance.shared.store.local_disks().iter().map(|disk| disk.identity().disk_id).collect();
@@ -169,14 +171,14 @@ async fn scrub(maintenance: Maintenance) {
     }
 }
 
-/// A scrub that operators wanted.
+/// A scrub that an operator requested.
 struct Ordered {
     left: BTreeSet<u128>,
     total: ScrubProgress,
 }
 
 impl Ordered {
-    /// What is left of it once the pass over a disk has ended.
+    /// Records the end of the pass over one disk. Returns `None` when all disks are done.
     fn after(mut self, disk: u128, progress: ScrubProgress) -> Option<Self> {
         if self.left.remove(&disk) {
             self.total.bytes += progress.bytes;
@@ -197,7 +199,7 @@ async fn scrub_pass(maintenance: Maintenance, disk: Arc<Disk>, pace: Pace) -> (u
     let progress = *result.as_ref().unwrap_or(&ScrubProgress::default());
     log_failure("scrub", result);
     if maintenance.shared.progress.scrub(id).is_none_or(|bookmark| bookmark.cursor.is_some()) {
-        // It broke off, and is due again at once.
+        // The pass was interrupted and is due again immediately, so back off.
         maintenance.shared.store.env().clock.sleep(REPAIR_PERIOD).await;
     }
     (id, progress)

@@ -15,10 +15,10 @@ use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::replication::backup_term::is_confirmed;
 
-/// Buckets that are listed at a time.
+/// Buckets listed per query.
 const PAGE_SIZE: usize = 1000;
 
-/// The backups of all buckets.
+/// The backup ages of all buckets.
 #[derive(Clone, Debug, Default)]
 pub struct BackupAges {
     /// Each bucket that has a backup, with the age of the last complete one for each holder of snapshots.
@@ -65,7 +65,7 @@ fn ages_by_holder(view: &dyn View, bucket: &query::Bucket, now: UnixMillis) -> m
             continue;
         };
         let taken = snapshot.record.created.millis();
-        // Later runs cannot delete a snapshot that somebody has locked.
+        // Locked snapshots are ignored, because later runs cannot delete them.
         if found.record.expires.is_some_and(|expires| is_confirmed(taken, expires))
             && found.record.locked_until.is_none()
         {

@@ -1,6 +1,6 @@
-//! Compares what the manifests name with what the disks hold, from the disks' indexes alone.
+//! The shard audit ("census"): compares the manifests with the disk indexes, without reading shard data.
 //!
-//! Every node counts the shards that belong on its disks; the sum over the nodes is the whole cluster's census.
+//! Each node audits the shards that belong on its disks. The sum over all nodes covers the whole cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,15 +24,15 @@ use crate::store::Store;
 /// Manifests read at a time.
 const PAGE_SIZE: usize = 256;
 
-/// Commands about the manifests of a page that wait for their decision together.
+/// Maximum number of concurrent proposals that report the missing shards of a page.
 const REPORTS_AT_ONCE: usize = 64;
 
-/// Shortest pause before another census is taken although nothing is known to have changed, and how many times as long
-/// as the census itself the pause is at least.
+/// Minimum interval before an audit is repeated without a known change: an absolute time, and a multiple of the
+/// duration of the last audit.
 const RECOUNT_PAUSE_MIN: Duration = Duration::from_secs(60);
 const RECOUNT_PAUSE_FACTOR: u32 = 10;
 
-/// Walks over all manifests in order of write, a page at a time.
+/// A paginated scan of all manifests, in write id order.
 pub(crate) struct SegmentWalk<'a> {
     store: &'a Store,
     after: Option<WriteId>,
@@ -44,7 +44,7 @@ impl<'a> SegmentWalk<'a> {
         Self { store, after: None, ended: false }
     }
 
-    /// The next manifests of a fresh state; empty at the end.
+    /// Returns the next page of manifests from a fresh view, or an empty page at the end.
     pub(crate) async fn next_page(&mut self) -> Result<Vec<Segment>> {
         if self.ended {
             return Ok(Vec::new());
@@ -57,35 +57,36 @@ impl<'a> SegmentWalk<'a> {
     }
 }
 
-/// What a census counted: shards that belong on this node's disks, and stripes whose first one does.
+/// The result of a shard audit. It counts the shards that belong on this node's disks, and the stripes whose first
+/// shard does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Census {
-    /// Stripes that the manifests name.
+    /// Stripes that the manifests reference.
     pub stripes: u64,
-    /// Shards that they should have.
+    /// Shards that should exist.
     pub shards: u64,
-    /// Shards that are lost: their disks answer and lack them.
+    /// Shards that are missing from reachable disks.
     pub lost: u64,
-    /// Shards on disks that do not answer.
+    /// Shards on unreachable disks.
     pub unknown: u64,
-    /// Shards that lay elsewhere than on their slot's disk, although it takes shards.
+    /// Shards that were stored on a handoff disk although their slot's disk is writable.
     pub astray: u64,
 }
 
-/// How things were when a census began: while this is the same, another one would find the same.
+/// The conditions at the start of an audit. While they are unchanged, another audit would give the same result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct CensusBasis {
-    /// How often the disks that answer had noticed damage.
+    /// Number of corrupt blocks that the local disks had detected.
     damage_noticed: u64,
     /// Shards that this node had placed.
     placed_shards: u64,
     /// Version of the placement table.
     table: Epoch,
-    /// The leader counts the shards of disks that do not answer.
+    /// Whether this node was the leader, which also audits the shards of unreachable disks.
     leads: bool,
 }
 
-/// The last census that was completed, on the monotonic clock.
+/// The last completed audit. Times are on the monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LastCensus {
     pub(crate) census: Census,
@@ -104,7 +105,7 @@ impl Census {
     }
 }
 
-/// Counts the shards that belong on this node's disks, and has repaired what is lost. Clones share everything.
+/// Audits the shards that belong on this node's disks, and reports lost ones for repair. Clones share their state.
 #[derive(Clone)]
 pub struct CensusTaker {
     pub(crate) store: Store,
@@ -113,9 +114,10 @@ pub struct CensusTaker {
 }
 
 impl CensusTaker {
-    /// Compares all manifests with what the disks hold, and reports every lost shard for repair; those of slots that
-    /// are being rebuilt are only counted, since whoever fills the slot looks for them himself. Shards that lie
-    /// elsewhere than on their slot's disk are brought there, if it takes them.
+    /// Compares all manifests with the disk indexes, and reports every lost shard for repair.
+    ///
+    /// Lost shards of slots that are being rebuilt are only counted, because the rebuild finds them itself. Shards on
+    /// handoff disks are moved to their slot's disk if it is writable.
     ///
     /// # Errors
     ///
@@ -138,7 +140,7 @@ impl CensusTaker {
             let live = self.live_among(doubtful.map(|(segment, _)| segment.write_id).collect()).await?;
             let (mut reports, mut astray) = (Vec::new(), Vec::new());
             for (segment, counted) in page.into_iter().zip(counts) {
-                // Without an owner it was freed meanwhile.
+                // A write that is no longer live was freed during the audit, so its shards are not lost.
                 if counted.census.lost == 0 || live.contains(&segment.write_id) {
                     census.add(counted.census);
                     if !counted.lost.is_empty() {
@@ -149,13 +151,13 @@ impl CensusTaker {
                     astray.push((Arc::new(segment), counted.astray));
                 }
             }
-            // Together they make few entries of the log.
+            // Concurrent proposals are batched into few log entries.
             stream::iter(reports).buffer_unordered(REPORTS_AT_ONCE).try_collect::<()>().await?;
             self.bring_home(astray, &throttle).await;
         }
     }
 
-    /// Brings shards that lie elsewhere to the disks of their slots, by manifest and stripe.
+    /// Moves shards from handoff disks to the disks of their slots.
     async fn bring_home(&self, astray: Vec<(Arc<Segment>, StripeShards)>, throttle: &Arc<Throttle>) {
         let stripes = astray.into_iter().flat_map(|(segment, stripes)| {
             stripes.into_iter().map(move |(number, indices)| (segment.clone(), number, indices))
@@ -169,11 +171,11 @@ impl CensusTaker {
                 };
                 repair.boxed()
             });
-        // What cannot be brought now is found by the next census.
+        // The next audit finds the shards that cannot be moved now.
         RepairProgress::default().follow(repairs).await;
     }
 
-    /// Which of these manifests an object or a part has now.
+    /// Returns those of `writes` that still exist and are not retired.
     async fn live_among(&self, writes: Vec<WriteId>) -> Result<BTreeSet<WriteId>> {
         if writes.is_empty() {
             return Ok(BTreeSet::new());
@@ -192,8 +194,8 @@ impl CensusTaker {
             .await
     }
 
-    /// Whether the last census no longer tells how the disks are: disks have noticed damage since, whoever told them
-    /// and whatever became of the report; or what it found lost can have been repaired since.
+    /// Returns whether the audit should be repeated: a disk has detected corruption since the last one (whether or not
+    /// that was reported), or its lost or misplaced shards may have been repaired.
     pub(crate) fn is_outdated(&self) -> bool {
         let Some(last) = self.progress.last_census() else { return false };
         let basis = self.basis();
@@ -202,14 +204,14 @@ impl CensusTaker {
         }
         let age = self.store.env().clock.monotonic().saturating_sub(last.ended);
         let is_old = RECOUNT_PAUSE_MIN.max(last.took * RECOUNT_PAUSE_FACTOR) <= age;
-        // Objects may be gone whose shards were lost, and disks be empty where shards lay astray.
+        // Objects with lost shards may have been deleted, and misplaced shards may have left their disks.
         let may_differ = basis != last.basis || is_old;
         let is_recounted = 0 < last.census.lost && self.progress.waiting_stripes() == 0;
         let has_strays = 0 < last.census.astray && !self.store.cluster().topology().emptied().is_empty();
         (is_recounted && may_differ) || (has_strays && is_old)
     }
 
-    /// What a census depends on.
+    /// Returns the current conditions that determine an audit's result.
     fn basis(&self) -> CensusBasis {
         CensusBasis {
             damage_noticed: self.store.local_disks().iter().map(|disk| disk.stats().corrupt_blocks).sum(),
@@ -219,7 +221,7 @@ impl CensusTaker {
         }
     }
 
-    /// Counts the shards of some manifests that this node cares for.
+    /// Counts the shards in a page of manifests that this node is responsible for.
     async fn count_page(&self, page: &[Segment]) -> Vec<Counted> {
         let topology = self.store.cluster().topology();
         let stripes: Vec<(usize, Stripe)> = page
@@ -258,13 +260,13 @@ impl CensusTaker {
 /// Shards of one manifest, by stripe.
 type StripeShards = BTreeMap<u32, BTreeSet<u8>>;
 
-/// What a census found of one manifest.
+/// The audit result for one manifest.
 #[derive(Default)]
 struct Counted {
     census: Census,
-    /// Lost shards that neither the repair index nor the placement table has yet.
+    /// Lost shards that are neither in the repair index nor in a slot that is being rebuilt.
     lost: StripeShards,
-    /// Shards that lie elsewhere and could be where they belong.
+    /// Shards on handoff disks that can be moved to their slots.
     astray: StripeShards,
 }
 

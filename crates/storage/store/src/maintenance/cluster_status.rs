@@ -1,4 +1,4 @@
-//! How the background work of the whole cluster stands: asks every node, and says which ones did not answer.
+//! The status of background work in the whole cluster: queries every node, and reports the nodes that did not respond.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,88 +18,88 @@ use crate::maintenance::shard_work::{ShardWork, Tally, seconds_left};
 use crate::maintenance::work_report::{Question, WorkReport};
 use crate::shards::Stripe;
 
-/// Entries of the repair index that a report looks at.
+/// Maximum number of repair index entries that a report reads.
 const QUEUE_MAX: usize = 100_000;
 
 /// Entries read at a time.
 const PAGE_SIZE: usize = 1024;
 
-/// What one node says.
+/// The response of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeWork {
-    /// The node.
+    /// The node id.
     pub node: u64,
-    /// Its report; nothing when it did not answer.
+    /// The node's report. `None` if the node did not respond, or if no report was requested.
     pub report: Option<WorkReport>,
-    /// Why it did not.
+    /// The error, if the query failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
-/// What is missing, and what is done about it.
+/// The missing shards of the cluster, and the progress of their repair.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HealReport {
-    /// Operators have stopped it.
+    /// Whether an operator has paused repair.
     pub stopped: bool,
-    /// Nothing is missing, as far as every node has counted.
+    /// Whether every node has completed an audit and no shard is missing.
     #[serde(rename = "whole")]
     pub complete: bool,
-    /// Stripes that wait, those with the fewest spare shards first.
+    /// Stripes that await repair, those with the fewest spare shards first.
     pub queue: Vec<Waiting>,
-    /// There are more than these.
+    /// Whether the repair index has more entries than `queue` counts.
     pub queue_truncated: bool,
-    /// Slots that are being rebuilt, and slots that no disk holds.
+    /// Slots that are being rebuilt.
     pub slots_rebuilding: usize,
-    /// See `slots_rebuilding`.
+    /// Slots that have no disk.
     pub slots_vacant: usize,
-    /// Work on the queue; `left` is all of it, without the stripes that are lost.
+    /// Progress on the repair queue. `left` covers the whole queue except lost stripes.
     pub repair: ShardWork,
-    /// Work on the slots.
+    /// Progress on the slots that are being rebuilt.
     pub rebuild: ShardWork,
-    /// Seconds until both are done, at the recent rates; nothing while nobody can say.
+    /// Estimated seconds until repair and rebuild are done, at the recent rates. `None` if unknown.
     pub seconds_left: Option<u64>,
-    /// Shards that the nodes' last censuses missed, and shards on disks that did not answer then.
+    /// Shards that the nodes' last audits found missing.
     pub lost_shards: u64,
-    /// See `lost_shards`.
+    /// Shards on disks that were unreachable during those audits.
     pub unknown_shards: u64,
-    /// Stripes that lack more shards than they can: their objects cannot be read.
+    /// Stripes that lack more shards than their parity, so that their objects cannot be read.
     pub unreadable_stripes: u64,
     /// Some of those objects, as `bucket/key`.
     pub unreadable_objects: Vec<String>,
-    /// Those objects, and whether they are lost.
+    /// The unreadable objects, and whether they are lost.
     pub unreadable: UnreadableObjects,
-    /// What each node says.
+    /// The response of each node.
     pub nodes: Vec<NodeWork>,
 }
 
-/// Stripes that can lose equally many shards more.
+/// The queued stripes that have the same number of spare shards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Waiting {
-    /// How many; negative when they cannot be read.
+    /// How many more shards each stripe can lose. Negative if the stripes are unreadable.
     pub spare_shards: i16,
-    /// Stripes.
+    /// Number of stripes.
     pub stripes: u64,
     /// Shards that they lack.
     #[serde(flatten)]
     pub missing: Tally,
 }
 
-/// What is moved to where it belongs.
+/// The progress of rebalancing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RebalanceReport {
-    /// Operators have paused it.
+    /// Whether an operator has paused rebalancing.
     pub paused: bool,
-    /// Slots that move.
+    /// Slots that are being moved.
     pub slots_moving: usize,
-    /// The work.
+    /// Progress on those slots.
     pub moves: ShardWork,
-    /// Seconds until it is done, at the recent rate; nothing while nobody can say.
+    /// Estimated seconds until rebalancing is done, at the recent rate. `None` if unknown.
     pub seconds_left: Option<u64>,
-    /// What each node says.
+    /// The response of each node.
     pub nodes: Vec<NodeWork>,
 }
 
-/// The repair index as a report needs it.
+/// A summary of the repair index, by number of spare shards.
 #[derive(Default)]
 struct Queue {
     waiting: BTreeMap<i16, Waiting>,
@@ -135,7 +135,7 @@ impl Queue {
         entry.missing.iter().for_each(|_| waiting.missing.count(shard_size));
     }
 
-    /// The shards that are missing from stripes with at least `spare_min` spare shards.
+    /// Returns the shards that are missing from stripes with at least `spare_min` spare shards.
     fn missing(&self, spare_min: i16) -> Tally {
         let mut missing = Tally::default();
         self.waiting.range(spare_min..).for_each(|(_, waiting)| missing.add(waiting.missing));
@@ -144,7 +144,7 @@ impl Queue {
 }
 
 impl Maintenance {
-    /// Has this node answer the questions that other nodes ask on behalf of operators.
+    /// Registers the handler for the queries that other nodes send on behalf of operators.
     pub(crate) fn answer_operators(&self) {
         let shared = Arc::downgrade(&self.shared);
         let respond = move |question: Vec<u8>| {
@@ -160,7 +160,7 @@ impl Maintenance {
         self.shared.store.cluster().queries(Topic::Work).respond(Arc::new(respond));
     }
 
-    /// Does what is asked of this node; returns its report, if that was asked for.
+    /// Executes a query on this node. Returns the node's report if one was requested.
     async fn obey(&self, question: Question) -> Option<WorkReport> {
         match question {
             Question::Report => return Some(self.work_report().await),
@@ -170,7 +170,7 @@ impl Maintenance {
         None
     }
 
-    /// Asks all nodes, this one too.
+    /// Sends a query to all nodes, including this one.
     async fn ask_all(&self, question: Question) -> Vec<NodeWork> {
         let asked = postcard::to_stdvec(&question).expect("questions are plain values, which always encode");
         let mut answers = self.shared.store.cluster().queries(Topic::Work).ask_others(&asked).await;
@@ -189,7 +189,7 @@ impl Maintenance {
         parsed.collect()
     }
 
-    /// What is missing in the cluster, and what is done about it.
+    /// Returns the missing shards of the cluster and the progress of their repair.
     ///
     /// # Errors
     ///
@@ -228,7 +228,7 @@ impl Maintenance {
         })
     }
 
-    /// What is moved in the cluster.
+    /// Returns the progress of rebalancing in the cluster.
     pub async fn rebalance_report(&self) -> RebalanceReport {
         let nodes = self.ask_all(Question::Report).await;
         let moves = sum(&nodes, |report| report.moves);
@@ -242,17 +242,17 @@ impl Maintenance {
         }
     }
 
-    /// What each node says of its work.
+    /// Returns the work report of each node.
     pub async fn work_reports(&self) -> Vec<NodeWork> {
         self.ask_all(Question::Report).await
     }
 
-    /// Has all nodes reread their disks from the beginning, as fast as they can. Returns what each node answered.
+    /// Starts an unthrottled scrub from the beginning on all nodes. Returns each node's response.
     pub async fn begin_scrub_everywhere(&self) -> Vec<NodeWork> {
         self.ask_all(Question::Scrub).await
     }
 
-    /// Has repair go on, if it was stopped, and all nodes look for what is missing. Returns what each node answered.
+    /// Resumes repair if it was paused, and starts a shard audit on all nodes. Returns each node's response.
     ///
     /// # Errors
     ///
@@ -262,7 +262,7 @@ impl Maintenance {
         Ok(self.ask_all(Question::Heal).await)
     }
 
-    /// Whether clients would notice if `node` were stopped now.
+    /// Returns whether `node` can be stopped now without affecting clients.
     ///
     /// # Errors
     ///
@@ -309,7 +309,7 @@ impl Maintenance {
     }
 }
 
-/// What all nodes do together. What is left is not known while one of them does not say.
+/// Sums the work of all nodes. The remaining work is unknown if any node does not report it.
 fn sum(nodes: &[NodeWork], part: impl Fn(&WorkReport) -> ShardWork) -> ShardWork {
     let unknown = ShardWork::default();
     let mut total = ShardWork { left: Some(Tally::default()), ..ShardWork::default() };
@@ -317,7 +317,7 @@ fn sum(nodes: &[NodeWork], part: impl Fn(&WorkReport) -> ShardWork) -> ShardWork
     total
 }
 
-/// Seconds until the last of these is done; `None` while one cannot be told.
+/// Returns the seconds until all of `work` is done, or `None` if any estimate is unknown.
 fn longest(work: &[ShardWork]) -> Option<u64> {
     let seconds: Option<Vec<u64>> = work.iter().map(|work| seconds_left(work.left, work.rate)).collect();
     seconds?.into_iter().max()

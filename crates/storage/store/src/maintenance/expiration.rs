@@ -1,7 +1,7 @@
-//! Expiring what the lifecycle rules of buckets say: the leader's work, in bounded batches and with rests between them.
+//! Lifecycle expiration. It runs on the leader, in bounded batches with sleeps between them.
 //!
-//! Nothing searches for what is due: the metadata keeps an index of it by time. Every entry is decided again when its
-//! command is applied, so that a batch may be as old as it likes.
+//! No scan is needed, because the metadata keeps an index by due time. Each entry is checked again when its command is
+//! applied, so a stale batch is harmless.
 
 use std::time::Duration;
 
@@ -14,32 +14,32 @@ use meta::{BucketId, Command, Refusal, Reply};
 use crate::error::{Error, ProposeError, Result};
 use crate::store::Store;
 
-/// How often the indexes are looked at, at least; ten times a day where days are short.
+/// Maximum interval between checks of the indexes. With a shortened lifecycle day, they are checked ten times a day.
 const PERIOD_MAX: Duration = Duration::from_secs(60);
 
-/// Entries that expire at once. They share a batch of the log, and are few beside the requests in it.
+/// Entries that expire concurrently. They share one log batch, and are few compared with the client requests in it.
 const BATCH_SIZE: usize = 32;
 
-/// Records that one step of building or removing an index looks at.
+/// Records that one step of building or removing an index processes.
 const STEP_SIZE: u32 = 128;
 
-/// How much longer than it works this work rests: whatever the machine can do, a fifth of it is the most that is spent
-/// here, and no more than one small batch is ever ahead of a request.
+/// Ratio of sleep time to work time. Expiration uses at most a fifth of the time on any machine, and a request waits
+/// behind at most one small batch.
 const REST_FACTOR: u32 = 4;
 
-/// Expires objects as the lifecycle rules of their buckets say. Clones share everything.
+/// Expires objects according to the lifecycle rules of their buckets. Clones share their state.
 #[derive(Clone)]
 pub struct Expirer {
     pub(crate) store: Store,
 }
 
 impl Expirer {
-    /// How long to wait before the indexes are looked at again.
+    /// Returns the interval between checks of the indexes.
     pub(crate) fn period(&self) -> Duration {
         (self.store.config().lifecycle_day / 10).min(PERIOD_MAX)
     }
 
-    /// Does what there is to do about lifecycle rules now.
+    /// Builds or removes the lifecycle indexes that need it, and expires all entries that are due.
     ///
     /// # Errors
     ///
@@ -67,7 +67,7 @@ impl Expirer {
         loop {
             let began = self.store.env().clock.monotonic();
             let reply = match self.store.metadata().propose(step.clone()).await {
-                // The bucket was deleted, or its rules were replaced: that index is removed in the next round.
+                // The bucket was deleted or its rules were replaced. The next round removes this index.
                 Err(ProposeError::Refused(_)) => return Ok(()),
                 reply => reply?,
             };
@@ -78,7 +78,7 @@ impl Expirer {
         }
     }
 
-    /// Expires what is due by now.
+    /// Expires the entries that are due at the confirmed time.
     async fn expire_due(&self, bucket: BucketId, generation: Hlc) -> Result<()> {
         loop {
             let began = self.store.env().clock.monotonic();
@@ -109,7 +109,7 @@ impl Expirer {
         }
     }
 
-    /// Leaves the metadata to the requests for a while.
+    /// Sleeps in proportion to the time worked, to leave the metadata to client requests.
     async fn rest_after(&self, began: Duration) {
         let worked = self.store.env().clock.monotonic().saturating_sub(began);
         self.store.env().clock.sleep(worked * REST_FACTOR).await;

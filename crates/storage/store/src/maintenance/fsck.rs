@@ -1,6 +1,7 @@
-//! Checks everything against everything: every manifest against every shard, with its checksums, and back.
+//! The full consistency check: verifies every shard of every manifest, and looks up the manifest of every stored shard.
 //!
-//! Meant for a store that serves nobody meanwhile; on a busy one, objects that come and go are reported as problems.
+//! It is meant for an idle store. On a busy store, objects that are created or deleted meanwhile are reported as
+//! problems.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,24 +21,24 @@ use crate::maintenance::lost_versions::{VersionCursor, describe_write, walk_page
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
 
-/// Problems listed one by one; further ones are only counted.
+/// Maximum number of problems that are listed. Further ones are only counted.
 const PROBLEMS_MAX: usize = 10_000;
 
-/// Versions, buckets and inventory entries looked at in one step.
+/// Versions, buckets or inventory entries read in one step.
 const PAGE_SIZE: usize = 1000;
 
-/// Writes whose names are looked for at a time.
+/// Writes whose references one scan searches for.
 const NAMES_AT_ONCE: usize = 4 << 20;
 
 /// Stripes read at once.
 const STRIPES_AT_ONCE: usize = 4;
 
-/// What a check found.
+/// The result of a consistency check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct FsckReport {
     /// Buckets.
     pub buckets: u64,
-    /// Snapshots of buckets. What they hold is not counted among the objects.
+    /// Snapshots of buckets. Their contents are not counted as objects.
     pub snapshots: u64,
     /// Objects, each key once.
     pub objects: u64,
@@ -51,36 +52,36 @@ pub struct FsckReport {
     pub object_bytes: u64,
     /// Manifests of objects and of parts.
     pub segments: u64,
-    /// Stripes that the manifests name.
+    /// Stripes that the manifests reference.
     pub stripes: u64,
     /// Shards that those stripes should have.
     pub shards: u64,
-    /// Shards whose disk answers and lacks them.
+    /// Shards that are missing from reachable disks.
     pub missing_shards: u64,
     /// Shards that do not match their checksums.
     pub corrupt_shards: u64,
-    /// Shards whose disk does not answer.
+    /// Shards on unreachable disks.
     pub unreachable_shards: u64,
-    /// Stripes that can lose no further shard, or only fewer than they should.
+    /// Stripes that lack shards but are still readable.
     pub degraded_stripes: u64,
     /// Stripes with too few shards to be read.
     pub unreadable_stripes: u64,
-    /// Those of them whose missing shards are on no disk, although all disks answer.
+    /// Unreadable stripes that cannot be repaired from any disk, although all disks are reachable.
     pub lost_stripes: u64,
-    /// The objects that have lost stripes, as `bucket/key`, as far as there is space.
+    /// The objects that have lost stripes, as `bucket/key`. The length of the list is limited.
     pub lost_objects: Vec<String>,
-    /// Manifests that an object, an annotation or the index of writes tells differently.
+    /// Manifests that differ between an object or annotation and the write index.
     pub inconsistent_manifests: u64,
-    /// Versions that are listed but not found by their name, or found differently, or with other annotations than they
-    /// count.
+    /// Listed versions that a lookup by id does not find or finds with other content, or whose annotation count is
+    /// wrong.
     pub inconsistent_versions: u64,
-    /// Writes that nothing names any more, as snapshots are gone; they are deleted in time.
+    /// Writes that are unreferenced after the deletion of snapshots. Garbage collection deletes them eventually.
     pub unnamed_writes: u64,
-    /// Shards on the disks that no manifest names; collection deletes them in time.
+    /// Stored shards that no manifest references. Garbage collection deletes them eventually.
     pub orphaned_shards: u64,
-    /// Shards on disks where no manifest expects them, left over from moves; collection deletes them in time.
+    /// Shards that moves left on disks where no manifest expects them. Garbage collection deletes them eventually.
     pub stray_shards: u64,
-    /// The problems one by one, as far as there is space.
+    /// The individual problems. The length of the list is limited.
     pub problems: Vec<Problem>,
 }
 
@@ -98,33 +99,33 @@ pub enum Problem {
         missing: Vec<u8>,
         /// Indices of the shards that do not match their checksums.
         corrupt: Vec<u8>,
-        /// Indices of the shards whose disk does not answer.
+        /// Indices of the shards on unreachable disks.
         unreachable: Vec<u8>,
         /// Whether the stripe can still be read.
         readable: bool,
-        /// Whether no disk has the shards to repair it, although all disks answer.
+        /// Whether too few shards exist to repair the stripe, although all disks are reachable.
         lost: bool,
         /// The key of the object that it belongs to, when known.
         key: Option<String>,
     },
-    /// The object and the index of writes do not tell the same manifest.
+    /// The manifest in the object differs from the one in the write index.
     Manifest {
         /// The write, in hexadecimal.
         write_id: String,
         /// The key of the object.
         key: String,
     },
-    /// A version is not found by its name.
+    /// A lookup by version id does not match the listing.
     Version {
         /// The key.
         key: String,
-        /// The version, as requests name it.
+        /// The version id, as it appears in requests.
         version: String,
     },
 }
 
 impl FsckReport {
-    /// Whether everything is there and intact. Orphans do no harm.
+    /// Returns whether all data is present and intact. Orphaned shards are harmless and are ignored.
     pub fn is_clean(&self) -> bool {
         self.missing_shards == 0
             && self.corrupt_shards == 0
@@ -148,11 +149,11 @@ struct StripeFaults {
     unreachable: Vec<u8>,
 }
 
-/// One check of everything.
+/// One run of the consistency check.
 pub(crate) struct Fsck {
     store: Store,
     report: FsckReport,
-    /// Whether every disk of the cluster answers. Otherwise nothing counts as lost.
+    /// Whether every disk of the cluster is available to this check. Otherwise no stripe counts as lost.
     has_all_disks: bool,
     /// The first writes that have a lost stripe.
     lost_writes: BTreeSet<WriteId>,
@@ -163,7 +164,7 @@ impl Fsck {
         Self { store, report: FsckReport::default(), has_all_disks: false, lost_writes: BTreeSet::new() }
     }
 
-    /// Reads and verifies every shard that a manifest names, and looks for shards that none names.
+    /// Reads and verifies every shard that a manifest references, and searches for unreferenced shards.
     ///
     /// # Errors
     ///
@@ -184,7 +185,7 @@ impl Fsck {
         Ok(self.report)
     }
 
-    /// Compares the manifests in the objects with those that the index of writes leads to.
+    /// Compares the manifests in the objects with those in the write index.
     async fn check_objects(&mut self) -> Result<()> {
         let mut after = String::new();
         loop {
@@ -210,7 +211,7 @@ impl Fsck {
         }
     }
 
-    /// Checks what a snapshot names. What it holds is not counted: most of it is the bucket's, too.
+    /// Checks the versions of a snapshot without counting them, because most of them are also in the bucket.
     async fn check_snapshot(&mut self, snapshot: BucketId) -> Result<()> {
         let counted = self.report.clone();
         self.check_bucket(snapshot).await?;
@@ -230,7 +231,7 @@ impl Fsck {
         Ok(())
     }
 
-    /// Looks for writes that nothing names.
+    /// Counts the unreferenced writes.
     async fn check_names(&mut self) -> Result<()> {
         let (view, mut after) = (self.store.metadata().read().await?.view, None);
         loop {
@@ -308,7 +309,7 @@ impl Fsck {
         Ok(())
     }
 
-    /// Whether a stripe has too few shards even with those that lie on unexpected disks, where repair finds them.
+    /// Returns whether a stripe has too few shards even after a search of all disks, which repair also performs.
     async fn is_lost(&self, segment: &Segment, number: u32, faults: &StripeFaults) -> bool {
         let (stripe, size) = (Stripe::of(segment, number), Layout::of(segment).shard_size(number));
         let mut nowhere = 0;
@@ -318,7 +319,7 @@ impl Fsck {
         usize::from(segment.parity) < nowhere
     }
 
-    /// Looks for shards of one disk that no manifest names, or that it expects elsewhere.
+    /// Counts the shards on one disk that no manifest references, or that their manifest expects on another disk.
     async fn check_inventory(&mut self, disk: &Arc<Disk>) -> Result<()> {
         let mut after = None;
         loop {
@@ -356,7 +357,7 @@ impl Fsck {
     }
 }
 
-/// Names the versions that have one of these writes, and then the writes that no version of a bucket has.
+/// Describes the versions that reference one of `writes`, and the writes that no version in a bucket references.
 fn lost_objects(view: &dyn View, writes: &BTreeSet<WriteId>) -> meta::Result<Vec<String>> {
     let (mut names, mut cursor) = (BTreeSet::new(), (!writes.is_empty()).then(VersionCursor::default));
     while let Some(after) = cursor.take().filter(|_| names.len() < PROBLEMS_MAX) {
@@ -391,16 +392,16 @@ async fn read_shards(store: Store, segment: Arc<Segment>, number: u32) -> (u32, 
     (number, faults)
 }
 
-/// What was found about one version.
+/// The result of checking one version.
 struct VersionCheck {
     key: String,
     name: VersionName,
     listed: ListedVersion,
     is_latest: bool,
     annotations: u64,
-    /// Whether the version is found by its name.
+    /// Whether a lookup by version id matches the listing.
     is_found: bool,
-    /// Writes whose manifest the index of writes tells differently.
+    /// Writes whose manifest differs in the write index.
     inconsistent: Vec<WriteId>,
 }
 
@@ -429,7 +430,7 @@ impl VersionCheck {
 /// Key marker and version marker of a listing.
 type Marker = (String, Option<VersionName>);
 
-/// Checks a page of versions; returns where the next one begins.
+/// Checks a page of versions. Returns the marker of the next page and the results.
 fn check_versions(
     view: &dyn View,
     bucket: BucketId,
@@ -469,7 +470,7 @@ fn check_versions(
     Ok((page.next, checks))
 }
 
-/// The annotations of a version, also of one that counts none.
+/// Lists the annotations of a version, even if its annotation count is zero.
 fn annotations_of(
     view: &dyn View,
     bucket: BucketId,

@@ -1,10 +1,14 @@
-//! Deletes the shards that nobody can need any more.
+//! Garbage collection: deletes the shards that can no longer be needed.
 //!
-//! Three ways lead here: a write of this process that failed (`discard`), a segment that an overwrite or deletion
-//! retired and that no reader of any node can still see (`free_retired`, done by the leader), and shards that no
-//! manifest names, found by comparing the inventories of this node's disks with the metadata (`collect_orphans`). The
-//! last needs no clock: a shard is an orphan exactly when its intent epoch is over, its write is not pinned and nothing
-//! names it, all in one state (I8).
+//! There are three kinds of garbage:
+//!
+//! * Failed writes of this process (`delete_discarded`).
+//! * Segments that an overwrite or a deletion retired, and that no read on any node can still see (`free_retired`, on
+//!   the leader).
+//! * Orphaned shards, found by comparing the inventories of this node's disks with the metadata (`collect_orphans`).
+//!
+//! Orphan detection needs no clock. A shard is an orphan exactly when one view of the metadata shows that its intent
+//! epoch is over, its write is not pinned, and nothing references it (I8).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,22 +29,23 @@ use crate::maintenance::intent_epochs::IntentEpochs;
 use crate::shards::Stripe;
 use crate::store::Store;
 
-/// Inventory entries looked at in one step, and retired segments freed in one command.
+/// Inventory entries read in one step, and retired segments freed in one command.
 const PAGE_SIZE: usize = 1024;
 
 /// Records that one command drains from a deleted bucket.
 const DRAIN_SIZE: u32 = 1000;
 
-/// What a collection deleted.
+/// The result of a garbage collection run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Collected {
-    /// Segments that were retired.
+    /// Retired segments that were freed.
     pub retired_segments: u64,
-    /// Shards that no manifest named, or that have been moved to another disk.
+    /// Deleted shards that no manifest referenced, or that had been moved to another disk.
     pub orphaned_shards: u64,
 }
 
-/// Held while strays are deleted, from the look at the placement table to the end. Clones share it.
+/// The lock that is held from the final check of the placement table until the stray shards are deleted. A stray is a
+/// copy that a move left on the old disk. Clones share the lock.
 #[derive(Clone, Default)]
 pub(crate) struct StrayDeletion {
     lock: Arc<Mutex<()>>,
@@ -51,14 +56,14 @@ impl StrayDeletion {
         self.lock.lock().await
     }
 
-    /// Waits until no shard is being deleted from this node's disks by an older placement table than this node has now:
-    /// from here on, what their slots hold by this table stays.
+    /// Waits for any deletion of strays that is based on an older placement table. Afterwards, no shard that the
+    /// current table assigns to a local disk is deleted as a stray.
     pub(crate) async fn outlast(&self) {
         drop(self.begin().await);
     }
 }
 
-/// Deletes the shards that nobody needs. Clones share everything.
+/// Deletes the shards that are no longer needed. Clones share their state.
 #[derive(Clone)]
 pub struct GarbageCollector {
     pub(crate) store: Store,
@@ -67,12 +72,12 @@ pub struct GarbageCollector {
 }
 
 impl GarbageCollector {
-    /// Deletes everything on this node's disks that nobody can need any more; on the leader, also what it deletes for
-    /// all.
+    /// Deletes the garbage on this node's disks. On the leader, it also drains the uploads of deleted buckets and frees
+    /// the retired segments of the whole cluster.
     ///
     /// # Errors
     ///
-    /// `Unavailable` when the metadata cannot be read or changed. Disks that do not answer are skipped.
+    /// `Unavailable` when the metadata cannot be read or changed. Unreachable disks are skipped.
     pub async fn run(&self) -> Result<Collected> {
         self.intent_epochs.drop_void_pins().await?;
         let retired_segments = if self.store.cluster().is_leader() {
@@ -87,7 +92,7 @@ impl GarbageCollector {
 
     /// Deletes the shards of a write of this process that ended without a commit.
     pub(crate) async fn delete_discarded(&self, write_id: WriteId) -> Result<()> {
-        // Nothing can name it any more; should the metadata think otherwise, it is right.
+        // The write should be unreferenced, but the metadata is authoritative.
         let referenced = self.store.metadata().query(move |view| query::is_referenced(view, write_id)).await?;
         if !referenced {
             self.delete_writes(&[write_id]).await;
@@ -99,12 +104,12 @@ impl GarbageCollector {
         Ok(())
     }
 
-    /// Deletes the shards of segments that were retired before the oldest read of any node began. Only one node does
-    /// so: the leader.
+    /// Deletes the shards of segments that were retired before the oldest active read on any node started. Only the
+    /// leader calls this.
     pub(crate) async fn free_retired(&self) -> Result<u64> {
         let mut freed = 0;
         loop {
-            // Nothing that is new since can be freed in vain, and other nodes are only asked when there is something.
+            // Check the local watermark first, so that other nodes are queried only when there is something to free.
             let newest = self.store.metadata().read_watermark();
             if self.store.metadata().query(move |view| query::retired_segments(view, newest, 1)).await?.is_empty() {
                 return Ok(freed);
@@ -133,7 +138,7 @@ impl GarbageCollector {
         Ok(())
     }
 
-    /// Compares the inventory of each of this node's disks with the metadata, and deletes what nothing names.
+    /// Compares the inventory of each local disk with the metadata, and deletes orphaned and stray shards.
     async fn collect_orphans(&self) -> Result<u64> {
         let mut deleted = 0;
         for disk in self.store.local_disks() {
@@ -159,7 +164,8 @@ impl GarbageCollector {
         Ok(deleted)
     }
 
-    /// Which of these writes, given with the oldest intent epoch of their shards, nothing names and nothing ever will.
+    /// Returns the writes that are unreferenced and can no longer be committed. `writes` maps each write id to the
+    /// intent epoch of one of its shards.
     async fn orphaned_writes(&self, writes: BTreeMap<u128, u64>) -> Result<BTreeSet<u128>> {
         self.store
             .metadata()
@@ -179,8 +185,8 @@ impl GarbageCollector {
             .await
     }
 
-    /// Deletes the shards that a disk holds although their manifests expect them on another, which has them: what moves
-    /// leave. Returns how many there were.
+    /// Deletes the copies that moves left on `disk`: shards that belong on another disk and are present there. Returns
+    /// the number of deleted shards.
     async fn delete_strays(&self, disk: &Arc<Disk>, page: &[InventoryEntry]) -> Result<u64> {
         let topology = self.store.cluster().topology();
         let id = DiskId(disk.identity().disk_id);
@@ -189,8 +195,8 @@ impl GarbageCollector {
             let slot = group.and_then(|group| group.slots.get(usize::from(index)));
             slot.is_some_and(|slot| slot.read_sources().any(|source| source == id))
         };
-        // Most shards need no look at their manifest: whichever group holds the stripe by now, this disk is in its
-        // place.
+        // Most shards need no manifest lookup, because this disk holds their slot in every group that can have
+        // inherited the stripe.
         let expected = |shard: &InventoryEntry| {
             let mut heirs = topology.table().heirs(GroupId(shard.entry.group)).peekable();
             heirs.peek().is_some() && heirs.all(|group| holds(group, shard.identity.index))
@@ -206,9 +212,9 @@ impl GarbageCollector {
             }
         }
         let there = self.store.shards().are_at_slots(&topology, &astray).await;
-        // A slot may have come back here meanwhile, and its shards be counted on again: the other disk may let go of
-        // its own then. Whoever counts them waits for what is deleted by an older table. What is left is found the next
-        // time.
+        // A slot may have moved back to this disk in the meantime, and the other disk may then delete its copy. So the
+        // table is checked again under the lock, and rebuild and repair wait for the lock before they rely on a local
+        // shard. The next run finds the strays that are skipped.
         let _deleting = self.stray_deletion.begin().await;
         let now = self.store.cluster().topology();
         let is_unchanged = |stripe: &Stripe| {
@@ -223,8 +229,8 @@ impl GarbageCollector {
         Ok(delete_shards(disk, strays).await)
     }
 
-    /// Deletes all shards of these writes from the disks of the cluster that answer, on all side by side: one sync
-    /// each. What a disk does not delete now is an orphan later.
+    /// Deletes all shards of `writes` from all reachable disks of the cluster concurrently, with one sync per disk.
+    /// Shards that a disk fails to delete are collected later as orphans.
     async fn delete_writes(&self, writes: &[WriteId]) {
         let writes: Vec<u128> = writes.iter().map(|write_id| write_id.0).collect();
         let topology = self.store.cluster().topology();
@@ -238,7 +244,7 @@ impl GarbageCollector {
     }
 }
 
-/// Deletes shards that nobody needs; says how many are gone. What a disk does not delete now is found again later.
+/// Deletes `shards` and returns how many were deleted. After a failure, a later run finds them again.
 async fn delete_shards(disk: &Arc<Disk>, shards: Vec<ShardIdentity>) -> u64 {
     let count = shards.len() as u64;
     if count == 0 {

@@ -1,7 +1,7 @@
-//! Intent epochs: which writes may still be committed, so that garbage collection knows whose shards to leave alone.
+//! Intent epochs determine which writes can still be committed, so that garbage collection keeps their shards.
 //!
-//! The leader advances the epoch. Every node follows it, and pins its own writes that outlive the epoch they began in
-//! before the next advance refuses them; a node that cannot is cut off, and its commits are refused.
+//! The leader advances the epoch, and every node follows it. A node pins its writes that outlive their starting epoch,
+//! before the next advance invalidates them. If a partitioned node cannot pin its writes, their commits are rejected.
 
 use meta::command::{AdvanceIntentEpoch, PinWrite, UnpinWrite};
 use meta::query;
@@ -15,11 +15,11 @@ use crate::store::Store;
 /// Pins read at a time.
 const PINS_MAX: usize = 4096;
 
-/// Advances and follows the intent epoch. Clones share everything.
+/// Advances and follows the intent epoch. Clones share their state.
 #[derive(Clone)]
 pub struct IntentEpochs {
     store: Store,
-    /// Names this process, as the holder of pins.
+    /// Identifies this process as the holder of pins.
     process_id: u128,
 }
 
@@ -29,8 +29,8 @@ impl IntentEpochs {
         Self { store, process_id }
     }
 
-    /// Begins the next intent epoch, for the whole cluster. Writes of this process that go on are pinned first, so that
-    /// they can commit; other nodes have pinned theirs since the last advance.
+    /// Starts the next intent epoch for the whole cluster. The active writes of this process are pinned first, so that
+    /// they can still commit. Other nodes have pinned theirs since the last advance.
     ///
     /// # Errors
     ///
@@ -43,8 +43,8 @@ impl IntentEpochs {
         Ok(())
     }
 
-    /// Lets writes begin in the current intent epoch, and pins those that began in an older one. Call it several times
-    /// an epoch. Returns the epoch.
+    /// Adopts the current intent epoch for new writes, pins the writes that started in an older one, and returns the
+    /// epoch. Call it several times per epoch.
     ///
     /// # Errors
     ///
@@ -55,11 +55,11 @@ impl IntentEpochs {
         for (write_id, intent_epoch) in self.store.metadata().writes().unpinned_before(epoch) {
             let pin = PinWrite { write_id, intent_epoch, holder: self.process_id };
             match self.store.metadata().propose(Command::PinWrite(pin)).await {
-                // It may have ended while it was being pinned; nobody else would unpin it then.
+                // The write may have ended while it was being pinned. Its owner would not unpin it in that case.
                 Ok(_) if !self.store.metadata().writes().set_pinned(write_id) => {
                     self.store.metadata().propose(Command::UnpinWrite(UnpinWrite { write_id })).await?;
                 }
-                // Refused: it was committed meanwhile, or it will be refused.
+                // A refusal means that the write was committed meanwhile, or that its commit will be rejected.
                 Ok(_) | Err(ProposeError::Refused(_)) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -67,8 +67,8 @@ impl IntentEpochs {
         Ok(epoch)
     }
 
-    /// Drops the pins that nobody needs: of writes of this process that have ended, of earlier processes of this node,
-    /// and, on the leader, of nodes that are no longer there.
+    /// Removes obsolete pins: those of finished writes of this process, and those of earlier processes of this node.
+    /// The leader also removes the pins of nodes that have no disk in the topology.
     pub(crate) async fn drop_void_pins(&self) -> Result<()> {
         let pins = self.store.metadata().query(|view| query::pinned_writes(view, None, PINS_MAX)).await?;
         let topology = self.store.cluster().topology();
@@ -88,7 +88,7 @@ impl IntentEpochs {
     }
 }
 
-/// A name of a process of `node`, with which it holds pins: the node, then a random number.
+/// Returns the id under which a process of `node` holds pins: the node id in the upper half, random bits in the lower.
 fn process_id(node: NodeId, random: u128) -> u128 {
     u128::from(node.0) << u64::BITS | random >> u64::BITS
 }

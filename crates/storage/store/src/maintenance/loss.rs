@@ -1,8 +1,8 @@
-//! Decides whether objects that cannot be read are lost.
+//! Determines whether unreadable objects are permanently lost.
 //!
-//! The repair index names the stripes that lack more shards than their parity. It does not know whether those shards
-//! still exist: a disk whose slots were given to others can return with them. An object is therefore lost only if every
-//! disk of the cluster answers, and all of them together have too few shards.
+//! The repair index lists the stripes that lack more shards than their parity. Those shards may still exist, because a
+//! disk whose slots were reassigned can return with them. An object is therefore lost only if every disk of the cluster
+//! responds, and all disks together have too few shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,14 +19,14 @@ use crate::maintenance::Maintenance;
 use crate::maintenance::lost_versions::describe_write;
 use crate::shards::Stripe;
 
-/// Entries of the repair index that are read at a time, and pages of them that are read at most.
+/// Page size for reading the repair index, and the maximum number of pages.
 const PAGE_SIZE: usize = 1024;
 const PAGES_MAX: usize = 100;
 
-/// Most writes whose shards are searched for.
+/// Maximum number of writes whose shards are searched for.
 const WRITES_MAX: usize = 1000;
 
-/// Most objects that are named.
+/// Maximum number of objects that are listed by name.
 const NAMES_MAX: usize = 20;
 
 /// Disks that are searched at once.
@@ -88,7 +88,7 @@ fn unreadable_stripes(view: &dyn View) -> meta::Result<(Vec<Stripe>, bool)> {
     Ok((stripes.into_values().collect(), true))
 }
 
-/// Looks up the shards of `stripes` on every disk. Returns the intact ones, and the disks that did not answer.
+/// Looks up the shards of `stripes` on every disk. Returns the intact ones, and the disks that did not respond.
 async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet<ShardIdentity>, Vec<String>) {
     let shards: Arc<[ShardIdentity]> =
         stripes.iter().flat_map(|stripe| stripe.indices().map(move |index| stripe.identity(index))).collect();
@@ -111,7 +111,7 @@ async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet<ShardIdent
     (found, silent)
 }
 
-/// Counts the objects that have these writes, and names the first ones.
+/// Counts the objects that reference `writes`, and returns the names of the first ones.
 fn objects_of(view: &dyn View, writes: &[WriteId]) -> meta::Result<(usize, Vec<String>)> {
     let (mut objects, mut names) = (BTreeSet::new(), BTreeSet::new());
     for &write_id in writes {

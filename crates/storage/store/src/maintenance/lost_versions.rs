@@ -1,7 +1,7 @@
-//! Finds the versions that name unreadable writes.
+//! Finds the versions that reference unreadable writes.
 //!
-//! The index by write knows only one name of a write, and that name can be outdated: the key may have been overwritten
-//! while a snapshot keeps the write. A complete list, with copies and forks, needs a walk over all versions.
+//! The write index stores only one reference to each write, and it can be stale: the key may have been overwritten
+//! while a snapshot keeps the write. A complete list, including copies and forks, requires a scan of all versions.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::Result;
 use crate::maintenance::Maintenance;
 
-/// Versions and buckets that one page of the walk reads.
+/// Versions and buckets that one page of the scan reads.
 const PAGE_SIZE: usize = 4096;
 
 /// The newest versions of a key that are searched for a write.
@@ -39,10 +39,10 @@ impl fmt::Display for LostVersion {
     }
 }
 
-/// A position in the walk over all versions. The default is its beginning.
+/// A position in the scan of all versions. The default is the start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VersionCursor {
-    /// The last bucket that the walk has entered.
+    /// The last bucket that the scan has entered.
     bucket: String,
     /// The last version that was read there; `None` after the end of the bucket.
     marker: Option<(String, Option<VersionName>)>,
@@ -86,10 +86,10 @@ fn is_unreadable(manifest: &Segment) -> bool {
     manifest.exceptions.keys().any(|stripe| manifest.spare_shards(*stripe) < 0)
 }
 
-/// Tells whether a write is one of those that are searched for.
+/// A predicate that selects the writes to search for.
 type IsWanted<'a> = &'a mut dyn FnMut(WriteId) -> meta::Result<bool>;
 
-/// Reads one page of versions after `cursor`, and returns those that name a wanted write.
+/// Reads one page of versions after `cursor`, and returns those that reference a wanted write.
 pub(super) fn walk_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
     let (mut found, mut left) = (Vec::new(), PAGE_SIZE);
     while 0 < left {
@@ -110,7 +110,7 @@ pub(super) fn walk_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: I
     Ok((found, Some(cursor)))
 }
 
-/// Describes what a write belongs to, without a walk.
+/// Describes the owner of a write, without a full scan.
 pub(super) fn describe_write(view: &dyn View, write_id: WriteId) -> meta::Result<String> {
     let Some((id, key)) = query::object_of(view, write_id)? else {
         return Ok("(a part of an unfinished upload)".to_owned());
@@ -126,7 +126,7 @@ pub(super) fn describe_write(view: &dyn View, write_id: WriteId) -> meta::Result
     })
 }
 
-/// Returns those of the listed versions that name a wanted write.
+/// Returns those of the listed versions that reference a wanted write.
 fn select(
     view: &dyn View,
     bucket: &query::Bucket,

@@ -1,22 +1,21 @@
-//! The work that nobody waits for: it finds what is lost, damaged or left over, and puts it right.
+//! Background maintenance: detects and repairs missing or corrupt shards, and deletes garbage.
 //!
-//! [`Maintenance`] leads to all of it; requests reach it by [`queues`] alone. In reading order:
+//! [`Maintenance`] is the entry point. Client requests pass work to it only through [`queues`]. In reading order:
 //!
-//! * [`background`] has the tasks, and says when each piece of work is done.
-//! * [`repair`] makes missing shards anew from the others of their stripe, [`rebuild`] all shards of a slot on its new
-//!   disk.
-//! * [`census`] finds what is missing by comparing the manifests with the disks' indexes, [`scrub`] what is damaged by
-//!   rereading the disks. [`throttle`] leaves the disks to the requests meanwhile.
-//! * [`garbage`] deletes the shards that nobody can need any more; [`intent_epochs`] says which writes may still be
-//!   committed. [`reclaim`] finds what nothing names any more. [`expiration`] deletes objects as the lifecycle rules of
-//!   their buckets say. [`snapshots`] takes and deletes snapshots when their time has come.
-//! * [`fsck`] checks everything against everything, for a store that serves nobody.
-//! * [`loss`] decides whether objects that cannot be read are lost, and [`lost_versions`] lists them.
-//! * [`work_progress`] notes how far all this is, measured in [`shard_work`]; [`status`] tells it to this process,
-//!   [`work_report`] to other nodes, and [`cluster_status`] sums up what all nodes say. [`backups`] finds the last
-//!   backup of each bucket.
+//! * [`background`] has the tasks and their schedules.
+//! * [`repair`] reconstructs missing shards from the rest of their stripe. [`rebuild`] fills a slot on its new disk.
+//! * [`census`] is the shard audit, which finds missing shards by comparing the manifests with the disk indexes.
+//!   [`scrub`] finds corruption by rereading the disks. [`throttle`] limits the rate of background I/O.
+//! * [`garbage`] deletes the shards that can no longer be needed. [`intent_epochs`] determines which writes can still
+//!   be committed. [`reclaim`] finds unreferenced writes. [`expiration`] enforces lifecycle rules. [`snapshots`] takes
+//!   and deletes snapshots on schedule.
+//! * [`fsck`] is the full consistency check of an idle store.
+//! * [`loss`] determines whether unreadable objects are lost, and [`lost_versions`] lists them.
+//! * [`work_progress`] tracks progress, in the units of [`shard_work`]. [`status`] reports it to this process,
+//!   [`work_report`] reports it to other nodes, and [`cluster_status`] aggregates the reports of all nodes. [`backups`]
+//!   finds the last backup of each bucket.
 //!
-//! Every node works on what belongs on its own disks; only the leader does what is done once for all.
+//! Each node maintains the shards that belong on its own disks. Cluster-wide work runs only on the leader.
 
 mod background;
 mod queues;
@@ -76,11 +75,11 @@ pub use shard_work::{ShardWork, Tally};
 pub use status::Status;
 pub use work_report::{CensusReport, ScrubReport, WorkReport};
 
-/// Repairs hold at most this part of the memory for bodies, beside it; a stripe that needs more is repaired alone.
+/// Repairs have a separate memory budget: that for bodies divided by this number. A larger stripe is repaired alone.
 const REPAIR_MEMORY_SHARE: usize = 8;
 
-/// The background work of a node on its [`Store`]: who does each kind of it, and how all of it stands. Does nothing by
-/// itself: [`Background`] calls it, or whoever wants a piece of it done now. Clones share everything.
+/// The maintenance workers of a node's [`Store`], and their progress. This type starts no task: [`Background`] calls
+/// the workers on a schedule, and other callers can run them directly. Clones share their state.
 #[derive(Clone)]
 pub struct Maintenance {
     shared: Arc<Shared>,
@@ -89,7 +88,7 @@ pub struct Maintenance {
 struct Shared {
     store: Store,
     progress: Arc<WorkProgress>,
-    /// Each change orders the background work to look for what is missing.
+    /// Each change triggers a shard audit and a repair pass.
     heal_orders: watch::Sender<u64>,
     repairer: Repairer,
     rebuilder: Rebuilder,
@@ -102,7 +101,7 @@ struct Shared {
 }
 
 impl Maintenance {
-    /// For a store whose bodies in flight may use `memory_size` bytes. There is one for each store.
+    /// Creates the single instance for a store whose bodies in flight may use `memory_size` bytes.
     pub(crate) fn new(store: Store, memory_size: usize) -> Self {
         let (clock, repair_size) = (store.env().clock.clone(), memory_size / REPAIR_MEMORY_SHARE);
         let budget = MemoryBudget::new(repair_size, repair_size, store.config().patience, clock);
@@ -144,47 +143,47 @@ impl Maintenance {
         Self { shared: Arc::new(shared) }
     }
 
-    /// Repairs stripes that lack shards.
+    /// Returns the worker that repairs stripes with missing shards.
     pub fn repairer(&self) -> &Repairer {
         &self.shared.repairer
     }
 
-    /// Fills slots whose disk does not have all their shards.
+    /// Returns the worker that fills slots that are being rebuilt or moved.
     pub fn rebuilder(&self) -> &Rebuilder {
         &self.shared.rebuilder
     }
 
-    /// Compares the manifests with what the disks hold.
+    /// Returns the worker that runs shard audits.
     pub fn census_taker(&self) -> &CensusTaker {
         &self.shared.census_taker
     }
 
-    /// Rereads the disks.
+    /// Returns the worker that rereads the disks to detect corruption.
     pub fn scrubber(&self) -> &Scrubber {
         &self.shared.scrubber
     }
 
-    /// Deletes what nobody needs.
+    /// Returns the worker that deletes unneeded shards.
     pub fn garbage_collector(&self) -> &GarbageCollector {
         &self.shared.garbage_collector
     }
 
-    /// Says which writes may still be committed.
+    /// Returns the worker that advances and follows the intent epoch.
     pub fn intent_epochs(&self) -> &IntentEpochs {
         &self.shared.intent_epochs
     }
 
-    /// Follows the lifecycle rules of buckets.
+    /// Returns the worker that enforces lifecycle rules.
     pub fn expirer(&self) -> &Expirer {
         &self.shared.expirer
     }
 
-    /// Finds what nothing names any more.
+    /// Returns the worker that finds and retires unreferenced writes.
     pub fn reclaimer(&self) -> &Reclaimer {
         &self.shared.reclaimer
     }
 
-    /// Checks everything against everything, in a store that serves nobody meanwhile.
+    /// Runs the full consistency check. The store should be idle.
     ///
     /// # Errors
     ///

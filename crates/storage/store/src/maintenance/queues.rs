@@ -1,4 +1,4 @@
-//! [`Queues`]: the one way by which requests reach the background.
+//! [`Queues`]: the only channel from client requests to background maintenance.
 
 use meta::record::WriteId;
 use tokio::sync::mpsc;
@@ -7,7 +7,7 @@ use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::shards::FaultyStripe;
 
-/// What requests ask of the background.
+/// The work that client requests have queued for maintenance.
 pub struct Queues {
     /// Stripes that reads found damaged.
     pub(crate) faults: mpsc::Receiver<FaultyStripe>,
@@ -16,7 +16,7 @@ pub struct Queues {
 }
 
 impl Queues {
-    /// Does what has been asked for until now, in place of the tasks of [`crate::Background`].
+    /// Processes all queued work, for callers that do not run the tasks of [`crate::Background`].
     ///
     /// # Errors
     ///

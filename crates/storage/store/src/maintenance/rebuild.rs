@@ -1,8 +1,8 @@
-//! Fills slots whose disk does not have all its shards yet: a replaced disk, or one that takes over from another.
+//! Fills the slots whose disk does not have all its shards yet, after a disk replacement or a slot move.
 //!
-//! The table's slots are the durable note of what is to do; each node fills those of its own disks. Two walks over the
-//! manifests rebuild the shards, stripes without a spare shard first; a third only counts. What that census finds
-//! complete becomes stable (I16).
+//! The slot states in the placement table are the durable record of pending work. Each node fills the slots of its own
+//! disks. Two scans of the manifests rebuild the shards, starting with stripes that have no spare shard. A third scan
+//! only verifies. The slots that it finds complete become stable (I16).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,10 +24,10 @@ use crate::presence::Presence;
 use crate::shards::Stripe;
 use crate::store::Store;
 
-/// Slots to fill, by group and index, as they were when the work began.
+/// The slots to fill, by group and index, in their state at the start of the run.
 type OpenSlots = BTreeMap<GroupId, BTreeMap<u8, SlotSeen>>;
 
-/// Fills the slots of this node's disks. Clones share everything.
+/// Fills the slots of this node's disks. Clones share their state.
 #[derive(Clone)]
 pub struct Rebuilder {
     pub(crate) store: Store,
@@ -70,14 +70,14 @@ impl Rebuilder {
         Ok(progress)
     }
 
-    /// What waits for shards on this node's disks for `reason`.
+    /// Returns the local slots that await shards for the reason `wanted`.
     pub(crate) fn open_for(&self, wanted: Reason) -> BTreeSet<OpenSlot> {
         let mut slots = names(&self.open_slots());
         slots.retain(|(_, _, slot)| reason(*slot) == Some(wanted));
         slots
     }
 
-    /// The slots of this node's disks that wait for shards.
+    /// Returns the local slots that await shards.
     fn open_slots(&self) -> OpenSlots {
         let topology = self.store.cluster().topology();
         let mut open = OpenSlots::new();
@@ -94,8 +94,9 @@ impl Rebuilder {
         open
     }
 
-    /// Walks over all manifests and rebuilds what `open` slots lack, as far as it belongs to `pass` and is not paused;
-    /// the first pass counts the rest. Returns whether it came to the end before operators paused something.
+    /// Scans all manifests and rebuilds the shards that the `open` slots lack, if they belong to `pass` and are not
+    /// paused. The first pass also counts the remaining work. Returns `false` if an operator paused or resumed work
+    /// before the scan ended.
     async fn fill_slots(
         &self,
         open: &OpenSlots,
@@ -123,7 +124,7 @@ impl Rebuilder {
             let repairs = lacking.into_iter().take_while(|_| is_as_before()).filter_map(|(segment, lacking)| {
                 let (now, later) = lacking.divide(pass, paused);
                 let size = Layout::of(&segment).shard_size(now.number);
-                // Those that the repair index has are counted there.
+                // Shards in the repair index are counted there.
                 let known = segment.exceptions.get(&now.number).map(|exception| &exception.missing);
                 for (_, reason) in later.iter().filter(|(index, _)| known.is_none_or(|known| !known.contains(index))) {
                     left.entry(*reason).or_default().count(size);
@@ -161,8 +162,8 @@ impl Rebuilder {
         repaired
     }
 
-    /// Enters those of the shards `indices` that lie nowhere into the repair index, where operators see them: they wait
-    /// for other shards, or for space.
+    /// Adds the lost shards among `indices` to the repair index, where operators can see them. They are waiting for
+    /// other shards or for disk space.
     async fn report_unfilled(&self, stripe: &Stripe, indices: &BTreeSet<u8>) -> Result<()> {
         let topology = self.store.cluster().topology();
         let unknown: Vec<(&Stripe, u8)> =
@@ -176,7 +177,7 @@ impl Rebuilder {
         self.repairer.report_missing(stripe.write_id, BTreeMap::from([(stripe.number, lost)])).await
     }
 
-    /// The stripes of `segment` that lack shards on the disks of `open` slots, from the disks' indexes.
+    /// Returns the stripes of `segment` that lack shards in `open` slots, according to the disk indexes.
     async fn lacking(&self, segment: &Segment, open: &OpenSlots) -> Vec<IncompleteStripe> {
         let topology = self.store.cluster().topology();
         let mut lacking = Vec::new();
@@ -202,7 +203,7 @@ impl Rebuilder {
         lacking
     }
 
-    /// Those of the `open` slots that have the shards of every manifest.
+    /// Returns those of the `open` slots that have the shards of every manifest.
     async fn complete_slots(&self, mut open: OpenSlots) -> Result<OpenSlots> {
         let mut walk = SegmentWalk::new(&self.store);
         loop {
@@ -222,17 +223,17 @@ impl Rebuilder {
     }
 }
 
-/// The walks that fill slots.
+/// The two scans that fill slots.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
-    /// Stripes that can lose no more shards.
+    /// Rebuilds the stripes that have no spare shard.
     Urgent,
-    /// All that is left.
+    /// Rebuilds all remaining stripes.
     Rest,
 }
 
 impl IncompleteStripe {
-    /// What is rebuilt in `pass`, and what is not.
+    /// Splits the missing shards into those to rebuild in `pass` and the rest.
     fn divide(self, pass: Pass, paused: PausedWork) -> (Self, BTreeMap<u8, Reason>) {
         let has_turn = pass == Pass::Rest || self.spare_shards == 0;
         let (now, later) = self.indices.into_iter().partition(|(_, reason)| has_turn && !reason.is_paused(paused));
@@ -240,12 +241,12 @@ impl IncompleteStripe {
     }
 }
 
-/// Names of slots, to know them again.
+/// Returns the identities of the slots, for comparison with a later run.
 fn names(open: &OpenSlots) -> BTreeSet<OpenSlot> {
     open.values().flat_map(BTreeMap::values).map(|seen| (seen.group, seen.index, seen.slot)).collect()
 }
 
-/// Why a slot waits for shards, if it does.
+/// Returns why a slot awaits shards, or `None` if it does not.
 fn reason(slot: Slot) -> Option<Reason> {
     match slot {
         Slot::Moving { .. } => Some(Reason::Move),

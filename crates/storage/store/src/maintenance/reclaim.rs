@@ -1,10 +1,11 @@
-//! Finds what nothing names any more because snapshots are gone, and has it deleted. The leader does, and whichever
-//! node an operator asks: what one finds is true for all.
+//! Garbage collection after snapshot deletion: scans all references and retires unreferenced writes (mark and sweep).
+//! The scan runs on the leader, or on any node at an operator's request. Its result is valid for the whole cluster.
 //!
-//! Mostly whoever takes the last name of a write away knows that it is the last, and retires it. Where the bucket was
-//! copied since, only a look at all names tells: [`NameWalk`] takes one, in a single state of the metadata. A mistake
-//! here would delete what is there. So it gives up at the first record that it cannot read, and for good once the
-//! metadata finds a name of what it calls unnamed.
+//! Usually the command that removes the last reference to a write knows that it is the last, and retires the write. If
+//! the bucket has been copied since the write, only a scan of all references can tell. [`NameWalk`] performs that scan
+//! on a single view of the metadata. A mistake here would delete live data. The scan therefore aborts at the first
+//! unreadable record. If the metadata finds a reference to a write that the scan reported as unreferenced, this process
+//! never scans again.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,41 +23,41 @@ use tokio::sync::watch;
 use crate::error::{Error, ProposeError, Result};
 use crate::store::Store;
 
-/// Entries of the index that are completed before requests have the machine to themselves.
+/// Write index entries that one command migrates before the task sleeps.
 const GATHER_SIZE: u32 = 64;
 
-/// How much longer than it works this work rests.
+/// Ratio of sleep time to work time.
 const REST_FACTOR: u32 = 3;
 
-/// How much longer than a walk took the pause behind it is: a hundredth of the time goes into walks, however large the
-/// metadata are.
+/// Ratio of the interval between scans to the duration of a scan. Scans use 1% of the time, unless the interval reaches
+/// its maximum.
 const PAUSE_FACTOR: u32 = 100;
 const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// How often the leader looks whether a walk is due, at least.
+/// Maximum interval between the leader's checks whether a scan is due.
 const LOOK_PERIOD_MAX: Duration = Duration::from_secs(5);
-/// Space is short when less than one part in this many is free: then walks neither wait nor rest.
+/// Space is short when at most the capacity divided by this number is free. Scans then start early and run unthrottled.
 const SHORT_SHARE: u64 = 10;
 
-/// How long whoever ordered a walk waits for its end.
+/// Timeout for a caller that waits for a requested scan.
 const ORDER_PATIENCE: Duration = Duration::from_secs(20);
 
 /// Writes retired in one command.
 const RETIRED_MAX: usize = 1000;
 
-/// What a walk keeps of a write in memory, in bytes; and the part of the memory for bodies that a walk may take.
+/// Bytes of memory that a scan needs per write, and the divisor of `memory_size_max` that gives a scan's memory limit.
 const WRITE_SIZE: usize = 17;
 const MEMORY_SHARE: usize = 4;
 
-/// Retires writes that nothing names any more. Clones share everything.
+/// Retires unreferenced writes. Clones share their state.
 #[derive(Clone)]
 pub struct Reclaimer {
     pub(crate) store: Store,
-    /// Each change orders a walk at once.
+    /// Each change requests an immediate scan.
     pub(crate) orders: Arc<watch::Sender<u64>>,
-    /// The newest order that was carried out, and how many writes that retired.
+    /// The number of the last completed request, and how many writes it retired.
     finished: Arc<watch::Sender<(u64, u64)>>,
-    /// When the next walk is due while there is space, on the monotonic clock.
+    /// The monotonic time at which the next scan is due, unless space is short.
     due: Arc<Mutex<Duration>>,
     is_faulty: Arc<AtomicBool>,
 }
@@ -72,8 +73,8 @@ impl Reclaimer {
         }
     }
 
-    /// Has the background work of this node retire all writes without a name now, and waits for it for a while; returns
-    /// how many there were, `None` if it goes on.
+    /// Requests an immediate scan from this node's background task, and waits for it. Returns the number of retired
+    /// writes, or `None` after a timeout. The scan continues in that case.
     pub async fn order(&self) -> Option<u64> {
         let mut finished = self.finished.subscribe();
         let mut number = 0;
@@ -87,7 +88,7 @@ impl Reclaimer {
         }
     }
 
-    /// Carries out all orders up to this one.
+    /// Runs one scan, which satisfies all requests up to the number `order`.
     ///
     /// # Errors
     ///
@@ -98,17 +99,17 @@ impl Reclaimer {
         Ok(())
     }
 
-    /// How long to wait between two calls of [`Reclaimer::run_if_due`].
+    /// Returns the interval between calls of [`Reclaimer::run_if_due`].
     pub(crate) fn period(&self) -> Duration {
         pause_min(&self.store).min(LOOK_PERIOD_MAX)
     }
 
-    /// Whether a walk of this node has called something unnamed that has a name, so that it walks no more.
+    /// Returns whether scans are disabled, because one on this node reported a referenced write as unreferenced.
     pub fn is_faulty(&self) -> bool {
         self.is_faulty.load(Ordering::Relaxed)
     }
 
-    /// As [`Reclaimer::run`], once the pause behind the last walk is over or space is short.
+    /// Calls [`Reclaimer::run`] if the interval since the last scan has passed or space is short.
     pub(crate) async fn run_if_due(&self) -> Result<u64> {
         self.gather_manifests().await?;
         let has_paused = *self.due.lock() <= self.store.env().clock.monotonic();
@@ -124,7 +125,7 @@ impl Reclaimer {
         available <= used.saturating_add(available) / SHORT_SHARE
     }
 
-    /// Retires all writes without a name, if there may be any; returns how many there were.
+    /// Retires all unreferenced writes and returns their number. Skips the scan if there cannot be any.
     ///
     /// # Errors
     ///
@@ -160,7 +161,7 @@ impl Reclaimer {
         Ok(retired)
     }
 
-    /// Takes manifests into the index by write that are from before an upgrade.
+    /// Migrates the manifests that predate an upgrade into the write index.
     async fn gather_manifests(&self) -> Result<()> {
         while !self.store.metadata().query(|view| query::are_manifests_gathered(view)).await? {
             let begun = self.store.env().clock.monotonic();
@@ -173,7 +174,7 @@ impl Reclaimer {
         Ok(())
     }
 
-    /// Walks over all names for the writes above `after`, as many as fit into memory.
+    /// Scans all references for the writes above `after`, for as many writes as fit into memory.
     async fn walk(&self, after: Option<WriteId>) -> Result<NameWalk> {
         let step_size = self.store.config().walk_step_size;
         let limit = (self.store.config().memory_size_max / MEMORY_SHARE / WRITE_SIZE).max(step_size);
@@ -208,14 +209,14 @@ impl Reclaimer {
         }
     }
 
-    /// Leaves the metadata to the requests for a while.
+    /// Sleeps in proportion to the time worked, to leave the metadata to client requests.
     async fn rest_after(&self, begun: Duration, factor: u32) {
         let worked = self.store.env().clock.monotonic().saturating_sub(begun);
         self.store.env().clock.sleep((worked * factor).max(self.store.config().walk_rest_min)).await;
     }
 }
 
-/// The shortest pause between two walks while there is space.
+/// Returns the minimum interval between scans while space is not short.
 fn pause_min(store: &Store) -> Duration {
     store.config().epoch_period / 10
 }

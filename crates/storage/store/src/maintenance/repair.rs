@@ -1,9 +1,9 @@
-//! Repairs missing shards: the repair queue, repair on read, and slots that wait for their shards.
+//! Repairs missing shards, for the repair queue, read repair and slot rebuilds.
 //!
-//! The queue is the metadata's repair index, ordered by spare shards, then by age. A repaired stripe leaves it in the
-//! command that says so ([`meta::command::RepairDone`]). Each node repairs the shards that belong on its own disks.
-//! Many stripes are under repair at once, so that their commands share entries of the log and their shards share syncs;
-//! a budget of its own bounds the memory that all of them hold.
+//! The queue is the metadata's repair index, ordered by spare shards, then by age. The command
+//! [`meta::command::RepairDone`] removes a repaired stripe from it. Each node repairs the shards that belong on its own
+//! disks. Several stripes are repaired concurrently, so that their commands share log entries and their shards share
+//! syncs. A separate budget bounds their memory.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,27 +33,27 @@ use crate::store::Store;
 /// Entries of the repair index read at a time.
 const PAGE_SIZE: usize = 256;
 
-/// Stripes repaired at once, as far as the memory for repairs suffices. Twice as many make short stripes a quarter
-/// cheaper (83 instead of 114 CPU-s per GiB with objects of 64 KiB, by `cargo bench -p benches --bench repair`),
-/// others not at all, and stand longer in front of reads.
+/// Stripes repaired concurrently, memory permitting. Doubling it makes short stripes a quarter cheaper (83 instead of
+/// 114 CPU-s per GiB with objects of 64 KiB, by `cargo bench -p benches --bench repair`). It does not help other
+/// stripes, and it delays reads more.
 const STRIPES_AT_ONCE: usize = 8;
 
-/// Shards of a stripe that are computed and framed on the reactor up to this size in all; it takes less than 30 µs.
+/// Up to this total size, the shards of a stripe are reconstructed and framed on the reactor, in less than 30 µs.
 const INLINE_SIZE_MAX: usize = 64 << 10;
 
-/// What became of the stripes that a repair went through.
+/// The result of a repair pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RepairProgress {
-    /// Shards repaired or rebuilt, or found to be there after all.
+    /// Shards that were repaired, rebuilt, or found to be present after all.
     pub repaired_shards: u64,
-    /// Stripes that nobody names any more.
+    /// Queued stripes whose manifest no longer exists.
     pub gone_stripes: u64,
-    /// Stripes that cannot be repaired now: too few shards answer, or the disk for the shard does not.
+    /// Stripes that cannot be repaired now, because too few shards are readable or the target disk is unavailable.
     pub waiting_stripes: u64,
 }
 
 impl RepairProgress {
-    /// Carries out `repairs`, many at once and beginning in their order, and counts what becomes of them.
+    /// Runs `repairs` concurrently, starting them in order, and counts their outcomes.
     pub(crate) async fn follow(&mut self, repairs: impl Iterator<Item = Repair> + Send) {
         let mut repairs = stream::iter(repairs).buffer_unordered(STRIPES_AT_ONCE);
         while let Some(repaired) = repairs.next().await {
@@ -69,18 +69,18 @@ impl RepairProgress {
 /// The repair of one stripe.
 pub(crate) type Repair = BoxFuture<'static, Result<Repaired>>;
 
-/// What became of one stripe.
+/// The outcome of repairing one stripe.
 pub(crate) enum Repaired {
-    /// All that was asked for.
+    /// All requested shards that this node is responsible for are in place.
     Complete(BTreeSet<u8>),
-    /// Only these.
+    /// Only these shards are in place.
     Waiting(BTreeSet<u8>),
-    /// Other nodes care for what it lacks.
+    /// Other nodes are responsible for the missing shards.
     Elsewhere,
 }
 
 impl Repaired {
-    /// What was repaired of a stripe of `segment`.
+    /// Returns the shards and bytes that were repaired in stripe `number` of `segment`.
     pub(crate) fn tally(&self, segment: &Segment, number: u32) -> Tally {
         let shards = match self {
             Self::Complete(shards) | Self::Waiting(shards) => shards.len(),
@@ -91,18 +91,18 @@ impl Repaired {
     }
 }
 
-/// What lost shards of a stripe are made of.
+/// The inputs for restoring the missing shards of a stripe.
 struct Sources {
-    /// Lost shards that lie elsewhere.
+    /// Missing shards that were read from another disk.
     payloads: Vec<(u8, Bytes)>,
-    /// `k` shards, when any is absent; among them may be absent ones.
+    /// `k` shards to decode from, if any shard is absent. They can include absent shards that a search found.
     present: Vec<(u8, Bytes)>,
-    /// Lost shards that lie nowhere that they are expected.
+    /// Missing shards that are in none of their expected locations.
     absent: Vec<u8>,
 }
 
 impl Sources {
-    /// The lost shards. Takes long.
+    /// Returns the missing shards, reconstructing them if necessary. CPU-intensive.
     fn compute(self, codec: &Codec, buffers: &Buffers, size: usize) -> Result<Vec<(u8, Bytes)>> {
         let Self { mut payloads, present, absent } = self;
         let is_absent = |(index, _): &&(u8, Bytes)| absent.contains(index);
@@ -117,7 +117,7 @@ impl Sources {
     }
 }
 
-/// Entries of the repair index after `after`, and the manifests that they are about, as far as there are any.
+/// Returns a page of the repair index after `after`, and those of its manifests that still exist.
 fn repair_page(view: &dyn View, after: Option<&RepairEntry>) -> meta::Result<(Vec<RepairEntry>, Segments)> {
     let page = query::repair_queue(view, after, PAGE_SIZE)?;
     let (mut segments, mut manifests) = (Segments::new(), Manifests::of(view));
@@ -133,12 +133,12 @@ fn repair_page(view: &dyn View, after: Option<&RepairEntry>) -> meta::Result<(Ve
 
 type Segments = BTreeMap<WriteId, Arc<Segment>>;
 
-/// Bytes that are read and written, and held in memory, to repair `lost_count` shards of a stripe.
+/// Returns the bytes of I/O and of memory that the repair of `lost_count` shards of a stripe needs.
 pub(crate) fn repair_size(segment: &Segment, number: u32, lost_count: usize) -> usize {
     (usize::from(segment.data) + lost_count) * Layout::of(segment).shard_size(number)
 }
 
-/// Repairs stripes, and notes in the metadata which ones need it. Clones share everything.
+/// Repairs stripes, and records in the metadata which ones need repair. Clones share their state.
 #[derive(Clone)]
 pub struct Repairer {
     pub(crate) store: Store,
@@ -149,27 +149,27 @@ pub struct Repairer {
 }
 
 impl Repairer {
-    /// Notes in the metadata that shards are absent, so that no restart forgets them.
+    /// Records missing shards in the metadata, so that their repair survives a restart.
     pub(crate) async fn report_missing(&self, write_id: WriteId, stripes: BTreeMap<u32, BTreeSet<u8>>) -> Result<()> {
         let reported = self.store.metadata().propose(Command::ReportMissing(ReportMissing { write_id, stripes })).await;
         match reported {
-            // Deleted in the meantime: nothing is missing any more.
+            // A write that was deleted in the meantime needs no repair.
             Ok(_) | Err(ProposeError::Refused(Refusal::NoSuchWrite)) => Ok(()),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Enters a stripe that a read or a scrub found damaged into the repair index.
+    /// Adds a stripe that a read or a scrub found damaged to the repair index.
     pub(crate) async fn report_faulty(&self, faulty: &FaultyStripe) -> Result<()> {
         let stripes = BTreeMap::from([(faulty.number, faulty.indices.clone())]);
         self.report_missing(faulty.write_id, stripes).await
     }
 
-    /// Enters a stripe that a read found damaged into the repair index, and repairs it at once.
+    /// Adds a stripe that a read found damaged to the repair index, and repairs it immediately unless repair is paused.
     pub(crate) async fn repair_faulty(&self, faulty: &FaultyStripe) -> Result<()> {
         let FaultyStripe { write_id, number, .. } = *faulty;
         let segment = self.store.metadata().query(move |view| query::segment_of(view, write_id)).await?;
-        // Deleted in the meantime: nothing is missing any more.
+        // A write that was deleted in the meantime needs no repair.
         let Some(segment) = segment else { return Ok(()) };
         let indices = self.still_faulty(&segment, faulty).await;
         if indices.is_empty() {
@@ -183,8 +183,8 @@ impl Repairer {
         Ok(())
     }
 
-    /// The shards without those that lie elsewhere by now: the read that missed them may have gone by a record that
-    /// says where they were when it was committed.
+    /// Returns the faulty shards, except those that are now readable on a handoff disk. The failed read may have used a
+    /// record with the locations from the time of the commit.
     async fn still_faulty(&self, segment: &Segment, faulty: &FaultyStripe) -> BTreeSet<u8> {
         let stripe = Stripe::of(segment, faulty.number);
         let size = Layout::of(segment).shard_size(faulty.number);
@@ -197,15 +197,14 @@ impl Repairer {
         indices
     }
 
-    /// Counts what was placed just now.
+    /// Adds newly placed shards to the progress counters.
     pub(crate) fn note_placed(&self, reason: Reason, placed: Tally) {
         if 0 < placed.shards {
             self.progress.add_placed(reason, self.store.env().clock.monotonic(), placed);
         }
     }
 
-    /// Goes once through the repair index, most urgent first, and repairs what can be repaired; ends early when
-    /// operators pause it.
+    /// Makes one pass over the repair index, most urgent stripes first. Ends early if an operator pauses repair.
     ///
     /// # Errors
     ///
@@ -244,21 +243,21 @@ impl Repairer {
         segment: Arc<Segment>,
         throttle: Arc<Throttle>,
     ) -> Result<Repaired> {
-        // With no shard to spare, the next loss is data: do not dawdle.
+        // A stripe without a spare shard is not throttled, because the next failure would lose data.
         if 0 < entry.spare_shards {
             throttle.pass(repair_size(&segment, entry.stripe, entry.missing.len()) as u64).await;
         }
         self.repair_noted(&segment, entry.stripe, &entry.missing).await
     }
 
-    /// As [`Repairer::repair_stripe`], and counts what was placed.
+    /// Calls [`Repairer::repair_stripe`] and counts the placed shards.
     pub(crate) async fn repair_noted(&self, segment: &Segment, number: u32, lost: &BTreeSet<u8>) -> Result<Repaired> {
         let repaired = self.repair_stripe(segment, number, lost).await?;
         self.note_placed(Reason::Repair, repaired.tally(segment, number));
         Ok(repaired)
     }
 
-    /// Those of the shards `lost` of a stripe that this node cares for.
+    /// Returns those of the shards `lost` that this node is responsible for.
     fn own_among(&self, segment: &Segment, number: u32, lost: &BTreeSet<u8>) -> BTreeSet<u8> {
         let topology = self.store.cluster().topology();
         let stripe = Stripe::of(segment, number);
@@ -280,7 +279,7 @@ impl Repairer {
         let mut payloads = Vec::new();
         let mut absent = Vec::new();
         for &index in &lost {
-            // A shard that was late for its commit may have arrived since; it counts once it has been read.
+            // A shard that was late for its commit may have arrived since. A successful read confirms it.
             if self.store.shards().read_at_slot(&stripe, index, size).await.is_ok() {
                 placed.insert(index);
             } else if self.store.shards().can_write_at_slot(&stripe, index) {
@@ -307,9 +306,8 @@ impl Repairer {
         Ok(if placed.len() == lost.len() { Repaired::Complete(placed) } else { Repaired::Waiting(placed) })
     }
 
-    /// Reads `k` shards of a stripe other than `absent`. Where those do not answer, they, and the absent ones
-    /// themselves, are looked for on all disks: one that was declared lost and has come back holds what nobody expects
-    /// there.
+    /// Reads `k` shards of a stripe other than `absent`. If too few are readable, it searches all disks for the rest,
+    /// including the absent ones. A disk that was declared lost and has returned can still hold them.
     async fn gather(&self, stripe: &Stripe, size: usize, absent: &[u8]) -> Result<Vec<(u8, Bytes)>> {
         let needed = stripe.geometry.data_count();
         let topology = self.store.cluster().topology();
@@ -342,7 +340,7 @@ impl Repairer {
         Ok(present)
     }
 
-    /// The lost shards of a stripe, ready for their disks.
+    /// Returns the missing shards of a stripe, framed for writing.
     async fn frame_lost(&self, stripe: &Stripe, size: usize, sources: Sources) -> Result<Vec<FramedShard>> {
         let is_short = (sources.payloads.len() + sources.absent.len()) * size <= INLINE_SIZE_MAX;
         let (codec, buffers) = (self.store.shards().codec(stripe.geometry), self.store.env().buffers.clone());

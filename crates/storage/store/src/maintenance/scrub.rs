@@ -1,4 +1,4 @@
-//! Rereads everything that the disks hold, slowly, and has what is damaged repaired.
+//! Scrubbing: rereads all shards at a limited rate, and reports corrupt ones for repair.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,54 +21,55 @@ use crate::store::Store;
 /// Bytes reread in one step.
 const STEP_SIZE: u64 = 4 << 20;
 
-/// Bytes reread between two notes of how far a scrub has come.
+/// Bytes reread between two checkpoints of a scrub's position.
 const BOOKMARK_DISTANCE: u64 = 1 << 30;
 
-/// A disk is never scrubbed more slowly than this, in bytes a second.
+/// Minimum scrub rate of a disk, in bytes per second.
 const RATE_MIN: u64 = 1 << 20;
 
 /// Format version of bookmarks.
 const BOOKMARK_VERSION: u8 = 2;
 
-/// What a pass of scrubbing found.
+/// The counters of a scrub pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubProgress {
     /// Bytes reread.
     pub bytes: u64,
-    /// Damaged places.
+    /// Corrupt locations found.
     pub findings: u64,
 }
 
-/// How far the scrub of a disk has come: kept in the metadata (`docs/formats/scrub-bookmark.md`).
+/// The checkpoint of a disk's scrub, stored in the metadata (`docs/formats/scrub-bookmark.md`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Bookmark {
-    /// Where the pass under way goes on; `None` when it is complete, or there never was one.
+    /// The position of the current pass. `None` if no pass is in progress.
     pub(crate) cursor: Option<ScrubCursor>,
-    /// When the last pass began; zero when there never was one.
+    /// The start time of the last pass, or zero if there was none.
     pub(crate) begun: UnixMillis,
-    /// What the pass under way has found.
+    /// The counters of the current pass.
     pub(crate) progress: ScrubProgress,
-    /// When the last complete pass ended, and what it found.
+    /// The end time and the counters of the last complete pass.
     pub(crate) last: Option<(UnixMillis, ScrubProgress)>,
 }
 
 /// How fast a disk is reread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pace {
-    /// From where the last process left off, so that a pass takes the configured period.
+    /// Resumes from the bookmark, at a rate that completes a pass in the configured period.
     Slow,
-    /// From the beginning, as fast as the disk can.
+    /// Starts from the beginning, unthrottled.
     Fast,
 }
 
 impl Bookmark {
-    /// When the next pass is to begin, for passes every `period`.
+    /// Returns the start time of the next pass, with one pass every `period`.
     pub(crate) fn due(&self, period: Duration) -> UnixMillis {
         let period = u64::try_from(period.as_millis()).unwrap_or(u64::MAX);
         UnixMillis(if self.begun == UnixMillis(0) { 0 } else { self.begun.0.saturating_add(period) })
     }
 
-    /// Whether a pass is under way or should begin. One that began in the future had a wrong clock.
+    /// Returns whether a pass is in progress or due. A start time in the future indicates a wrong clock, so a pass is
+    /// due then too.
     fn is_due(&self, period: Duration, now: UnixMillis) -> bool {
         self.cursor.is_some() || self.due(period) <= now || now < self.begun
     }
@@ -85,7 +86,7 @@ impl Bookmark {
         bytes
     }
 
-    /// A bookmark of unknown form is none: the pass begins anew.
+    /// Returns `None` for an unknown format, which restarts the pass.
     fn decode(bytes: &[u8]) -> Option<Self> {
         let (&[version, under_way], rest) = bytes.split_first_chunk()?;
         let (extent, rest) = rest.split_first_chunk()?;
@@ -106,18 +107,18 @@ impl Bookmark {
     }
 }
 
-/// Rereads this node's disks. Clones share everything.
+/// Scrubs this node's disks. Clones share their state.
 #[derive(Clone)]
 pub struct Scrubber {
     pub(crate) store: Store,
     pub(crate) progress: Arc<WorkProgress>,
     pub(crate) repairer: Repairer,
-    /// Each change orders the background work to reread all disks from the beginning.
+    /// Each change requests a scrub of all local disks from the beginning.
     pub(crate) orders: Arc<watch::Sender<u64>>,
 }
 
 impl Scrubber {
-    /// Rereads all disks as fast as they can, and reports what is damaged for repair.
+    /// Scrubs all local disks without throttling, and reports corrupt shards for repair.
     ///
     /// # Errors
     ///
@@ -132,18 +133,18 @@ impl Scrubber {
         Ok(total)
     }
 
-    /// Has the background work reread all disks of this node from their beginning, as fast as they can.
+    /// Requests an unthrottled scrub of all local disks from the background task, starting at the beginning.
     pub fn begin(&self) {
         self.orders.send_modify(|count| *count += 1);
     }
 
-    /// Whether a pass over a disk is under way, was interrupted, or should have begun.
+    /// Returns whether a pass over `disk` is in progress, was interrupted, or is due.
     pub(crate) async fn is_due(&self, disk: &Arc<Disk>) -> Result<bool> {
         let bookmark = self.bookmark(disk).await?;
         Ok(bookmark.is_due(self.store.config().scrub_period, self.store.env().clock.now()))
     }
 
-    /// Rereads one disk. What a pass that broke off has found counts as found.
+    /// Scrubs one disk. If a disk error interrupts the pass, returns the counters up to that point.
     pub(crate) async fn scrub_disk(&self, disk: &Arc<Disk>, pace: Pace) -> Result<ScrubProgress> {
         let id = disk.identity().disk_id;
         let mut bookmark = self.bookmark(disk).await?;
@@ -180,7 +181,7 @@ impl Scrubber {
         bookmark = Bookmark { progress: ScrubProgress::default(), ..bookmark };
         bookmark.last = Some((self.store.env().clock.now(), found));
         self.progress.note_scrub(id, bookmark);
-        // The pass over an empty disk is not worth a write: the next process makes it again.
+        // The pass over an empty disk is not persisted. The next process simply repeats it.
         if 0 < found.bytes {
             self.keep_bookmark(id, bookmark).await?;
         }
@@ -197,7 +198,7 @@ impl Scrubber {
         }
     }
 
-    /// How far the scrub of a disk has come, as this process knows, or else as the metadata says.
+    /// Returns the bookmark of a disk from memory, or else from the metadata.
     async fn bookmark(&self, disk: &Disk) -> Result<Bookmark> {
         let id = disk.identity().disk_id;
         if let Some(known) = self.progress.scrub(id) {
@@ -219,7 +220,8 @@ impl Scrubber {
     async fn report_finding(&self, disk: &Arc<Disk>, finding: Finding) -> Result<()> {
         tracing::warn!(disk = ?disk.path(), ?finding, "scrubbing found damage");
         metrics::counter!("stonecrop_scrub_findings_total").increment(1);
-        // Damage that no shard claims needs no repair; a census finds the shards that it swallowed.
+        // Corruption that cannot be attributed to a shard is not reported. The shard audit finds any shards that it
+        // destroyed.
         let Some(shard) = finding.identity else { return Ok(()) };
         let indices = BTreeSet::from([shard.index]);
         self.repairer
@@ -228,7 +230,7 @@ impl Scrubber {
     }
 }
 
-/// The document that holds the bookmark of a disk's scrub.
+/// Returns the name of the document that holds a disk's bookmark.
 fn bookmark_name(disk: u128) -> String {
     format!("scrub/{disk:032x}")
 }

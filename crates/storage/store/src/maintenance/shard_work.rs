@@ -1,4 +1,4 @@
-//! How much work on shards is done and left, how fast it goes, and when it will be done: measured, never guessed.
+//! Progress of repair, rebuild and rebalancing: completed and remaining work, measured rate, and estimated time left.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// A rate is measured over at most this span.
 const WINDOW: Duration = Duration::from_secs(30);
 
-/// Below this span a rate says nothing.
+/// Minimum span for a meaningful rate.
 const SPAN_MIN: Duration = Duration::from_secs(1);
 
 /// Shards, and the bytes of their payloads.
@@ -22,7 +22,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// One shard more.
+    /// Adds one shard.
     pub(crate) fn count(&mut self, shard_size: usize) {
         self.shards += 1;
         self.bytes += shard_size as u64;
@@ -39,19 +39,19 @@ impl Tally {
     }
 }
 
-/// How far the work on shards has come, on one node or on several.
+/// The progress of work on shards, on one node or several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardWork {
-    /// What was placed since the process began.
+    /// Shards placed since the process started.
     pub done: Tally,
-    /// Recent bytes a second; `None` when nothing was placed recently.
+    /// The recent rate in bytes per second. `None` if nothing was placed recently.
     pub rate: Option<u64>,
-    /// What is left; `None` before it was counted.
+    /// The remaining work. `None` until it has been counted.
     pub left: Option<Tally>,
 }
 
 impl ShardWork {
-    /// Adds what another node does at the same time.
+    /// Adds the concurrent work of another node.
     pub(crate) fn join(&mut self, other: Self) {
         self.done.add(other.done);
         self.rate = self.rate.map_or(other.rate, |rate| Some(rate + other.rate.unwrap_or(0)));
@@ -65,16 +65,16 @@ impl ShardWork {
 /// Why shards are placed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reason {
-    /// The repair index names them, a read missed them, or they lay elsewhere.
+    /// The shards are in the repair index, failed a read, or were on a handoff disk.
     Repair,
     /// Their slot is being rebuilt.
     Rebuild,
-    /// Their slot moves.
+    /// Their slot is being moved.
     Move,
 }
 
 impl Reason {
-    /// Whether operators have paused it.
+    /// Returns whether an operator has paused this kind of work.
     pub(crate) fn is_paused(self, paused: PausedWork) -> bool {
         match self {
             Self::Repair | Self::Rebuild => paused.repair,
@@ -83,11 +83,11 @@ impl Reason {
     }
 }
 
-/// What was placed for one reason, and how fast.
+/// The total and the rate of the shards placed for one reason.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Meter {
     done: Tally,
-    /// When how many bytes had been placed, oldest first; the first is from before what the window measures.
+    /// Samples of time and cumulative bytes, oldest first. The first sample is the baseline of the window.
     samples: VecDeque<(Duration, u64)>,
 }
 
@@ -96,17 +96,17 @@ impl Meter {
         self.done
     }
 
-    /// Counts what was placed just now.
+    /// Adds shards that were placed at `now`.
     pub(crate) fn add(&mut self, now: Duration, placed: Tally) {
         if self.is_idle(now) {
-            // A pause is no work: the rate begins anew.
+            // Idle time must not lower the rate, so the measurement restarts.
             self.samples.clear();
             self.samples.push_back((now, self.done.bytes));
         }
         self.done.add(placed);
         let is_first = self.samples.len() == 1;
         match self.samples.back_mut() {
-            // Once a second is often enough.
+            // One sample per second is enough.
             Some((time, bytes)) if !is_first && now < *time + SPAN_MIN => *bytes = self.done.bytes,
             _ => self.samples.push_back((now, self.done.bytes)),
         }
@@ -115,7 +115,7 @@ impl Meter {
         }
     }
 
-    /// Recent bytes a second; `None` when nothing was placed recently, or not for long enough to tell.
+    /// Returns the recent rate in bytes per second, or `None` if the meter is idle or the span is too short.
     pub(crate) fn rate(&self, now: Duration) -> Option<u64> {
         let (since, before) = *self.samples.front().filter(|_| !self.is_idle(now))?;
         let span = now.saturating_sub(since);
@@ -128,7 +128,7 @@ impl Meter {
     }
 }
 
-/// Seconds until `left` bytes are done at `rate`; `None` when there is something to do and nobody can say how long.
+/// Returns the seconds that `left` takes at `rate`, or `None` if there is no basis for an estimate.
 pub(crate) fn seconds_left(left: Option<Tally>, rate: Option<u64>) -> Option<u64> {
     match (left?.bytes, rate) {
         (0, _) => Some(0),

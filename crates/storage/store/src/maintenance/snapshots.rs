@@ -1,6 +1,6 @@
-//! Takes the snapshots that schedules ask for, and deletes those that are over: the leader's work.
+//! Takes scheduled snapshots, and deletes those that are expired or no longer retained. It runs on the leader.
 //!
-//! It remembers nothing, and each deletion is decided again when it is applied, so that a former leader does no harm.
+//! The scheduler is stateless, and each deletion is checked again when it is applied, so a deposed leader does no harm.
 
 use std::time::Duration;
 
@@ -13,13 +13,14 @@ use crate::error::{Error, ProposeError, Result};
 use crate::snapshot::{Schedule, time_name};
 use crate::store::Store;
 
-/// How often the buckets are looked at, unless a period begins sooner.
+/// Maximum interval between checks of the buckets. A schedule period that starts sooner shortens it.
 const PERIOD_MAX: Duration = Duration::from_secs(10);
-/// How much longer than it has looked at them this work rests, at least.
+/// Minimum ratio of sleep time to planning time.
 const REST_FACTOR: u32 = 20;
-/// Buckets looked at in one step.
+/// Buckets planned in one step.
 const PAGE_SIZE: usize = 256;
-/// With so many snapshots the default schedule takes on no further bucket: short-lived ones must not use up all.
+/// At this number of snapshots, the default schedule adds no further bucket, so that short-lived buckets cannot exhaust
+/// the limit.
 const DEFAULT_TOTAL_MAX: u64 = SNAPSHOT_TOTAL_MAX / 5 * 4;
 
 /// Follows the schedules and expiry times of snapshots.
@@ -27,28 +28,28 @@ pub(crate) struct SnapshotScheduler {
     pub(crate) store: Store,
 }
 
-/// What there is to do in some buckets.
+/// The plan for one page of buckets.
 struct Round {
     now: UnixMillis,
     proven: UnixMillis,
     default: Option<Schedule>,
-    /// Buckets for which the default has no room.
+    /// Buckets that the default schedule skips because there are too many snapshots.
     left_out: usize,
-    /// Each with the name of its bucket.
+    /// The commands to propose, each with the name of its bucket.
     commands: Vec<(String, Command)>,
-    /// From `now` until a period begins.
+    /// The time from `now` until the next schedule period starts.
     pause: Duration,
-    /// The bucket after which to go on.
+    /// The bucket after which the next page starts.
     next: Option<String>,
 }
 
 impl SnapshotScheduler {
-    /// How long to wait where no schedule says otherwise.
+    /// Returns the interval between rounds, unless a schedule requires a shorter one.
     pub(crate) fn period(&self) -> Duration {
         (self.store.config().lifecycle_day / 10).min(PERIOD_MAX)
     }
 
-    /// Does what is due now; returns how long to wait.
+    /// Takes and deletes the snapshots that are due. Returns the time until the next round.
     ///
     /// # Errors
     ///
@@ -82,7 +83,7 @@ impl SnapshotScheduler {
             Err(error @ (ProposeError::Full | ProposeError::Refused(Refusal::TooManySnapshots))) => {
                 tracing::warn!(bucket, error = %Error::from(error), "a scheduled snapshot is not taken");
             }
-            // What is refused has changed meanwhile, and is looked at again in the next round.
+            // A refusal means that the state has changed. The next round plans again.
             _ => {}
         }
         Ok(())
@@ -112,7 +113,8 @@ impl Round {
             self.delete(bucket, &snapshot.record, DropReason::Unscheduled { configured: bucket.record.configured });
         }
         let is_due = match snapshots.last().zip(taken.last()) {
-            // With a lock, also while nothing changes: otherwise the last lock would end and leave nothing protected.
+            // A locking schedule also snapshots an unchanged bucket. Otherwise the last lock would expire and leave the
+            // data unprotected.
             Some((last, taken)) => {
                 schedule.is_due(*taken, self.now)
                     && (schedule.locks() || query::differ(view, last.bucket.id, bucket.id)?)
@@ -127,7 +129,7 @@ impl Round {
         Ok(())
     }
 
-    /// Whether the default schedule takes the first snapshot of a bucket.
+    /// Returns whether the default schedule takes the first snapshot of a bucket.
     fn begins_by_default(&mut self, view: &dyn View, bucket: &query::Bucket) -> meta::Result<bool> {
         let has_objects = view.cursor(TreeId::Objects(bucket.id))?.next()?.is_some();
         let has_room = query::snapshot_count(view)? < DEFAULT_TOTAL_MAX;

@@ -1,4 +1,4 @@
-//! How the background work stands.
+//! The status of this node's store and its background work.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::maintenance::Maintenance;
 use crate::maintenance::census::Census;
 use crate::maintenance::scrub::ScrubProgress;
 
-/// How a store stands. Counters start with the process.
+/// The status of a store. Counters start at zero with each process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     /// Bytes that bodies in flight use.
@@ -20,27 +20,27 @@ pub struct Status {
     pub repaired_shards: u64,
     /// Stripes that the last pass over the repair index could not repair.
     pub waiting_stripes: u64,
-    /// Shards that this node's disks know to be damaged and have no new record of yet.
+    /// Shards on this node's disks that are known to be corrupt and have not been replaced yet.
     pub damaged_shards: u64,
-    /// Disks of the cluster that take part.
+    /// Disks of the cluster that are in service.
     pub disks_in_service: usize,
-    /// Disks that were there and do not answer.
+    /// Known disks that are not in service.
     pub disks_out_of_service: usize,
     /// Slots of the placement table that still wait for shards.
     pub open_slots: usize,
-    /// The last complete census of what belongs on this node's disks, and when it ended.
+    /// The end time and the result of this node's last complete shard audit.
     pub census: Option<(UnixMillis, Census)>,
-    /// The last complete scrub of each of this node's disks by its identity, and when it ended.
+    /// The end time and the result of the last complete scrub of each local disk, by disk id.
     pub scrubs: BTreeMap<u128, (UnixMillis, ScrubProgress)>,
 }
 
 impl Maintenance {
-    /// How the cluster stands, as far as this node knows. Does no I/O.
+    /// Returns the health status of the cluster as this node sees it. Does no I/O.
     pub fn verdict(&self) -> Verdict {
         self.shared.store.verdict().with_waiting_stripes(self.shared.progress.waiting_stripes())
     }
 
-    /// How the store stands. Does no I/O.
+    /// Returns the status of the store. Does no I/O.
     pub fn status(&self) -> Status {
         let topology = self.shared.store.cluster().topology();
         let slots = topology.table().groups().flat_map(|(_, group)| &group.slots);

@@ -1,4 +1,4 @@
-//! [`WorkProgress`]: how far the background work of this node is. Begins empty with the process.
+//! [`WorkProgress`]: the progress of this node's background work. It is kept in memory only.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::maintenance::repair::RepairProgress;
 use crate::maintenance::scrub::{Bookmark, ScrubProgress};
 use crate::maintenance::shard_work::{Meter, Reason, ShardWork, Tally};
 
-/// How far the background work is.
+/// The progress counters that the maintenance workers share.
 #[derive(Default)]
 pub(crate) struct WorkProgress {
     state: Mutex<Entries>,
@@ -22,21 +22,21 @@ pub(crate) struct WorkProgress {
 struct Entries {
     waiting_stripes: u64,
     placed: BTreeMap<Reason, Meter>,
-    /// What open slots lack, as counted last.
+    /// The shards that open slots lack, as of the last count.
     left: RemainingWork,
     census: Option<(UnixMillis, LastCensus)>,
-    /// By disk.
+    /// Scrub bookmarks by disk id.
     scrubs: BTreeMap<u128, Bookmark>,
 }
 
-/// What some open slots lack.
+/// The shards that a set of open slots lacks.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RemainingWork {
     pub(crate) slots: BTreeSet<OpenSlot>,
     pub(crate) shards: BTreeMap<Reason, Tally>,
 }
 
-/// A slot that waits for shards: its group, its index, and what it is.
+/// A slot that awaits shards: its group, index and state.
 pub(crate) type OpenSlot = (GroupId, u8, Slot);
 
 impl WorkProgress {
@@ -50,17 +50,17 @@ impl WorkProgress {
         metrics::counter!("stonecrop_shards_repaired_total").increment(placed.shards);
     }
 
-    /// Notes what open slots still lack.
+    /// Records the shards that open slots still lack.
     pub(crate) fn set_left(&self, left: RemainingWork) {
         self.state.lock().left = left;
     }
 
-    /// Whether what these slots lack has been counted.
+    /// Returns whether the remaining work of `slots` has been counted.
     pub(crate) fn has_counted(&self, slots: &BTreeSet<OpenSlot>) -> bool {
         slots.is_subset(&self.state.lock().left.slots)
     }
 
-    /// How the work for one reason stands, of which these slots are open now.
+    /// Returns the progress for `reason`, whose currently open slots are `open`.
     pub(crate) fn shard_work(&self, reason: Reason, open: &BTreeSet<OpenSlot>, now: Duration) -> ShardWork {
         let entries = self.state.lock();
         let left = match reason {
@@ -74,7 +74,7 @@ impl WorkProgress {
         ShardWork { done, rate: meter.and_then(|meter| meter.rate(now)), left }
     }
 
-    /// Shards placed for whatever reason.
+    /// Returns the number of shards placed for all reasons.
     pub(crate) fn placed_shards(&self) -> u64 {
         self.state.lock().placed.values().map(|meter| meter.done().shards).sum()
     }
@@ -99,12 +99,12 @@ impl WorkProgress {
         self.state.lock().census.map(|(_, last)| last)
     }
 
-    /// The last census, and when it ended.
+    /// Returns the end time and the result of the last shard audit.
     pub(crate) fn census(&self) -> Option<(UnixMillis, Census)> {
         self.state.lock().census.map(|(ended, last)| (ended, last.census))
     }
 
-    /// Notes how far the scrub of a disk has come.
+    /// Records the position of a disk's scrub.
     pub(crate) fn note_scrub(&self, disk: u128, bookmark: Bookmark) {
         self.state.lock().scrubs.insert(disk, bookmark);
         if let (None, Some((ended, _))) = (bookmark.cursor, bookmark.last) {
@@ -113,12 +113,12 @@ impl WorkProgress {
         }
     }
 
-    /// How far the scrub of a disk has come; `None` before anybody looked.
+    /// Returns the bookmark of a disk, or `None` if it has not been loaded yet.
     pub(crate) fn scrub(&self, disk: u128) -> Option<Bookmark> {
         self.state.lock().scrubs.get(&disk).copied()
     }
 
-    /// The last complete scrub of each disk, and when it ended.
+    /// Returns the end time and the result of each disk's last complete scrub.
     pub(crate) fn completed_scrubs(&self) -> BTreeMap<u128, (UnixMillis, ScrubProgress)> {
         let entries = self.state.lock();
         entries.scrubs.iter().filter_map(|(disk, bookmark)| Some((*disk, bookmark.last?))).collect()

@@ -1,4 +1,4 @@
-//! What a node says of its background work, to whichever node an operator asks (`docs/formats/node-calls.md`).
+//! A node's report on its background work, sent to the node that an operator queries (`docs/formats/node-calls.md`).
 
 use serde::{Deserialize, Serialize};
 
@@ -6,44 +6,44 @@ use crate::maintenance::Maintenance;
 use crate::maintenance::scrub::ScrubProgress;
 use crate::maintenance::shard_work::{Reason, ShardWork};
 
-/// What a node is asked.
+/// A query to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Question {
-    /// How its work stands. Answered with a [`WorkReport`].
+    /// Requests a [`WorkReport`].
     Report,
-    /// To look for what is missing now. Answered with nothing.
+    /// Starts a shard audit and a repair pass. The response is empty.
     Heal,
-    /// To reread its disks now. Answered with nothing.
+    /// Starts a scrub. The response is empty.
     Scrub,
 }
 
-/// How the background work of one node stands. Counters begin with its process.
+/// The status of one node's background work. Counters start at zero with each process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkReport {
-    /// Shards that the repair index named. What is left of those is in the index.
+    /// Shards from the repair index. The remaining work is not reported here, because the index holds it.
     pub repair: ShardWork,
     /// Shards of slots that are being rebuilt.
     pub rebuild: ShardWork,
-    /// Shards of slots that move.
+    /// Shards of slots that are being moved.
     pub moves: ShardWork,
     /// Stripes that the last pass over the repair index could not repair.
     pub waiting_stripes: u64,
-    /// The last complete census of the shards that the node cares for.
+    /// The last complete audit of the shards that the node is responsible for.
     pub census: Option<CensusReport>,
-    /// Its disks.
+    /// The scrub status of each of the node's disks.
     pub scrubs: Vec<ScrubReport>,
 }
 
-/// A census. Times are in milliseconds since 1970.
+/// The result of a shard audit. Times are in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CensusReport {
     /// When it ended.
     pub ended: u64,
-    /// Shards that there should be.
+    /// Shards that should exist.
     pub shards: u64,
-    /// Shards that disks lack which answer.
+    /// Shards that are missing from reachable disks.
     pub lost: u64,
-    /// Shards on disks that did not answer.
+    /// Shards on unreachable disks.
     pub unknown: u64,
 }
 
@@ -54,20 +54,20 @@ pub struct ScrubReport {
     pub disk: String,
     /// Its directory.
     pub path: String,
-    /// Bytes that a pass rereads, as the disk is now.
+    /// Bytes that a pass rereads, at the disk's current usage.
     pub size: u64,
-    /// The pass under way: when it began, and what it has reread and found.
+    /// The start time and the counters of the current pass.
     pub under_way: Option<(u64, ScrubProgress)>,
-    /// The last complete pass: when it ended, and what it reread and found.
+    /// The end time and the counters of the last complete pass.
     pub last: Option<(u64, ScrubProgress)>,
-    /// When the next pass begins; nothing while one is under way.
+    /// The start time of the next pass. `None` while a pass is in progress.
     pub due: Option<u64>,
     /// Shards that are known to be damaged and have not been replaced yet.
     pub damaged: u64,
 }
 
 impl Maintenance {
-    /// How the background work of this node stands.
+    /// Returns the status of this node's background work.
     pub(crate) async fn work_report(&self) -> WorkReport {
         let now = self.shared.store.env().clock.monotonic();
         let [repair, rebuild, moves] = [Reason::Repair, Reason::Rebuild, Reason::Move]

@@ -1,4 +1,4 @@
-//! CompleteMultipartUpload: makes an object of the parts of an upload.
+//! CompleteMultipartUpload: assembles the parts of an upload into an object.
 
 use encryption::{CustomerKey, Method};
 use meta::command::{CompleteUpload, Replica, ReplicaWrite};

@@ -1,4 +1,4 @@
-//! GetPart: the bytes of one part of an upload, whether or not it has become an object yet.
+//! GetPart: reads one part of a multipart upload, before or after the upload is completed.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! Storing bytes as a segment of their own: a part of an upload, or what is appended to an object.
+//! Stores a body as a separate segment, for a part of an upload or an append to an object.
 
 use encryption::SegmentName;
 use meta::record::{Hlc, PartRecord, UnknownFields};

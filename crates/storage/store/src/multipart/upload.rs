@@ -1,4 +1,4 @@
-//! Multipart uploads: begun, filled part by part, listed and aborted. `complete_upload` makes objects of them.
+//! Creates, lists and aborts multipart uploads, and uploads their parts. `complete_upload` completes them.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Decrypting the bytes of a segment that were read.
+//! Decrypts the data that is read from a segment.
 
 use std::ops::Range;
 use std::sync::Arc;

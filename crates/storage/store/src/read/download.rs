@@ -1,11 +1,11 @@
-//! Reads a body as fast as its client takes it.
+//! Paces the reading of a response body to the speed of its client.
 //!
-//! A client that keeps up is sent whole stripes, the next of them read meanwhile: one more each time that it has to
-//! wait, while memory is plentiful. For a slow one no more is read at once than it takes in a moment.
+//! A fast client receives whole stripes, with read-ahead. The read-ahead grows by one stripe each time the client has
+//! to wait, as long as memory is plentiful. For a slow client, each read is limited to the amount that it consumes in a
+//! short time.
 //!
-//! What waits for a client that takes nothing is given up as soon as others need the
-//! memory, and read again when the client goes on: a download that pauses holds next to nothing, for as long as it
-//! likes.
+//! Data that is buffered for a stalled client is dropped as soon as other requests need the memory, and is read again
+//! when the client resumes. A download can therefore stall indefinitely and hold almost no memory.
 
 use std::collections::VecDeque;
 use std::ops::Range;

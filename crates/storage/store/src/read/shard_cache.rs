@@ -1,15 +1,15 @@
-//! Keeps in memory what clients read often: it comes without a disk, another node or a checksum.
+//! The read cache: serves frequently read shards without disk I/O, network calls or checksum verification.
 //!
-//! * What is kept are the bytes of shards as they were verified, or decoded from verified ones. What a shard holds
-//!   never changes, so they are never old; those of a deleted object make way like others.
-//! * The first read of a shard is only noted. Most objects are read once, and would push out what is hot.
-//! * The next read keeps the bytes, while there is memory.
-//! * Once it is full, a newcomer takes the place of what nobody has read since it was read itself the time before.
-//!   So what is hot today replaces what was yesterday, and of a set that does not fit a part stays, where otherwise
-//!   each shard would push out the one that is read next.
-//! * The cache is of this node and for its clients, whichever node has the shard. Repair, scrubbing and the census
-//!   read the disks.
-//! * It has its own share of the server's memory, beside that of bodies in flight.
+//! * The cache holds shard data that was verified, or decoded from verified shards. Shards are immutable, so entries
+//!   are never stale. The entries of a deleted object are evicted like any others.
+//! * The first read of a shard is only recorded. Most objects are read once, and would evict the hot ones.
+//! * The next read caches the data if there is free memory.
+//! * When the cache is full, a new entry replaces only entries that have not been read since its own previous read. The
+//!   cache thus follows a changing hot set. It also keeps a part of a working set that does not fit, where LRU would
+//!   always evict the shard that is read next.
+//! * Each node caches for its own clients, regardless of which node stores the shard. Repair, scrubbing and the shard
+//!   audit bypass the cache.
+//! * The cache has its own share of the server's memory, separate from the budget for bodies in flight.
 
 use std::num::NonZero;
 use std::ops::Range;

@@ -1,11 +1,11 @@
-//! Reads a range of one stripe, around whatever is missing, corrupt or slow.
+//! Reads a range of one stripe, tolerating missing, corrupt and slow shards.
 //!
-//! The wanted data shards are read first, only the touched blocks of each. As soon as one fails, or is slower than the
-//! hedge delay, further shards are read over the same bytes until `k` of them decode what is missing; those may be
-//! slow, too, and are hedged in turn. The slow ones may still win. Every byte used was verified against its shard's
-//! identity by the disk that read it (I15). What is read often comes from memory (`shard_cache`).
+//! The requested data shards are read first, and only the blocks in the range. When a read fails or exceeds the hedge
+//! delay, the same range of further shards is read until `k` shards can reconstruct the data. These reads are hedged
+//! too. A slow read is still used if it finishes first. The disk that reads a block verifies it against the shard's
+//! identity (I15). Frequently read shards come from `shard_cache`.
 //!
-//! Before a read fails, it asks once more for the shards on unreachable nodes ([`Effort::LastResort`]).
+//! Before a read fails, it retries the shards on unreachable nodes once ([`Effort::LastResort`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -1,7 +1,7 @@
-//! The term of a backup's snapshot, which tells whether its run has added a restore point.
+//! The expiry time of a backup's snapshot, which shows whether the backup run has added a restore point.
 //!
-//! A run asks for [`BACKUP_HOLD_MILLIS`], and gets one millisecond less. When the run names the snapshot as the one to
-//! keep, the term is extended beyond the requested one. Release 0.6 stored the requested term at once.
+//! A run requests [`BACKUP_HOLD_MILLIS`] and is granted one millisecond less. When the run selects the snapshot as the
+//! one to keep, the term is extended beyond the requested one. Release 0.6 stored the requested term immediately.
 
 use env::UnixMillis;
 use replication_wire::protocol::BACKUP_HOLD_MILLIS;

@@ -1,4 +1,4 @@
-//! Between the records of the metadata and canonical ones.
+//! Converts between metadata records and canonical records.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
-//! [`Records`]: the versions of a bucket as canonical records, for sites and backups.
+//! [`Records`]: the versions of a bucket as canonical records, for replication and backups.
 //!
-//! This file reads them, `receive` writes them, `pair` has what only paired buckets need, `convert` translates, and
-//! `payload` cuts the bytes of a request into pieces. `inspect` finds unreadable versions, `scan` caches its result,
-//! and `repair` restores their shards from a good copy. `settings` reads what else is copied of a bucket.
-//! `lead` refuses version ids from the future. `backup_term` marks the snapshots of completed backups.
+//! This file reads the records, `receive` writes them, and `pair` adds two-way replication. `convert` translates
+//! records, and `payload` splits a request body into pieces. `inspect` finds unreadable versions, `scan` caches its
+//! result, and `repair` restores their shards from a good copy. `settings` reads the bucket settings that are copied
+//! too. `lead` refuses version ids from the future. `backup_term` marks the snapshots of completed backups.
 
 pub(crate) mod backup_term;
 mod convert;

@@ -1,4 +1,4 @@
-//! Paired buckets, which take the versions of another site beside those of their clients (decision 0033).
+//! Paired buckets (two-way replication), which accept versions from both clients and another site (decision 0033).
 
 use env::Bug;
 use meta::command::{PairBucket, PairVersioning};

@@ -1,4 +1,4 @@
-//! [`Payload`]: one body that is read as several, one after the other.
+//! [`Payload`]: splits one body into several consecutive bodies.
 
 use std::future::poll_fn;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! The settings of a bucket, as sites and backups carry them.
+//! The settings of a bucket, in the form that replication and backups transfer.
 
 use meta::{View, query};
 use replication_wire::message;

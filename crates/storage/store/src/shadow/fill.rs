@@ -1,4 +1,4 @@
-//! Settling a key: its versions are copied from the old store, the oldest first.
+//! Settles a key by copying its versions from the migration source, oldest first.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

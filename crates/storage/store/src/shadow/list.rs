@@ -1,4 +1,4 @@
-//! Listings of a bucket with a shadow: settled keys as they are here, all others as the old store has them.
+//! Lists a bucket that is being migrated: settled keys from this cluster, all others from the migration source.
 
 use std::collections::{BTreeMap, BTreeSet};
 

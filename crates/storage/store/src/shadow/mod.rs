@@ -1,9 +1,10 @@
-//! [`Shadows`]: buckets that answer for one in an old store while they take its objects over (decision 0022).
+//! [`Shadows`]: online migration. A bucket serves the objects of a migration source while it copies them (decision
+//! 0022).
 //!
-//! A key is *settled* once it was written here or all its versions are copied; until then the old store answers for it.
-//! Operations on a key settle it first (`fill`), but for reads of large objects, which pass through (`read`). Listings
-//! join both stores (`list`). The leader copies what nobody asks for, and ends the shadow (`sweep`). How the old store
-//! is spoken to, a [`Connector`] knows (`old`).
+//! A key is *settled* once it has been written here or all its versions have been copied. Until then the migration
+//! source is authoritative for it. An operation settles its key first (`fill`), except that reads of large objects are
+//! proxied (`read`). Listings merge both stores (`list`). The leader copies the remaining keys in the background and
+//! then ends the migration (`sweep`). A [`Connector`] provides access to the migration source (`old`).
 
 mod fill;
 mod list;

@@ -1,4 +1,4 @@
-//! [`OldBucket`]: what a shadow asks of the store that it replaces.
+//! [`OldBucket`]: the interface to the migration source.
 
 use std::ops::Range;
 use std::sync::Arc;

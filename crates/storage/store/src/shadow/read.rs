@@ -1,4 +1,4 @@
-//! Reads that pass through to the old store, because keeping the key first would take too long or is not possible.
+//! Reads that are proxied to the migration source, because copying the key first is too slow or impossible.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! [`Splitter`]: one body as the consecutive bodies of several parts.
+//! [`Splitter`]: splits one body into the consecutive bodies of several parts.
 
 use std::sync::Arc;
 use std::task::{Poll, ready};

@@ -1,4 +1,5 @@
-//! The background copy: passes over all keys of the old store, until one finds nothing missing and ends the shadow.
+//! The background copy: scans all keys of the migration source until a pass finds none missing, then ends the
+//! migration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! [`Ancestry`]: the snapshots that both sides of a merge contain, from which it takes its bases (decision 0038).
+//! [`Ancestry`]: the common ancestor snapshots of both sides of a merge, which provide its bases (decision 0038).
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -1,4 +1,5 @@
-//! Merge bases: for each key of a bucket, the newest snapshot of a relative that it contains of that key.
+//! Merge bases: for each key of a bucket, the newest snapshot of a related bucket whose changes to that key it
+//! contains.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -1,5 +1,5 @@
-//! [`Effect`]: what a restore or a merge would do to a key. Policies, quotas and readability are checked against
-//! the effects before anything changes.
+//! [`Effect`]: the change that a restore or a merge would make to a key. Policies, quotas and readability are checked
+//! against the effects before anything changes.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! [`Held`]: which snapshots of the cluster keep how much on the disks that their buckets no longer have.
+//! [`Held`]: the disk space that snapshots use for data that their buckets no longer reference.
 
 use std::cmp::Reverse;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! [`Journal`]: the document that records a bucket's restores and merges between requests (decision 0038).
 //!
-//! It has the runs, from which `--undo` chooses its snapshot, and the merge bases of each fork.
+//! It stores the runs, from which `--undo` chooses its snapshot, and the merge bases of each fork.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Comparing, restoring and merging key by key: a page of differences is planned in one state of the metadata, and
-//! each key is then copied by a command of its own, unless it has changed since.
+//! Diff, restore and merge, key by key. A page of differences is planned from one consistent view of the metadata. Each
+//! key is then copied by a separate command, unless it has changed in the meantime.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,10 +1,14 @@
-//! [`Past`]: snapshots of buckets, and the restores and forks that are made of them. Each is one command, whatever the
-//! bucket holds. `keys` compares, restores and merges key by key; `schedule` says which snapshots to take and to keep,
-//! and `held` how much space they take. `effect` describes a restore or a merge for the checks before it. `run` carries
-//! it out and records it in the bucket's `journal`, which also has the merge `bases` and the `lease` that
-//! serializes merges. `readable` checks the keys and shards of the objects that a restore or a merge would put.
-//! `ancestry` finds the common ancestors of a merge in the bases of its two sides, and `relatives` keeps the bases
-//! when buckets are forked and deleted.
+//! [`Past`]: bucket snapshots, and the restores and forks that are based on them. Each of these operations is one
+//! command, regardless of the size of the bucket.
+//!
+//! * `keys` compares, restores and merges key by key.
+//! * `schedule` determines which snapshots to take and to keep, and `held` measures their disk space.
+//! * `effect` describes a restore or a merge for the preceding checks. `readable` checks the encryption keys and shards
+//!   of the objects that it would write.
+//! * `run` executes a restore or a merge and records it in the bucket's `journal`. The journal also stores the merge
+//!   `bases` and the `lease` that serializes merges.
+//! * `ancestry` finds the common ancestors of a merge in the bases of its two sides. `relatives` maintains the bases
+//!   when buckets are forked and deleted.
 
 mod ancestry;
 mod bases;

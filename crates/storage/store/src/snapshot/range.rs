@@ -1,4 +1,4 @@
-//! [`KeyRange`]: the keys that a restore or a merge is about.
+//! [`KeyRange`]: the keys that a restore or a merge applies to.
 
 use serde::{Deserialize, Serialize};
 

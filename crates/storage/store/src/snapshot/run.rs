@@ -1,6 +1,6 @@
-//! Carrying out restores and merges together with their entries in the [`Journal`].
+//! Executes restores and merges, and records them in the [`Journal`].
 //!
-//! The journal records an attempt before its first change, and moves the merge bases after the changes of each page.
+//! The journal records an attempt before its first change, and advances the merge bases after the changes of each page.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
-//! [`Schedule`]: when snapshots of a bucket are taken, and which of them stay.
+//! [`Schedule`]: when the snapshots of a bucket are taken, and which of them are retained.
 //!
-//! A rule counts periods that have a snapshot, and never compares with the present: neither a wrong clock nor a bucket
-//! that stands still makes snapshots go.
+//! A retention rule counts the periods that have a snapshot, and never compares with the current time. Neither a wrong
+//! clock nor an idle bucket can therefore cause snapshots to be deleted.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
-//! PutObject behind the end of an object.
+//! PutObject that appends to an existing object.
 //!
-//! The new bytes become a segment of their own, as a part of an upload does, and the object one of parts. What is there
-//! already is not read, but for small bodies, which lie in the metadata: the first bytes that are appended to one move
-//! it into a segment.
+//! The new bytes become a separate segment, like a part of an upload, and the object becomes a multipart object. The
+//! existing data is not read, unless it is inline in the metadata: the first append moves an inline body into a
+//! segment.
 
 use bytes::Bytes;
 use encryption::{Method, Protection, SegmentName};

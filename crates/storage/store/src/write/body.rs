@@ -1,4 +1,4 @@
-//! The bytes of an upload, as they arrive.
+//! The request body of an upload, as a stream of chunks.
 
 use std::future::poll_fn;
 use std::pin::Pin;

@@ -1,7 +1,7 @@
-//! Streams a body into shards: fills one stripe while those before it are hashed, encoded and written.
+//! Streams a body into shards: fills one stripe while earlier stripes are hashed, encoded and written.
 //!
-//! Memory is bounded twice: by [`STRIPES_WRITING_MAX`] for one body, and by the store's budget for all. While neither
-//! has space, the body is not polled, so that the client waits. How a stripe arrives is `stripe_receiver.rs`.
+//! Memory is bounded by [`STRIPES_WRITING_MAX`] for each body, and by the store's budget for all bodies. At either
+//! limit the body is not polled, which applies backpressure to the client. `stripe_receiver.rs` receives each stripe.
 
 use std::collections::BTreeMap;
 use std::pin::pin;

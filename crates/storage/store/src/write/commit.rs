@@ -1,4 +1,4 @@
-//! Commits: the metadata names what writes have stored, by the placement of that moment.
+//! Commits writes: proposes the command that references their shards, under the current placement table.
 
 use meta::command::{Received, ReplicaWrite};
 use meta::record::{Body, ObjectRecord, Segment};

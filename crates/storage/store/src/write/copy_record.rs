@@ -1,7 +1,7 @@
-//! CopyObject and UploadPartCopy without reading or writing a shard.
+//! Metadata-only CopyObject and UploadPartCopy, which read and write no shard.
 //!
-//! The copy of a multipart object keeps its parts and its entity tag. What is encrypted is not copied like this, as a
-//! copy is the way to give an object new keys.
+//! The copy of a multipart object keeps its parts and its ETag. Encrypted objects are not copied this way, because a
+//! copy is the means of giving an object new keys.
 
 use meta::command::{CopyDetails, CopyObject, CopyPart, ObjectBase};
 use meta::record::{ObjectRecord, PART_NUMBER_MAX};

@@ -1,4 +1,4 @@
-//! What is computed over a body while it passes: MD5 for the entity tag, and the checksums.
+//! The digests that are computed while a body streams: MD5 for the ETag, and the checksums.
 
 use bytes::Bytes;
 use env::Env;

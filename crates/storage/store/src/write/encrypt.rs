@@ -1,4 +1,4 @@
-//! Encrypting a body on its way from its digests to its stripes.
+//! Encrypts a body after it is hashed and before it is cut into stripes.
 
 use std::sync::Arc;
 

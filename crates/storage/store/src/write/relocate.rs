@@ -1,6 +1,6 @@
-//! Moves the shards of an uncommitted write off disks that have no slot any more.
+//! Moves the shards of an uncommitted write off disks that no longer have a slot.
 //!
-//! Such a disk can be removed at any moment, and the removal sees only committed manifests (decision 0039).
+//! Such a disk can be removed at any time, and the removal checks only committed manifests (decision 0039).
 
 use cluster::Topology;
 use erasure::FramedShard;

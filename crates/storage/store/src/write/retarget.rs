@@ -1,8 +1,8 @@
-//! Brings a manifest up to date with a placement table that changed while its shards were being written.
+//! Updates a manifest after the placement table has changed while its shards were being written.
 //!
-//! The metadata refuses a commit whose shards were written to a disk that has lost its slot, because whoever fills the
-//! slot anew might not know of them. The shards are durable where they are nevertheless. A manifest that says so, at
-//! the group's newer epoch, may be committed: the slot's new holder fetches them from there.
+//! The metadata rejects a commit whose shards were written to a disk that has lost its slot, because the rebuild of
+//! that slot could miss them. The shards are still durable where they are. A manifest that records their location, at
+//! the group's new epoch, can be committed. The slot's new disk then fetches them from that location.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! [`ShardTargets`]: the disks that a new stripe goes to, and those that stand in when they fail.
+//! [`ShardTargets`]: the disks that receive a new stripe, and the handoff disks that replace them on failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
-//! Where the bytes of a slow upload wait for the rest of their stripe when memory is short: on the disks, as stripes of
-//! a write that is never committed.
+//! Spills the incomplete stripe of a slow upload to disk when memory is short. The data is stored as stripes of a write
+//! that is never committed.
 //!
-//! They are encrypted with a key that only this process has: the body may be one that must not be stored as it is.
+//! Spilled data is encrypted with a key that only this process has, because the body may require encryption at rest.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
-//! Collects the bytes of a stripe as they arrive, in memory for what has arrived.
+//! Receives the bytes of one stripe, and limits the memory of a slow client to the bytes that it has sent.
 //!
-//! A client that keeps up fills the stripe's own buffer, for which memory is taken first. Whoever is slower than that
-//! may not have it: its bytes are gathered apart, in a share of the memory for such, and are spilled to the disks when
-//! that is used up. Only when a stripe is complete does it take the memory that writing it needs.
+//! A fast client fills the stripe buffer directly, which is reserved in advance. The bytes of a slower client are
+//! buffered in a separate memory share, and are spilled to disk when that share is exhausted. Its stripe reserves the
+//! memory for writing only when it is complete.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Writes one stripe: all its shards in parallel, substitutes for disks that fail or are slow, enough of them durable.
+//! Writes the shards of one stripe in parallel until a write quorum is durable, with handoff for failed or slow disks.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,11 +1,11 @@
-//! MD5 for entity tags, off the reactor and in several lanes.
+//! Multi-buffer MD5 for ETags, computed off the reactor in SIMD lanes.
 //!
-//! MD5 is a chain: one message keeps one lane busy however wide the registers are. Concurrent uploads therefore hand
-//! their chunks to a few workers (`queue`), and a worker hashes up to 16 uploads in lockstep (`batch`). Lanes are only
-//! worth their registers when they are filled, so a chunk waits until enough others are there, or until its upload
-//! cannot go on without it. A stripe is in memory until the disks have it, so that time costs nothing.
+//! MD5 is sequential, so one message uses only one lane, however wide the registers are. Concurrent uploads therefore
+//! pass their chunks to a few workers (`queue`), and each worker hashes up to 16 uploads in lockstep (`batch`). This
+//! pays off only when the lanes are filled. A chunk therefore waits until enough other chunks are queued, or until its
+//! upload is blocked on it. The wait costs nothing, because a stripe stays in memory until it is written anyway.
 //!
-//! Nothing here bounds the chunks that wait: an upload keeps its share of the memory until they are hashed.
+//! This module does not bound the queued chunks: an upload keeps its memory reservation until they are hashed.
 
 mod batch;
 mod queue;

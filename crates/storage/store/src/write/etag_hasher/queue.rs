@@ -1,4 +1,4 @@
-//! Which streams have chunks waiting, and when a batch of them is worth hashing.
+//! Tracks the streams that have queued chunks, and decides when to hash a batch of them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Interleaved streams against the crate `md-5`, and what cancelled ones leave behind.
+//! Compares interleaved streams with the `md-5` crate, and checks the cleanup of cancelled streams.
 
 use std::sync::Arc;
 
