@@ -1,4 +1,4 @@
-//! Why the metadata cannot be kept, or cannot be read where it is kept.
+//! Errors of the metadata engine.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,58 +6,58 @@ use std::path::PathBuf;
 /// Result with the engine's [`Error`].
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why the metadata cannot be kept, or cannot be read where it is kept.
+/// A failure to store or read the metadata.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// No mirror of the metadata works any more: refuse every write until the node is restarted on working disks.
     #[error("{}", meta::Error::Unavailable)]
     Unavailable,
-    /// The call on the file failed; its mirror is out of service.
+    /// A file operation failed. The affected mirror is out of service.
     #[error("{operation} failed on {path:?}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         operation: &'static str,
-        /// On which file or directory.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system says.
+        /// The operating system's error.
         source: io::Error,
     },
     /// Stored bytes are damaged, and no other mirror has a valid copy: restore from a peer or a backup.
     #[error("{what} in {path:?} is damaged at byte {offset}, and no mirror has a valid copy")]
     Corrupt {
-        /// What should be there.
+        /// The kind of data that is damaged.
         what: &'static str,
         /// The file.
         path: PathBuf,
-        /// Where in the file.
+        /// The offset in the file, in bytes.
         offset: u64,
     },
-    /// Another directory took the mirror's place; nothing to do.
+    /// The mirror was replaced. No action is needed.
     #[error("the mirror was replaced")]
     MirrorReplaced,
-    /// The snapshot that was to be fetched is not kept any more where it was: ask for the newest one.
+    /// The serving node no longer retains the requested snapshot. Request the newest one.
     #[error("the snapshot is not kept any more")]
     SnapshotGone,
-    /// A fetched snapshot is not what its header says, though every page has its hash: nothing was installed. The node
-    /// that made it has diverged, or this one makes other states of the same trees.
+    /// A fetched snapshot does not match the state hash in its header, although every page was verified. Nothing was
+    /// installed. Either the serving node has diverged, or this node derives a different state from the same trees.
     #[error("the snapshot of entry {index} is not what its header says")]
     WrongState {
         /// Index of the entry applied last.
         index: u64,
     },
-    /// A page or pack of the trees cannot be used; see the source for what to do.
+    /// A page or pack of the trees is unusable. The source error determines the remedy.
     #[error("cannot use the metadata trees")]
     Trees(#[from] prolly::Error),
-    /// No root record can be used, and the log alone does not reach back to the beginning: bring back a missing disk.
+    /// No root record is usable, and the start of the log has been purged. Reattach a missing disk.
     #[error("no usable root record, and the log begins after entry {purged}")]
     NoRoot {
-        /// Index of the last entry that is not in the log.
+        /// Index of the last purged entry.
         purged: u64,
     },
-    /// Newer software wrote it; upgrade this one.
+    /// A newer release wrote the file. Upgrade this node.
     #[error("{what} in {path:?} has a format that this software does not know")]
     Unsupported {
-        /// What should be there.
+        /// The kind of data in the file.
         what: &'static str,
         /// The file.
         path: PathBuf,
@@ -67,30 +67,30 @@ pub enum Error {
     ForeignMirror {
         /// A mirror.
         first: PathBuf,
-        /// One that does not belong with it.
+        /// A mirror of a different cluster.
         second: PathBuf,
     },
-    /// All mirrors found missed writes: bring back a disk that did not.
+    /// Every available mirror has missed writes. Reattach a disk with a current mirror.
     #[error("{directory:?} missed writes, and no mirror that has them is there")]
     StaleMirrors {
-        /// One of them.
+        /// One of the stale mirrors.
         directory: PathBuf,
     },
-    /// Two mirrors were each written without the other: decide which one to keep, and empty the other.
+    /// Two mirrors were written independently (split brain). Choose one to keep, and empty the other.
     #[error("the metadata mirrors {first:?} and {second:?} went separate ways")]
     Diverged {
         /// A mirror.
         first: PathBuf,
-        /// One that contradicts it.
+        /// The mirror that conflicts with it.
         second: PathBuf,
     },
-    /// A durable record of the log is on no mirror any more: bring back a missing disk, or restore from a backup.
+    /// A durable log record is missing from every mirror. Reattach a missing disk, or restore from a backup.
     #[error("record {sequence} of the metadata log was durable, and no mirror has it")]
     LogHole {
-        /// Number of the record.
+        /// Sequence number of the record.
         sequence: u64,
     },
-    /// The entry does not continue the log, or is too large: a mistake of the caller.
+    /// The entry does not continue the log, or is too large. This is a bug in the caller.
     #[error("entry {index} cannot be appended to a log that continues at {expected}")]
     NotConsecutive {
         /// Index of the entry.
@@ -98,19 +98,19 @@ pub enum Error {
         /// Index that the next entry must have.
         expected: u64,
     },
-    /// The disk did not answer in time; its mirror is out of service.
+    /// A write to the disk timed out. Its mirror is out of service.
     #[error("writing to {directory:?} takes too long")]
     Stalled {
         /// The mirror.
         directory: PathBuf,
     },
-    /// The state machine says why.
+    /// An error from the state machine.
     #[error(transparent)]
     Meta(#[from] meta::Error),
 }
 
 impl Error {
-    /// Whether there was no space on the disk: that passes, and nothing else is wrong with it.
+    /// Returns whether the disk or its quota was full. This condition is temporary and does not indicate a faulty disk.
     pub(crate) fn is_full(&self) -> bool {
         let kind = match self {
             Self::Io { source, .. } | Self::Trees(prolly::Error::Io { source, .. }) => source.kind(),
@@ -121,7 +121,7 @@ impl Error {
 }
 
 impl From<Error> for meta::Error {
-    /// What whoever reads a view or proposes a command is told.
+    /// Converts to the error that readers of views and proposers of commands receive.
     fn from(error: Error) -> Self {
         match error {
             Error::Meta(error) => error,

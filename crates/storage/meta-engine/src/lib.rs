@@ -1,13 +1,13 @@
-//! The home of the metadata: a durable log, and the state of `meta` in prolly trees on several disks.
+//! Metadata storage: a durable log, and the state of `meta` in prolly trees, mirrored on several disks.
 //!
-//! Consensus appends entries to the [`MetaLog`] and, once they are decided, has the [`MetaEngine`] apply their
-//! commands. The edits of [`meta::apply`] go to an overlay in memory; readers see overlay over trees as one
-//! [`meta::View`], and a background flush folds the overlay into the trees and writes these to packs. Begin with
-//! `engine`, then `log`.
+//! Raft appends entries to the [`MetaLog`] and, once they are committed, has the [`MetaEngine`] apply their commands.
+//! The edits from [`meta::apply`] go to an in-memory overlay. Readers see the overlay and the trees as one
+//! [`meta::View`]. A background flush folds (merges) the overlay into the trees and writes the new pages to packs.
+//! Start reading at `engine`, then `log`.
 //!
-//! Invariants: the same log gives the same trees, byte for byte (I17); an acknowledged entry survives the loss of all
-//! mirrors but one. This crate never looks into a record but for the level of the data, and knows nothing of other
-//! nodes: what it needs of them comes through a [`PageSource`].
+//! Invariants: the same log produces the same trees, byte for byte (I17). An acknowledged entry survives the loss of
+//! all mirrors but one. This crate interprets no record except to read the feature level. It does no networking: pages
+//! from other nodes arrive through a [`PageSource`].
 //!
 //! Formats: `docs/formats/metadata-log.md`, `metadata-mirror.md`, `root-record.md`.
 

@@ -1,4 +1,4 @@
-//! Packs in files: one copy in every mirror.
+//! Stores packs as files, with one copy in every mirror.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,18 +16,18 @@ use crate::error::{Error, Result};
 use crate::mirror::{Mirror, Mirrors, change_each};
 use crate::roots::{ListedPack, PackDigest, PackList};
 
-/// Files kept open for reading.
+/// Maximum number of files kept open for reading.
 const OPEN_FILES_MAX: usize = 256;
-/// How much of a pack is copied or verified at a time.
+/// Bytes of a pack that are copied or verified at a time.
 const COPY_STEP: usize = 1 << 20;
 
 /// The packs of all mirrors.
 pub(crate) struct MirroredPacks {
     mirrors: Arc<Mirrors>,
     open: Mutex<BTreeMap<(PackId, PathBuf), Arc<dyn File>>>,
-    /// Packs that were sealed and not taken yet.
+    /// Sealed packs that `take_sealed` has not returned yet.
     sealed: Arc<Mutex<PackList>>,
-    /// Whether something is damaged in every copy.
+    /// Whether some data is damaged in every copy.
     damaged: AtomicBool,
 }
 
@@ -37,12 +37,12 @@ impl MirroredPacks {
         Self { mirrors, open: Mutex::default(), sealed: Arc::default(), damaged: AtomicBool::new(damaged) }
     }
 
-    /// Whether something has been found damaged in every copy, before or after the last start.
+    /// Returns whether some data was found damaged in every copy. The flag survives restarts.
     pub(crate) fn is_damaged(&self) -> bool {
         self.damaged.load(Ordering::Acquire)
     }
 
-    /// Something is damaged in every copy: the next start shall know it before it is read again.
+    /// Records that some data is damaged in every copy. Marker files let the next start know without reading the data.
     fn note_damage(&self) {
         if !self.damaged.swap(true, Ordering::AcqRel) {
             tracing::error!("some of the metadata is damaged in every copy");
@@ -50,7 +50,7 @@ impl MirroredPacks {
         }
     }
 
-    /// Nothing is damaged any more: everything was replaced.
+    /// Clears the damage flag and its marker files, after the whole state has been replaced.
     ///
     /// # Errors
     ///
@@ -61,24 +61,24 @@ impl MirroredPacks {
         Ok(())
     }
 
-    /// Lengths and digests of these packs, which were sealed and not taken before.
+    /// Returns the lengths and digests of newly sealed packs. Each pack can be taken only once.
     pub(crate) fn take_sealed(&self, packs: &[SealedPack]) -> PackList {
         let mut sealed = self.sealed.lock();
         let take = |pack: &SealedPack| sealed.remove_entry(&pack.id).expect("every sealed pack was written here");
         packs.iter().map(take).collect()
     }
 
-    /// Whether some mirror has the pack with its length.
+    /// Returns whether any mirror has the pack at its full length.
     pub(crate) fn is_present(&self, id: PackId, pack: &ListedPack) -> bool {
         self.mirrors.all().iter().any(|mirror| has_length(mirror, id, pack.length))
     }
 
-    /// Whether `mirror` has the pack with its length.
+    /// Returns whether `mirror` has the pack at its full length.
     pub(crate) fn is_present_in(&self, mirror: &Mirror, id: PackId, pack: &ListedPack) -> bool {
         has_length(mirror, id, pack.length)
     }
 
-    /// Gives `target` a copy of the pack from another mirror, a verified one if there is any; durable on return.
+    /// Copies the pack to `target` from another mirror, preferring a copy with the correct digest. Durable on return.
     ///
     /// # Errors
     ///
@@ -96,7 +96,7 @@ impl MirroredPacks {
                 tracing::error!(pack = %id, source = %source.directory().display(), "damaged pack of metadata");
             }
         }
-        // A damaged copy still has its intact pages, each under its own checksum.
+        // A damaged copy is accepted, because each page has its own checksum and the intact pages remain usable.
         if found == Copied::Nothing {
             return Err(Error::Corrupt { what: "pack", path, offset: 0 });
         }
@@ -173,13 +173,13 @@ impl PackStorage for MirroredPacks {
         let path = path(&mirror, pack);
         let (Some(bytes), true) = (intact, mirror.in_service()) else {
             tracing::warn!(path = %path.display(), offset, "bad copy of metadata");
-            // What cannot be read at all may be read again later.
+            // An I/O error may be transient, so only readable bytes are recorded as damaged.
             if intact.is_none() && self.read(pack, damage.copy, offset, 1).is_ok() {
                 self.note_damage();
             }
             return;
         };
-        // Sealed bytes are never changed but for this: the same bytes are written again.
+        // This is the only write to a sealed pack, and it restores the original bytes.
         let repaired = mirror.attempt("repair", &path, |files| {
             let file = match files.open(&path, OpenMode::ReadWrite) {
                 // The mirror is being filled, or its directory has vanished.
@@ -208,7 +208,7 @@ struct NewPack {
 }
 
 impl NewPack {
-    /// Does the same to all copies.
+    /// Runs `call` on every copy.
     fn on_each(
         &mut self,
         operation: &'static str,
@@ -224,7 +224,7 @@ impl NewPack {
     }
 }
 
-/// What the trees below are told: the same, if the system said it.
+/// Converts to the I/O error that `prolly` expects, preserving an operating system error.
 fn into_io(error: Error) -> io::Error {
     match error {
         Error::Io { source, .. } => source,
@@ -265,7 +265,7 @@ fn has_length(mirror: &Mirror, id: PackId, length: u64) -> bool {
     size.is_ok_and(|size| length <= size)
 }
 
-/// What a copy turned out to be.
+/// The result of copying a pack.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Copied {
     Nothing,
@@ -273,7 +273,7 @@ enum Copied {
     Intact,
 }
 
-/// Copies a pack into a file of the target, and syncs it. Errors are the target's.
+/// Copies a pack to `file` on the target and syncs it. Only failures of the target are returned as errors.
 fn copy(source: &Mirror, id: PackId, pack: &ListedPack, (target, file): (&Mirror, &Path)) -> Result<Copied> {
     let Ok(input) = source.files().open(&path(source, id), OpenMode::Read) else { return Ok(Copied::Nothing) };
     let mut hasher = blake3::Hasher::new();

@@ -1,4 +1,4 @@
-//! Root records: which durable state there is. `docs/formats/root-record.md`.
+//! Root records, each of which describes one durable state (a checkpoint): `docs/formats/root-record.md`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -33,7 +33,7 @@ pub(crate) type PackList = BTreeMap<PackId, ListedPack>;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RootRecord {
     pub(crate) number: u64,
-    /// The level of the state; the version of the file.
+    /// The feature level of the state, which is also the file's format version.
     pub(crate) level: Level,
     pub(crate) forest: RootRef,
     pub(crate) state_hash: [u8; 32],
@@ -41,7 +41,7 @@ pub(crate) struct RootRecord {
     pub(crate) applied: Option<LogId>,
     pub(crate) membership: Option<Vec<u8>>,
     pub(crate) packs: PackList,
-    /// The lists that say where the pages of emptied packs are.
+    /// The forwarding lists, which give the new locations of pages from emptied packs.
     pub(crate) forwards: Vec<FrameRef>,
 }
 
@@ -56,7 +56,7 @@ struct RootBody {
     packs: Vec<(u32, u64, PackDigest)>,
 }
 
-/// What follows the body where addresses are forwarded: pack, offset, length and start of the hash of each list.
+/// Follows the body if addresses are forwarded. Holds the pack, offset, length and hash prefix of each forwarding list.
 type ForwardFields = Vec<(u32, u32, u32, [u8; 4])>;
 
 /// Term, node, index.
@@ -107,7 +107,7 @@ impl RootRecord {
         bytes
     }
 
-    /// The record in `bytes`, for a program that reaches `highest`; `None` when they are torn or damaged.
+    /// Decodes a root record, rejecting feature levels above `highest`. Returns `None` if it is torn or damaged.
     fn decode(bytes: &[u8], lineage_id: u128, highest: Level, path: &Path) -> Result<Option<Self>> {
         let Some((header, rest)) = bytes.split_first_chunk::<HEADER_SIZE>() else { return Ok(None) };
         let length = u32::from_le_bytes(std::array::from_fn(|i| header[12 + i]));
@@ -150,7 +150,7 @@ impl RootRecord {
     }
 }
 
-/// The intact records of `mirror`, newest first.
+/// Returns the intact root records of `mirror`, newest first.
 ///
 /// # Errors
 ///

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use env::{Buffers, Env, RealClock, RealSpawn, SeededEntropy, SimFiles};
 
-/// An environment on `files` whose randomness follows from `seed`.
+/// Returns an environment on `files` whose RNG is seeded with `seed`.
 pub(crate) fn env_of(files: &SimFiles, seed: u64) -> Env {
     Env {
         clock: Arc::new(RealClock::new()),
@@ -17,7 +17,7 @@ pub(crate) fn env_of(files: &SimFiles, seed: u64) -> Env {
     }
 }
 
-/// `count` mounted disks.
+/// Returns a simulated file system with `count` mounted disks.
 pub(crate) fn new_files(count: usize, seed: u64) -> SimFiles {
     let files = SimFiles::new(seed);
     for number in 0..count {
@@ -26,7 +26,7 @@ pub(crate) fn new_files(count: usize, seed: u64) -> SimFiles {
     files
 }
 
-/// The metadata's directory on each disk.
+/// Returns the metadata directory of each disk.
 pub(crate) fn directories(count: usize) -> Vec<PathBuf> {
     (0..count).map(|number| PathBuf::from(format!("/disk{number}/meta"))).collect()
 }
@@ -35,7 +35,7 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
 }
 
-/// How many times the usual number of cases to run: `STONECROP_TEST_CASES`.
+/// Returns the multiplier for the number of test cases, from `STONECROP_TEST_CASES`.
 pub(crate) fn case_factor() -> u64 {
     #[expect(clippy::disallowed_methods, reason = "a longer run is asked for from outside")]
     let factor = std::env::var("STONECROP_TEST_CASES").ok().and_then(|text| text.parse().ok());

@@ -1,7 +1,8 @@
-//! Whether two nodes made the same of the same entries (I17).
+//! Detects replicas whose states differ after applying the same log entries (invariant I17).
 //!
-//! Each node remembers its running hash of all effects as of some entries: the newest, and ever sparser ones before, at
-//! the same indexes on every node. Two nodes that are not far apart have some in common, whatever each has flushed.
+//! Each node keeps samples of its running effects hash, dense for recent entries and sparser for older ones. All nodes
+//! sample the same log indexes. Two nodes that are not far apart therefore share some samples, regardless of when each
+//! has flushed.
 
 use std::collections::BTreeMap;
 
@@ -11,14 +12,14 @@ use super::MetaEngine;
 use super::effects::EffectsHash;
 use crate::log::LogId;
 
-/// Entries that are remembered are this far apart, as multiples of themselves.
+/// Sampling intervals, in entries. An entry is sampled if its index is a multiple of an interval.
 const STEPS: [u64; 4] = [1, 32, 1024, 32_768];
-/// How many of each distance.
+/// Samples kept per interval.
 const KEPT: usize = 32;
-/// How many of each distance another node is told.
+/// Samples per interval that are sent to another node.
 const TOLD: usize = 4;
 
-/// The hash of all effects up to and with one entry.
+/// The hash of all effects up to and including one entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EffectsMark {
     /// The entry.
@@ -27,32 +28,32 @@ pub struct EffectsMark {
     pub effects: [u8; 32],
 }
 
-/// What a comparison of two nodes says.
+/// The result of comparing the effects hashes of two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
-    /// They were in the same state after the entry with this index, and so after every one before.
+    /// The states were equal after the entry with this index, and therefore after every earlier entry.
     Equal {
-        /// The newest that both remember.
+        /// Index of the newest sample that both nodes have.
         index: u64,
     },
-    /// They were not: one of them must stop to serve, and take over the other's state.
+    /// The states differ. One node must stop serving and replace its state with that of the other.
     Diverged {
-        /// The oldest that both remember and disagree on.
+        /// Index of the oldest common sample that differs.
         index: u64,
     },
-    /// They remember no entry in common. Ask again later.
+    /// The nodes have no sample in common. Retry later.
     Unknown,
 }
 
-/// What one node remembers.
+/// One node's samples of the effects hash.
 #[derive(Default)]
 pub(super) struct EffectsMarks {
-    /// By index, one map a distance.
+    /// One map per sampling interval, keyed by log index.
     marks: [BTreeMap<u64, EffectsMark>; STEPS.len()],
 }
 
 impl EffectsMarks {
-    /// Remembers the state after an entry, which is newer than all before.
+    /// Samples the effects hash after entry `id`, which must be newer than all earlier samples.
     pub(super) fn note(&mut self, id: LogId, EffectsHash(effects): EffectsHash) {
         for (step, marks) in STEPS.iter().zip(&mut self.marks) {
             if id.index.is_multiple_of(*step) {
@@ -64,7 +65,7 @@ impl EffectsMarks {
         }
     }
 
-    /// What to tell another node, oldest first.
+    /// Returns the samples to send to another node, oldest first.
     fn told(&self) -> Vec<EffectsMark> {
         let newest = self.marks.iter().flat_map(|marks| marks.iter().rev().take(TOLD));
         let told: BTreeMap<u64, EffectsMark> = newest.map(|(index, mark)| (*index, *mark)).collect();
@@ -94,7 +95,7 @@ impl EffectsMarks {
 }
 
 impl MetaEngine {
-    /// What this node made of some of the entries it applied, to be compared by another node; at most 16.
+    /// Returns at most 16 samples of the effects hash, for comparison on another node.
     pub fn effects_marks(&self) -> Vec<EffectsMark> {
         self.core.lock().effects.told()
     }
@@ -109,7 +110,7 @@ impl MetaEngine {
 mod tests {
     use super::*;
 
-    /// A node that applied the entries of a range, and did something else from entry `diverged` on.
+    /// Returns the samples of a node that applied `range` and diverged at entry `diverged`.
     fn node(range: std::ops::RangeInclusive<u64>, diverged: u64) -> EffectsMarks {
         let mut marks = EffectsMarks::default();
         for index in range {

@@ -12,19 +12,19 @@ use prolly::{Packs, PageStore, RootRef, Schema, Tree};
 use crate::error::Result;
 use crate::roots::PackList;
 
-/// Opened trees kept at hand. Opening one again costs a lookup in the forest.
+/// Maximum number of cached open trees. Reopening a tree costs one lookup in the forest.
 const OPEN_TREES_MAX: usize = 4096;
 
 const STATE_CONTEXT: &str = "stonecrop 2026 meta state v1";
 
-/// How all trees of a node are made and where their pages are.
+/// The schema and the page store that all trees of a node share.
 #[derive(Clone)]
 pub(super) struct Ground {
     pub(super) schema: Arc<Schema>,
     pub(super) packs: Arc<Packs>,
 }
 
-/// The trees as one root record names them. The forest maps each tree's id to its root.
+/// The trees that one root record references. The forest is a tree that maps each tree's id to its root.
 pub(super) struct Base {
     ground: Ground,
     forest: Tree,
@@ -53,7 +53,7 @@ impl Base {
         Self { ground, forest, packs, stored_bytes, open: RwLock::new(BTreeMap::new()) }
     }
 
-    /// No trees at all, on the same ground.
+    /// Returns a base without trees or packs, on the same schema and storage.
     pub(super) fn bare(&self) -> Self {
         let ground = Ground { packs: self.ground.packs.without(|_| true), ..self.ground.clone() };
         Self::new(ground.clone(), ground.empty_tree(), PackList::new())
@@ -67,12 +67,12 @@ impl Base {
         &self.forest
     }
 
-    /// Every pack that a page of these trees may lie in.
+    /// Returns every pack that may contain a page of these trees.
     pub(super) fn packs(&self) -> &PackList {
         &self.packs
     }
 
-    /// Bytes that the packs take in one mirror.
+    /// Returns the size of the packs in one mirror, in bytes.
     pub(super) fn stored_bytes(&self) -> u64 {
         self.stored_bytes
     }
@@ -81,7 +81,7 @@ impl Base {
         self.open.read().get(&id).cloned()
     }
 
-    /// The value of `key` in a tree that is open, as far as its pages are in memory.
+    /// Looks up `key` without disk I/O. Fails with `NotInMemory` unless the tree is open and the pages are cached.
     pub(super) fn get_in_memory(&self, id: TreeId, key: &[u8]) -> Result<Option<Bytes>> {
         let tree = self.open_already(id).ok_or(meta::Error::NotInMemory)?;
         tree.get_in_memory(key).map_err(|error| match error {
@@ -90,7 +90,7 @@ impl Base {
         })
     }
 
-    /// The tree with this id; empty when there is none.
+    /// Returns the tree with this id, or an empty tree if there is none.
     pub(super) fn tree(&self, id: TreeId) -> Result<Tree> {
         if let Some(tree) = self.open_already(id) {
             return Ok(tree);
@@ -109,14 +109,14 @@ impl Base {
 }
 
 impl Base {
-    /// The level that the state record says.
+    /// Returns the feature level stored in the state record.
     pub(super) fn level(&self) -> Result<Level> {
         let (tree, key) = level::PLACE;
         Ok(level::recorded(self.tree(tree)?.get(key)?.as_ref())?)
     }
 }
 
-/// Ids and roots of all trees of `forest`, in order.
+/// Returns the ids and roots of all trees in `forest`, in key order.
 pub(super) fn roots_of(forest: &Tree) -> Result<Vec<(TreeId, RootRef)>> {
     let mut roots = Vec::new();
     let mut cursor = forest.cursor();
@@ -129,7 +129,7 @@ pub(super) fn roots_of(forest: &Tree) -> Result<Vec<(TreeId, RootRef)>> {
     Ok(roots)
 }
 
-/// Hash of all records: equal on nodes that hold the same, wherever their pages lie.
+/// Returns the hash of all records. It does not depend on page locations, so it is comparable between nodes.
 pub(super) fn state_hash(forest: &Tree) -> Result<[u8; 32]> {
     let mut hasher = blake3::Hasher::new_derive_key(STATE_CONTEXT);
     for (id, root) in roots_of(forest)? {

@@ -1,7 +1,8 @@
-//! [`Collector`]: finds sparse packs and empties them, in steps between which flushes go on (decision 0020).
+//! [`Collector`]: incremental garbage collection of packs. It marks the live pages, then copies them out of sparse
+//! packs. Flushes run between its steps (decision 0020).
 //!
-//! A flush makes its trees of those before, so a page that was dead when the marking began stays dead. Packs that are
-//! written meanwhile are left to the next collection.
+//! A flush derives its trees from the previous ones, so a page that was dead when marking started stays dead. Packs
+//! written during a collection are left to the next one.
 
 use std::collections::VecDeque;
 
@@ -18,23 +19,23 @@ use crate::roots::PackList;
 
 /// A pack is sparse when less than this share of it is live, in percent.
 const LIVE_PERCENT_MIN: u64 = 70;
-/// Packs are examined once they have grown by this share of what was live at the last look, in percent.
+/// A collection is due when the packs exceed the live size of the last collection by this percentage.
 const GROWTH_PERCENT: u64 = 50;
-/// Or once their number has grown by this: restarts leave small packs.
+/// A collection is also due when the number of packs has grown by this much. Restarts leave small packs.
 const GROWTH_PACKS_MIN: usize = 64;
-/// Packs below this size count as sparse, so that they are merged.
+/// Packs below this size, in bytes, are treated as sparse so that they are merged.
 const SMALL_PACK_SIZE: u64 = 1 << 20;
-/// Live bytes that are moved in one step: flushes wait meanwhile.
+/// Maximum live bytes moved in one step, unless a single pack has more. Flushes wait during the step.
 const EVACUATED_BYTES_MAX: u64 = 64 << 20;
-/// Forwarded addresses may take one part in this many of the memory for pages, beside it.
+/// The forwarding tables may use the page cache size divided by this number, in addition to the cache.
 const FORWARDS_SHARE: u64 = 2;
 
-/// The collection that is under way, and what the last one found.
+/// The collection in progress, and the results of the last one.
 #[derive(Default)]
 pub(super) struct Collector {
-    /// The search for what is live, and the packs that there were at its beginning.
+    /// The mark phase, and the packs that existed when it started.
     marking: Option<(Marking, PackList)>,
-    /// Packs to empty, the sparsest first, with what is live in them.
+    /// Packs to empty, sparsest first, each with its live frames.
     sparse: VecDeque<(PackId, Vec<FrameRef>)>,
     live_bytes: u64,
     pack_count: usize,
@@ -42,19 +43,20 @@ pub(super) struct Collector {
 }
 
 impl Collector {
-    /// Whether there are further steps to take.
+    /// Returns whether a collection is in progress.
     pub(super) fn is_under_way(&self) -> bool {
         self.marking.is_some() || !self.sparse.is_empty()
     }
 
-    /// Forgets what is under way: after an error, and before trees are used that were not made of the present ones.
+    /// Cancels the collection in progress. Call it after an error, and before installing trees that are not derived
+    /// from the current ones.
     pub(super) fn abandon(&mut self) {
         self.marking = None;
         self.sparse.clear();
     }
 
-    /// Takes the next step, or the first if a collection is due. Returns trees to be put in the place of `base` if it
-    /// has emptied packs.
+    /// Runs the next step, starting a collection if one is due. Returns the trees that replace `base` if the step
+    /// emptied any packs.
     pub(super) fn step(&mut self, core: &Core, base: &Base) -> Result<Option<Base>> {
         if !self.is_under_way() && self.is_due(core, base) {
             let forest = *base.forest().root();
@@ -79,7 +81,8 @@ impl Collector {
         Ok(Some(collected))
     }
 
-    /// Whether the packs have grown enough since the last look, or space is short.
+    /// Returns whether the packs have grown enough since the last collection, or the trees have changed and disk space
+    /// is low.
     fn is_due(&self, core: &Core, base: &Base) -> bool {
         let tolerated = self.live_bytes + self.live_bytes * GROWTH_PERCENT / 100 + core.config.collect_bytes_min;
         let is_new = self.forest != Some(*base.forest().root());
@@ -88,8 +91,8 @@ impl Collector {
             || (is_new && core.is_short_of_space())
     }
 
-    /// The next sparse pack, and those behind it of which no more than `bytes_max` are live together. On a full disk
-    /// the space of one is needed to empty the next.
+    /// Takes the next sparse pack, and further packs while their combined live size is at most `bytes_max`. On a full
+    /// disk, the space freed by one pack is needed to empty the next.
     fn next_batch(&mut self, bytes_max: u64) -> Live {
         let (mut batch, mut moved) = (Live::new(), 0);
         while self.sparse.front().is_some_and(|(_, frames)| batch.is_empty() || moved + size(frames) <= bytes_max)
@@ -102,7 +105,8 @@ impl Collector {
     }
 }
 
-/// Whether moved pages keep their addresses. That takes memory, and pays only where trees share pages.
+/// Returns whether moved pages should keep their addresses through forwarding. Forwarding costs memory, and is
+/// worthwhile only if trees share pages.
 fn forwards(core: &Core, base: &Base) -> Result<bool> {
     let has_room = size(base.ground().packs.forward_lists()) < core.config.page_cache_bytes as u64 / FORWARDS_SHARE;
     Ok(has_room && level::LASTING_ADDRESSES <= base.level()? && !nearest_relatives(core.current().as_ref())?.is_empty())
@@ -112,7 +116,7 @@ fn size(frames: &[FrameRef]) -> u64 {
     frames.iter().map(|frame| u64::from(frame.address.length)).sum()
 }
 
-/// The packs that are worth emptying, by ascending live share.
+/// Returns the packs to empty: sparse packs by ascending live share, then small packs.
 fn sparse_packs(packs: &PackList, mut live: Live) -> VecDeque<(PackId, Vec<FrameRef>)> {
     let (mut sparse, mut small) = (Vec::new(), Vec::new());
     for (id, pack) in packs {

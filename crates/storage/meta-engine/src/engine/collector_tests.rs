@@ -1,4 +1,4 @@
-//! Snapshots that come and go while packs are collected and the power fails.
+//! Tests creating and deleting snapshots during garbage collection and power failures.
 
 use std::collections::VecDeque;
 
@@ -64,7 +64,7 @@ impl Replica {
         })));
     }
 
-    /// Changes some objects, and takes a snapshot in place of the oldest.
+    /// Changes some objects, takes a snapshot, and deletes the oldest one if there are too many.
     fn pass_hour(&mut self) {
         (0..3).for_each(|_| self.put());
         let taken = self.apply(Command::TakeSnapshot(TakeSnapshot::manual(BUCKET, self.index.to_string())));

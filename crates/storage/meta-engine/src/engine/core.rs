@@ -1,4 +1,4 @@
-//! What the engine's callers and its worker share: the current state and the right to change it.
+//! State shared by the engine's callers and its worker: the published layers, and the lock that serializes changes.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use crate::mirror::Mirrors;
 use crate::overlay::Overlay;
 use crate::packs::MirroredPacks;
 
-/// The active overlay may take one part in this many of what the trees take: that share decides how many bytes a
-/// flush writes for each byte of changes (18 at 1 %, 8 at 10 %, for scattered keys).
+/// The active overlay may grow to the size of the trees divided by this number. The ratio determines the write
+/// amplification of a flush: for scattered keys it is 18 at 1 % and 8 at 10 %.
 const TREE_SHARE: u64 = 20;
 
 pub(super) struct Core {
@@ -27,30 +27,30 @@ pub(super) struct Core {
     pub(super) mirrors: Arc<Mirrors>,
     pub(super) storage: Arc<MirroredPacks>,
     pub(super) log: Arc<MetaLog>,
-    /// What readers take.
+    /// The state published to readers.
     current: ArcSwap<Layers>,
     applier: Mutex<Applier>,
-    /// The one who applies waits on it while two overlays are full.
+    /// The applying task waits on this while the active overlay is full and the frozen one is being flushed.
     space: Notify,
     pub(super) durable: watch::Sender<Durable>,
-    /// What other nodes may fetch.
+    /// Snapshots that other nodes may fetch.
     pub(super) snapshots: SnapshotSource,
-    /// What is fetched from another node.
+    /// The snapshot being fetched from another node.
     pub(super) fetching: Fetching,
 }
 
-/// The newest state. Whoever holds it may change it.
+/// The newest state. Only the holder of its lock may change it.
 pub(super) struct Applier {
     pub(super) layers: Layers,
     /// Commands whose effects are in the active overlay only.
     pub(super) command_count: usize,
-    /// What [`MetaLog::appended_bytes`] was at the last freeze.
+    /// The value of [`MetaLog::appended_bytes`] at the last freeze.
     pub(super) log_bytes: u64,
-    /// Whether the worker has been asked for a flush since the last freeze.
+    /// Whether a flush has been requested since the last freeze.
     pub(super) flush_requested: bool,
-    /// Whether the last flush failed: waiting for space is in vain then, and the frozen overlay stays.
+    /// Whether the last flush failed. The frozen overlay then remains, and waiting for space is pointless.
     pub(super) flush_failed: bool,
-    /// For comparisons with other nodes.
+    /// Samples of the effects hash, for comparison with other nodes.
     pub(super) effects: EffectsMarks,
 }
 
@@ -63,26 +63,26 @@ impl Applier {
         applier
     }
 
-    /// Remembers the state after the entry applied last.
+    /// Samples the effects hash after the last applied entry.
     pub(super) fn note_effects(&mut self) {
         if let Some(applied) = self.layers.marks.applied {
             self.effects.note(applied, self.layers.marks.effects);
         }
     }
 
-    /// Whether the active overlay takes as much memory as it may.
+    /// Returns whether the active overlay has reached its memory limit.
     pub(super) fn is_full(&self, config: &MetaConfig) -> bool {
         let share = self.layers.base.stored_bytes() / TREE_SHARE;
         let limit = usize::try_from(share).unwrap_or(usize::MAX).min(config.overlay_bytes_max);
         limit.max(config.overlay_bytes_min) <= self.layers.active.size()
     }
 
-    /// Whether the next commands must wait for the flush that is under way.
+    /// Returns whether further commands must wait for the flush in progress.
     fn must_wait(&self, config: &MetaConfig) -> bool {
         self.is_full(config) && self.layers.frozen.is_some() && !self.flush_failed
     }
 
-    /// Whether a flush is due: for want of memory, or so that a restart need not replay too much.
+    /// Returns whether a flush is due, either to free memory or to bound the log replay after a restart.
     pub(super) fn wants_flush(&self, config: &MetaConfig, log: &MetaLog) -> bool {
         self.is_full(config)
             || config.replay_commands_max <= self.command_count
@@ -122,13 +122,13 @@ impl Core {
         self.applier.lock()
     }
 
-    /// Waits while the active overlay is full and the frozen one is being folded. When that failed it waits no more:
-    /// what is in the log must be applied, and [`MetaEngine::admits`](super::MetaEngine::admits) keeps more from
-    /// getting there.
+    /// Waits while the active overlay is full and the frozen one is being flushed (backpressure). Stops waiting if the
+    /// flush fails, because logged entries must be applied. [`MetaEngine::admits`](super::MetaEngine::admits) then
+    /// keeps new entries out of the log.
     pub(super) async fn wait_for_space(&self) {
         loop {
             let mut freed = std::pin::pin!(self.space.notified());
-            // Registered before the look, so that a flush that ends in between is not missed.
+            // Register before checking, so that a flush that ends in between is not missed.
             freed.as_mut().enable();
             if !self.applier.lock().must_wait(&self.config) {
                 return;
@@ -138,17 +138,18 @@ impl Core {
         }
     }
 
-    /// Whether so little space is left that what could go should go.
+    /// Returns whether any mirror in service has space for fewer than two log segments.
     pub(super) fn is_short_of_space(&self) -> bool {
         !self.mirrors.have_space(2 * self.config.log_segment_bytes)
     }
 
-    /// Makes the applier's state the readers' state.
+    /// Publishes the applier's state to readers.
     pub(super) fn publish(&self, applier: &Applier) {
         self.current.store(Arc::new(applier.layers.clone()));
     }
 
-    /// Freezes the active overlay, unless one is frozen still because its flush failed: then that one is due again.
+    /// Freezes the active overlay and returns it with its base. If a failed flush has left a frozen overlay, returns
+    /// that one instead.
     pub(super) fn freeze(&self) -> (Arc<Frozen>, Arc<Base>) {
         let mut applier = self.applier.lock();
         applier.flush_requested = false;
@@ -168,7 +169,7 @@ impl Core {
         (frozen, applier.layers.base.clone())
     }
 
-    /// Puts trees that contain the frozen overlay in its place.
+    /// Replaces the frozen overlay and the old base with `base`, which contains the overlay's changes.
     pub(super) fn replace_frozen(&self, base: Arc<Base>) {
         let mut applier = self.applier.lock();
         applier.layers.base = base;
@@ -182,14 +183,14 @@ impl Core {
         self.space.notify_waiters();
     }
 
-    /// Puts trees with the same records in place of the present ones.
+    /// Replaces the base with one that contains the same records.
     pub(super) fn replace_base(&self, base: Arc<Base>) {
         let mut applier = self.applier.lock();
         applier.layers.base = base;
         self.publish(&applier);
     }
 
-    /// Puts another state in place of everything; the trees that were replaced.
+    /// Replaces the whole state, including both overlays. Returns the previous base.
     pub(super) fn replace_all(&self, base: Arc<Base>, marks: Marks) -> Arc<Base> {
         let mut applier = self.applier.lock();
         let replaced = std::mem::replace(&mut applier.layers.base, base);
@@ -207,7 +208,7 @@ impl Core {
         replaced
     }
 
-    /// The flush failed: those who wait for space wait in vain.
+    /// Records a failed flush and wakes the tasks that wait for space.
     pub(super) fn note_failure(&self) {
         self.applier.lock().flush_failed = true;
         self.space.notify_waiters();

@@ -1,4 +1,4 @@
-//! The running hash of everything that was ever applied.
+//! The effects hash: a running hash of all edits ever applied.
 
 use meta::{Edit, TreeId};
 
@@ -6,12 +6,12 @@ use crate::log::LogId;
 
 const CONTEXT: &str = "stonecrop 2026 meta effects v1";
 
-/// A hash chain over the edits of all entries: two replicas that disagree on one edit disagree ever after.
+/// A hash chain over the edits of all entries. After one differing edit, two replicas never have equal hashes again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct EffectsHash(pub(super) [u8; 32]);
 
 impl EffectsHash {
-    /// Before anything is applied.
+    /// The hash before the first entry.
     pub(super) const EMPTY: EffectsHash = EffectsHash([0; 32]);
 }
 
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
     use meta::BucketId;
 
-    /// Nodes of all releases compare these.
+    /// Nodes of different releases compare these hashes, so they must never change.
     #[test]
     fn golden_effects() {
         let (tree, key) = (TreeId::Objects(BucketId(300)), Bytes::from_static(b"key"));

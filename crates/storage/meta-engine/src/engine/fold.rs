@@ -1,4 +1,4 @@
-//! Makes new trees: of old ones and an overlay, or of old ones without their sparse packs.
+//! Builds new trees, either by folding (merging) an overlay into the old ones or by moving pages out of sparse packs.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +15,8 @@ use crate::overlay::{Change, Overlay, TreeOverlay};
 use crate::packs::MirroredPacks;
 use crate::roots::PackList;
 
-/// The trees of `base` with the changes of `overlay`, in new packs that are durable on return. No root record names
-/// them.
+/// Returns the trees of `base` with the changes of `overlay` applied. The new packs are durable on return, but no root
+/// record references them yet.
 pub(super) fn fold(base: &Base, overlay: &Overlay, storage: &MirroredPacks) -> Result<Base> {
     let ground = base.ground();
     let mut once = Once { writer: ground.packs.writer(), pages: BTreeMap::new(), blobs: BTreeMap::new() };
@@ -33,7 +33,7 @@ pub(super) fn fold(base: &Base, overlay: &Overlay, storage: &MirroredPacks) -> R
     Ok(Base::new(ground.clone(), forest, packs))
 }
 
-/// Writes equal pages once: trees that are copies of each other have most changes in common.
+/// A page sink that deduplicates by hash. Trees that are copies of each other have most changes in common.
 struct Once {
     writer: PackWriter,
     pages: BTreeMap<Hash, Location>,
@@ -56,15 +56,15 @@ impl PageSink for Once {
     }
 }
 
-/// The trees of `base` with what is live in the `emptied` packs copied into new ones, under the same addresses; durable
-/// on return.
+/// Copies the live pages of the `emptied` packs into new packs, and returns the resulting base. The pages keep their
+/// addresses. Durable on return.
 pub(super) fn forward(base: &Base, emptied: &Live, storage: &MirroredPacks) -> Result<Base> {
     let live = emptied.values().flatten().copied();
     let (store, sealed) = base.ground().packs.forward(|pack| emptied.contains_key(&pack), live)?;
     moved_base(base, emptied, store, *base.forest().root(), storage.take_sealed(&sealed))
 }
 
-/// As [`forward`], but under new addresses: all pages above the moved ones are rewritten.
+/// Works like [`forward`], but gives the moved pages new addresses. All their ancestors are therefore rewritten.
 pub(super) fn evacuate(base: &Base, emptied: &Live, storage: &MirroredPacks) -> Result<Base> {
     let (ground, victims) = (base.ground(), &emptied.keys().copied().collect::<BTreeSet<PackId>>());
     let (ids, roots): (Vec<TreeId>, Vec<_>) = roots_of(base.forest())?.into_iter().unzip();
@@ -76,7 +76,7 @@ pub(super) fn evacuate(base: &Base, emptied: &Live, storage: &MirroredPacks) -> 
         forest_edits.push((id.encode(), encoded_root(&ground.open_tree(*root)?)));
     }
     let (forest, _) = base.forest().apply(&as_edits(&forest_edits), &mut writer)?;
-    // The forest's new pages can be read, and moved in turn, only once they are sealed.
+    // The forest's new pages must be sealed before they can be read and the forest itself can be moved.
     let mut sealed = writer.seal()?;
     let mut writer = ground.packs.writer();
     let moved = prolly::collect(ground.packs.as_ref(), &[*forest.root()], victims, &mut writer)?;
@@ -85,7 +85,7 @@ pub(super) fn evacuate(base: &Base, emptied: &Live, storage: &MirroredPacks) -> 
     moved_base(base, emptied, store, moved[0], storage.take_sealed(&sealed))
 }
 
-/// What takes the place of `base` once `packs` have taken that of the `emptied` ones.
+/// Returns the successor of `base` in which `packs` replace the `emptied` packs.
 fn moved_base(base: &Base, emptied: &Live, store: Arc<Packs>, forest: RootRef, mut packs: PackList) -> Result<Base> {
     packs.extend(base.packs().iter().filter(|(id, _)| !emptied.contains_key(id)));
     let ground = Ground { packs: store, ..base.ground().clone() };
@@ -104,7 +104,7 @@ fn as_edits(edits: &[ForestEdit]) -> Vec<Edit<'_>> {
     edits.iter().map(|(key, value)| Edit { key, value: value.as_deref() }).collect()
 }
 
-/// How the forest names `tree`: not at all when it is empty.
+/// Returns the forest's value for `tree`, or `None` for an empty tree, which the forest omits.
 fn encoded_root(tree: &Tree) -> Option<Vec<u8>> {
     let mut encoded = Vec::new();
     tree.root().encode(&mut encoded);

@@ -17,24 +17,24 @@ use crate::error::{Error, Result};
 use crate::log::LogId;
 use crate::overlay::{self, Change, MapCursor, Overlay, TreeOverlay, Underlay, Weight};
 
-/// What belongs to the state as of one entry, besides the records.
+/// The parts of the state, as of one log entry, that are kept outside the trees.
 #[derive(Clone)]
 pub(super) struct Marks {
     /// The entry applied last.
     pub(super) applied: Option<LogId>,
     pub(super) membership: Option<Bytes>,
     pub(super) effects: EffectsHash,
-    /// What the state record says, at hand.
+    /// The feature level, cached from the state record.
     pub(super) level: Level,
 }
 
-/// An overlay that takes no more changes, and the state's marks when it was frozen.
+/// An immutable overlay, and the marks at the time it was frozen.
 pub(super) struct Frozen {
     pub(super) overlay: Overlay,
     pub(super) marks: Marks,
 }
 
-/// A state, immutable once it is published. Later layers hide earlier ones.
+/// A state, immutable once published. Newer layers take precedence over older ones.
 #[derive(Clone)]
 pub(super) struct Layers {
     pub(super) marks: Marks,
@@ -43,26 +43,26 @@ pub(super) struct Layers {
     /// Changes that a flush is folding into the trees.
     pub(super) frozen: Option<Arc<Frozen>>,
     pub(super) base: Arc<Base>,
-    /// Removed records that cursors have passed since the last freeze.
+    /// The number of tombstones (removed records) that cursors have skipped since the last freeze.
     pub(super) skipped: Arc<AtomicU64>,
 }
 
-/// So many removed records that cursors have passed cost as much as a flush, after which there are none.
+/// Skipping this many tombstones costs about as much as a flush, which removes them all.
 const SKIPPED_MAX: u64 = 100_000;
 
 impl Layers {
-    /// Only the trees.
+    /// Returns a state with empty overlays.
     pub(super) fn of_base(base: Arc<Base>, marks: Marks) -> Self {
         Self { marks, active: Overlay::default(), frozen: None, base, skipped: Arc::default() }
     }
 
-    /// The overlays, newest first.
+    /// Returns the overlays, newest first.
     fn overlays(&self) -> impl Iterator<Item = &Overlay> {
         let frozen = self.frozen.as_ref().filter(|_| !Bug::FrozenUnread.is_planted());
         [Some(&self.active), frozen.map(|frozen| &frozen.overlay)].into_iter().flatten()
     }
 
-    /// The overlays' changes of `tree`, newest first, and the tree below them unless it is hidden.
+    /// Returns each overlay's changes to `tree`, newest first, and the underlying durable tree unless it was dropped.
     pub(super) fn of_tree(&self, mut tree: TreeId) -> Result<(Vec<&TreeOverlay>, Option<Tree>)> {
         let mut changes = Vec::with_capacity(2);
         for overlay in self.overlays() {
@@ -77,12 +77,12 @@ impl Layers {
 }
 
 impl Layers {
-    /// Whether readers have paid more for passing removed records than a flush costs.
+    /// Returns whether readers have spent more on skipping tombstones than a flush costs.
     pub(super) fn is_dear(&self) -> bool {
         SKIPPED_MAX < self.skipped.load(Ordering::Relaxed)
     }
 
-    /// Notes an edit in the active overlay.
+    /// Records an edit in the active overlay.
     pub(super) fn take(&mut self, edit: Edit) {
         let below = match &edit {
             Edit::Remove { tree, key } => self.below_active(*tree, key),
@@ -91,7 +91,7 @@ impl Layers {
         self.active.take(edit, below);
     }
 
-    /// Whether there is a record under `key` without the active overlay, as far as that can be told without a disk.
+    /// Returns whether the layers below the active overlay contain `key`. Returns `Unknown` rather than read a disk.
     fn below_active(&self, tree: TreeId, key: &[u8]) -> overlay::Below {
         let underlay = self.active.tree(tree).map_or(Underlay::Itself, |overlay| overlay.underlay);
         let Some(tree) = underlay.of(tree) else { return overlay::Below::Absent };
@@ -111,12 +111,12 @@ impl Layers {
     }
 }
 
-/// What the overlays know of a key.
+/// The result of looking up a key in the overlays.
 enum Overlaid<'a> {
     Changed(&'a Change),
-    /// The tree below is hidden, and nothing took the key's place.
+    /// The underlying tree was dropped, and the key has not been written since.
     Hidden,
-    /// It is as in this tree below them.
+    /// The overlays have not changed the key. Its value is in this durable tree.
     Unchanged(TreeId),
 }
 
@@ -159,7 +159,8 @@ impl View for Layers {
         Ok(Box::new(LayersCursor { changes, below, skipped: &self.skipped }))
     }
 
-    /// Summaries have no differences (the oldest record may go), so the tree is summed between the changed keys.
+    /// Sums the durable tree between the changed keys. Summaries cannot be subtracted, because the oldest record may be
+    /// the one that was removed.
     fn summary(&self, tree: TreeId, range: (Bound<&[u8]>, Bound<&[u8]>)) -> meta::Result<Summary> {
         let (overlays, below) = self.of_tree(tree)?;
         let sum_below = |start: Bound<&[u8]>, end: Bound<&[u8]>| match &below {
@@ -171,7 +172,7 @@ impl View for Layers {
             changes.seek(start);
         }
         let mut sum = Summary::EMPTY;
-        // Everything before it is summed up.
+        // `sum` covers all keys before this bound.
         let mut start = range.0.map(Bytes::copy_from_slice);
         let mut removed = 0;
         while let Some((key, value)) = changes.next() {
@@ -214,7 +215,7 @@ impl View for Layers {
     }
 }
 
-/// Whether `key` lies behind a range that ends so.
+/// Returns whether `key` is past the upper bound `end`.
 fn is_behind(key: &[u8], end: Bound<&[u8]>) -> bool {
     match end {
         Bound::Included(end) => end < key,
@@ -227,7 +228,7 @@ fn as_slice(bound: &Bound<Bytes>) -> Bound<&[u8]> {
     bound.as_ref().map(AsRef::as_ref)
 }
 
-/// The changes of the overlays in one order; of a key, the newest.
+/// Merges the changes of the overlays in key order. For each key, the newest change wins.
 pub(super) struct Changes {
     /// Newest first.
     overlays: Vec<MapCursor<Bytes, Change>>,
@@ -247,7 +248,7 @@ impl Changes {
         keys.min()
     }
 
-    /// The key that is `steps` changes behind `key`, which is the next.
+    /// Returns the key `steps` changes after `key` in the same overlay. `key` must be the next key.
     fn key_behind(&mut self, key: &Bytes, steps: usize) -> Option<Bytes> {
         for overlay in &mut self.overlays {
             if overlay.peek().is_some_and(|(next, _)| next == key) {
@@ -258,8 +259,8 @@ impl Changes {
         None
     }
 
-    /// How many records of the tree below are removed from `start` up to `end`; `None` if that may not be all that the
-    /// changes there do.
+    /// Returns how many records of the underlying tree are removed in `start..end`. Returns `None` if the changes in
+    /// that range may have any other effect.
     fn removed(&self, start: &Bytes, end: &Bytes) -> Option<usize> {
         let mut removed = 0;
         for overlay in &self.overlays {
@@ -289,12 +290,13 @@ impl Changes {
     }
 }
 
-/// After so many removed records in a row it is worth a look whether the next as many can be leapt over.
+/// After this many consecutive tombstones, a cursor checks whether it can skip the next run in one step.
 const LEAP_MIN: usize = 32;
 
 impl Changes {
-    /// Leaps over removed records between which there are no others in `tree`; where to, if it does. That is told by
-    /// counting, in logarithmic time: all that the tree has there is removed.
+    /// Skips a run of tombstones with no live record of `tree` between them, by galloping search. Returns the new
+    /// position if it moved. Each range is checked in logarithmic time: it is empty if it has as many tombstones as the
+    /// tree has records.
     fn leap(&mut self, tree: Option<&Tree>) -> Result<Option<Bytes>> {
         let Some(first) = self.peek_key().cloned() else { return Ok(None) };
         let (mut place, mut steps) = (first.clone(), LEAP_MIN);
@@ -315,7 +317,7 @@ impl Changes {
         }
     }
 
-    /// Whether there is no record from `start` up to `end`.
+    /// Returns whether `start..end` is known to contain no record.
     fn is_void(&self, tree: Option<&Tree>, start: &Bytes, end: &Bytes) -> Result<bool> {
         let Some(removed) = self.removed(start, end) else { return Ok(false) };
         let stored = match tree {
@@ -326,7 +328,7 @@ impl Changes {
     }
 }
 
-/// The durable tree below the overlays, one record ahead.
+/// A cursor over the durable tree, with one record of lookahead.
 struct Below {
     cursor: prolly::Cursor,
     next: Option<(Bytes, Bytes)>,
@@ -351,7 +353,7 @@ struct LayersCursor<'a> {
 }
 
 impl LayersCursor<'_> {
-    /// Whether nothing in the tree comes before the next change.
+    /// Returns whether no record of the durable tree precedes the next change.
     fn is_at_change(&mut self) -> Result<bool> {
         let Some(below) = &mut self.below else { return Ok(true) };
         let Some(stored) = below.peek_key()? else { return Ok(true) };
@@ -390,7 +392,7 @@ impl Cursor for LayersCursor<'_> {
                     return Ok(record);
                 }
             }
-            // The change hides the tree's record, if that was equal.
+            // The change takes precedence over a record of the tree with the same key.
             if let Some((key, Some(value))) = self.changes.next() {
                 return Ok(Some((key, value)));
             }

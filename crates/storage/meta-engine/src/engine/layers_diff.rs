@@ -1,4 +1,4 @@
-//! How two trees of one state differ, without reading the pages that they share.
+//! Computes the differences between two trees of one state, without reading the pages that they share.
 //!
 //! A key can differ only where the durable trees do, or where an overlay has changed it on either side.
 
@@ -64,7 +64,8 @@ impl Side {
         Ok(Self { changes, durable: durable.unwrap_or_else(|| layers.base.ground().empty_tree()) })
     }
 
-    /// The value under `key`, before which no change is left. `durable` is that of the durable tree, if it is known.
+    /// Returns the value of `key` and consumes its change, if any. All earlier changes must have been consumed.
+    /// `durable` is the value in the durable tree, if already known.
     fn take(&mut self, key: &Bytes, durable: Option<Option<Bytes>>) -> Result<Option<Bytes>> {
         if self.changes.peek_key() == Some(key) {
             return Ok(self.changes.next().and_then(|(_, value)| value));

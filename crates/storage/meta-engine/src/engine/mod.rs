@@ -1,4 +1,4 @@
-//! The state machine's durable home.
+//! Durable storage for the metadata state machine.
 //!
 //! ```text
 //!            apply (one at a time)                      view (any number)
@@ -9,16 +9,21 @@
 //!                 └──► Worker ──┴─► packs ─► root record ─► publish ─► the log may be purged
 //! ```
 //!
-//! An entry that the log has made durable is applied to the active overlay and published at once. When that has grown,
-//! the worker freezes it, folds it into the trees, writes the new pages as a pack and then a root record that names
-//! them, and only then puts the new trees in the frozen overlay's place. A restart takes the newest root record and the
-//! log after it. A node that is behind every log fetches another's newest snapshot, page by page (`snapshot_source`,
-//! `snapshot_fetch`), and the worker puts it in place of everything (`snapshot_install`). Formats:
-//! `docs/formats/root-record.md`, `metadata-mirror.md`, `pack.md`.
+//! A durable log entry is applied to the active overlay (an in-memory write buffer) and published immediately. When the
+//! overlay is full, the worker flushes it. It freezes the overlay, folds it into the trees, writes the new pages to a
+//! pack, and writes a root record that references them. Only then do the new trees replace the frozen overlay. A
+//! restart loads the newest root record and replays the log from there.
 //!
-//! Invariants: readers see whole entries, in order, and never wait; a state depends on the entries alone, not on when
-//! it was flushed; a root record names only durable packs; the log is purged only up to the root record before the
-//! newest.
+//! A node that needs entries that no log retains fetches another node's newest snapshot page by page
+//! (`snapshot_source`, `snapshot_fetch`). The worker then replaces the whole state with it (`snapshot_install`).
+//! Formats: `docs/formats/root-record.md`, `metadata-mirror.md`, `pack.md`.
+//!
+//! Invariants:
+//!
+//! * Readers see whole entries, in order, and never wait.
+//! * The state depends only on the entries, not on the timing of flushes.
+//! * A root record references only durable packs.
+//! * The log is purged only up to the second-newest root record.
 
 mod agreement;
 mod base;
@@ -67,44 +72,44 @@ use crate::error::{Error, Result};
 use crate::log::{LogId, MetaLog};
 use crate::mirror::Mirror;
 
-/// Requests that may wait for the worker.
+/// Capacity of the worker's job queue.
 const JOBS_MAX: usize = 64;
 
 /// Settings of the engine and its log. The defaults keep an idle node within 64 MiB and a busy one far below 512 MiB.
 #[derive(Clone, Copy, Debug)]
 pub struct MetaConfig {
-    /// Identity of the cluster's metadata, for a node that joins it: trees of different lineages cannot be compared.
-    /// `None` begins a new lineage where there is none. Directories that are mirrors already keep their own.
+    /// Identity of the cluster's metadata, set on a joining node. Trees of different lineages cannot be compared. With
+    /// `None`, a new lineage is created if none exists. Existing mirrors keep their own lineage id.
     pub lineage_id: Option<u128>,
-    /// Whether other nodes may have the state: then it opens even where too much of it is damaged to be used, for
-    /// [`MetaEngine::restore_from_peer`].
+    /// Whether other nodes may have a copy of the state. If so, the engine opens even if its state is too damaged to
+    /// use, so that [`MetaEngine::restore_from_peer`] can run.
     pub may_restore_from_peer: bool,
-    /// The highest level that this program reaches: that of the release, or a lower one to play an earlier release.
+    /// The highest supported feature level: that of this release, or a lower one to emulate an earlier release.
     pub highest_level: Level,
     /// How many of the candidate directories hold copies.
     pub mirror_count: usize,
-    /// The overlay may always take this much memory, in bytes; a second one of this size is being folded meanwhile.
+    /// Lower bound of the active overlay's memory limit, in bytes. A frozen overlay may use as much again.
     pub overlay_bytes_min: usize,
-    /// It may take a twentieth of what the trees take, but never more than this, in bytes.
+    /// Upper bound of that limit, in bytes. Between the bounds, the limit is a twentieth of the size of the trees.
     pub overlay_bytes_max: usize,
-    /// Commands after which the overlay is folded whatever its size: a restart replays at most about twice as many, at
-    /// about 10 µs each.
+    /// Number of commands that triggers a flush regardless of the overlay's size. A restart replays at most about twice
+    /// as many, at about 10 µs each.
     pub replay_commands_max: usize,
-    /// Bytes of entries after which it is folded, too: commands need not have effects.
+    /// Bytes of log entries that trigger a flush. Commands without effects grow the log but not the overlay.
     pub replay_bytes_max: u64,
     /// Memory for decoded pages, in bytes.
     pub page_cache_bytes: usize,
     /// Largest pack, in bytes.
     pub pack_bytes_max: u32,
-    /// Packs are not examined for garbage before they have grown by this many bytes.
+    /// Minimum growth of the packs, in bytes, that triggers garbage collection.
     pub collect_bytes_min: u64,
-    /// Pages that are read in search of garbage before a flush may come between.
+    /// Pages read in one marking step of garbage collection. A flush may run between steps.
     pub collect_step_pages: usize,
     /// Size of a preallocated segment of the log, in bytes.
     pub log_segment_bytes: u64,
     /// Memory for the newest entries of the log, in bytes.
     pub log_cache_bytes: usize,
-    /// Bytes of entries that may wait for the disks before proposers wait.
+    /// Bytes of entries that may be queued for the disks before proposers have to wait.
     pub log_queue_bytes_max: usize,
 }
 
@@ -130,7 +135,7 @@ impl Default for MetaConfig {
     }
 }
 
-/// What [`MetaEngine::open`] gives: the state as of the newest durable root, and the log to replay from there.
+/// The result of [`MetaEngine::open`]: the state as of the newest durable root, and the log to replay from there.
 pub struct Opened {
     /// The state.
     pub engine: Arc<MetaEngine>,
@@ -138,24 +143,24 @@ pub struct Opened {
     pub log: Arc<MetaLog>,
 }
 
-/// How far the state is durable in itself.
+/// The log positions up to which the state is durable without the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durable {
     /// Newest entry whose effect is in the newest durable root.
     pub newest: Option<LogId>,
-    /// Newest entry that may be purged from the log: its effect is in the durable root before the newest, too.
+    /// Newest entry that may be purged from the log. Its effect is also in the second-newest durable root.
     pub purgeable: Option<LogId>,
 }
 
-/// Condition of one mirror.
+/// Health of one mirror.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MirrorHealth {
-    /// Its directory.
+    /// The mirror's directory.
     pub directory: PathBuf,
-    /// Whether it takes part. One that does not is retried at the next start, or after
+    /// Whether the mirror is in service. A retired mirror is retried at the next start, or after
     /// [`MetaEngine::replace_mirror`].
     pub in_service: bool,
-    /// Whether it has everything: it is being filled otherwise.
+    /// Whether the mirror has all packs. If not, they are being copied to it.
     pub complete: bool,
 }
 
@@ -170,13 +175,13 @@ pub struct MetaEngine {
 }
 
 impl MetaEngine {
-    /// Opens the metadata in up to `config.mirror_count` of the `candidates` (directories such as `<DISK>/meta`, in
-    /// order of preference; those that are mirrors already come first). Begins anew when none is a mirror and all could
-    /// be read.
+    /// Opens the metadata in up to `config.mirror_count` of the `candidates`. These are directories such as
+    /// `<DISK>/meta`, in order of preference; existing mirrors take precedence. Creates empty metadata if all
+    /// candidates are readable and none is a mirror.
     ///
     /// # Errors
     ///
-    /// Whatever makes the metadata unusable; see [`Error`].
+    /// Any failure that makes the metadata unusable; see [`Error`].
     pub async fn open(env: &Env, candidates: &[PathBuf], config: MetaConfig) -> Result<Opened> {
         let (core, start) = open::open(env, candidates, config).await?;
         let core = Arc::new(core);
@@ -196,8 +201,8 @@ impl MetaEngine {
         })
     }
 
-    /// The state as of the last applied entry: consistent, immutable, cheap to take. Hold it no longer than a request:
-    /// it keeps packs from being removed.
+    /// Returns a consistent, immutable view of the state as of the last applied entry. The call is cheap. A view
+    /// prevents the removal of packs, so hold it no longer than one request.
     pub fn view(&self) -> Arc<dyn View> {
         let current = self.core.current();
         if current.is_dear() {
@@ -209,37 +214,39 @@ impl MetaEngine {
         current
     }
 
-    /// The highest level that this program reaches.
+    /// Returns the highest feature level that this program supports.
     pub fn highest_level(&self) -> Level {
         self.core.config.highest_level
     }
 
-    /// The entry applied last. A view taken afterwards includes it.
+    /// Returns the last applied entry. A view taken afterwards includes it.
     pub fn applied(&self) -> Option<LogId> {
         self.core.current().marks.applied
     }
 
-    /// The membership applied last, as given to [`MetaEngine::apply_membership`].
+    /// Returns the last applied membership, as given to [`MetaEngine::apply_membership`].
     pub fn membership(&self) -> Option<Bytes> {
         self.core.current().marks.membership.clone()
     }
 
-    /// Applies the commands of entry `id` in order; each sees the effects of those before. Readers see all or none.
-    /// Blocks on reads of pages that are not cached: call it off the reactor, after [`MetaEngine::wait_for_space`].
-    /// What is in the log can always be applied; [`MetaEngine::admits`] is for keeping it out.
+    /// Applies the commands of entry `id` in order. Each sees the effects of the earlier ones, and readers see all or
+    /// none.
+    ///
+    /// Blocks on reads of uncached pages: call it off the reactor, after [`MetaEngine::wait_for_space`]. A logged entry
+    /// is never rejected. Use [`MetaEngine::admits`] to reject commands before they are logged.
     ///
     /// # Errors
     ///
-    /// When the state cannot be read. Nothing is applied then; the node must stop.
+    /// Fails if the state cannot be read. Nothing is applied in that case, and the node must stop.
     pub fn apply(&self, id: LogId, time: UnixMillis, commands: &[Command]) -> Result<Vec<Outcome>> {
         self.apply_stamped(id, LogStamp { index: id.index, time, proven: None }, commands)
     }
 
-    /// As [`MetaEngine::apply`], for entries that say what has certainly passed.
+    /// Works like [`MetaEngine::apply`], for entries whose stamp carries the confirmed time.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// Fails if the state cannot be read. Nothing is applied in that case, and the node must stop.
     pub fn apply_stamped(&self, id: LogId, stamp: LogStamp, commands: &[Command]) -> Result<Vec<Outcome>> {
         self.change(id, commands, |view, command| apply(view, command, stamp))
     }
@@ -249,7 +256,8 @@ impl MetaEngine {
         self.core.wait_for_space().await;
     }
 
-    /// Applies `steps` in order as entry `id`: `decide` says what each does in the state that the ones before left.
+    /// Applies `steps` in order as entry `id`. `decide` computes each step's edits from the state after the earlier
+    /// steps.
     fn change<S, T>(
         &self,
         id: LogId,
@@ -257,7 +265,7 @@ impl MetaEngine {
         decide: impl Fn(&dyn View, &S) -> meta::Result<(T, Edits)>,
     ) -> Result<Vec<T>> {
         let mut applier = self.core.lock();
-        // Worked on aside: an error half way leaves the state as it was.
+        // Work on a copy, so that an error leaves the state unchanged.
         let mut layers = applier.layers.clone();
         let mut effects = EntryEffects::new(layers.marks.effects, id);
         let mut outcomes = Vec::with_capacity(steps.len());
@@ -280,14 +288,14 @@ impl MetaEngine {
         Ok(outcomes)
     }
 
-    /// Notes entry `id`, which changes Raft's membership.
+    /// Applies entry `id`, which changes the Raft membership.
     pub fn apply_membership(&self, id: LogId, membership: Bytes) {
         let mut applier = self.core.lock();
         applier.layers.marks.membership = Some(membership);
         self.note_entry(applier, id);
     }
 
-    /// Notes entry `id`, which changes nothing.
+    /// Applies entry `id`, which is a no-op.
     pub fn apply_blank(&self, id: LogId) {
         self.note_entry(self.core.lock(), id);
     }
@@ -313,9 +321,9 @@ impl MetaEngine {
         applier.flush_requested = self.jobs.try_send(Job::Flush(None)).is_ok();
     }
 
-    /// Whether more commands should be proposed. Not while a flush keeps failing and memory is used up, nor while a
-    /// disk has no space for the log, nor once no mirror works: refuse them then. Asking is what has a failed flush
-    /// tried again.
+    /// Returns whether new commands should be proposed. Returns false if the last flush failed and the overlay is full,
+    /// if a disk has no space for the log, or if no mirror works. In the first case, the call also requests a retry of
+    /// the flush.
     pub fn admits(&self) -> bool {
         if !self.core.mirrors.any_in_service() || !self.core.log.admits() {
             return false;
@@ -328,9 +336,9 @@ impl MetaEngine {
         !is_stuck
     }
 
-    /// Whether the disks have space for commands that add something: enough is left to fold what is in the log, to
-    /// begin another segment of it, and for deletes. Where it is not, folding the log and collecting packs may make
-    /// some.
+    /// Returns whether the disks have space for commands that add data. Enough must remain to flush the log, to start
+    /// another log segment and to process deletes. If not, requests a flush, because flushing and garbage collection
+    /// may free space.
     pub fn has_space(&self) -> bool {
         let mut applier = self.core.lock();
         let unfolded = self.core.log.appended_bytes() - applier.log_bytes;
@@ -341,7 +349,7 @@ impl MetaEngine {
         has_space
     }
 
-    /// Makes all that is applied durable in the trees, so that a restart has nothing to replay.
+    /// Makes all applied entries durable in the trees, so that a restart has nothing to replay.
     ///
     /// # Errors
     ///
@@ -352,19 +360,21 @@ impl MetaEngine {
         receiver.await.unwrap_or(Err(Error::Unavailable))
     }
 
-    /// How far the state is durable in itself; changes after every flush.
+    /// Subscribes to the positions up to which the state is durable without the log. They change after every flush.
     pub fn durable(&self) -> watch::Receiver<Durable> {
         self.core.durable.subscribe()
     }
 
-    /// Hash of all effects since the metadata began: equal on replicas that have applied the same entries.
+    /// Returns the last applied entry and the hash of all effects up to it. Replicas that have applied the same entries
+    /// have equal hashes.
     pub fn effects_hash(&self) -> (Option<LogId>, [u8; 32]) {
         let current = self.core.current();
         let EffectsHash(hash) = current.marks.effects;
         (current.marks.applied, hash)
     }
 
-    /// Condition of the mirrors. Fewer than two in service and complete is degraded (on a node with several disks).
+    /// Returns the health of each mirror. A node with several disks is degraded if fewer than two mirrors are in
+    /// service and complete.
     pub fn mirrors(&self) -> Vec<MirrorHealth> {
         let health = |mirror: &Arc<Mirror>| MirrorHealth {
             directory: mirror.directory().to_path_buf(),
@@ -374,25 +384,25 @@ impl MetaEngine {
         self.core.mirrors.all().iter().map(health).collect()
     }
 
-    /// Whether the disk of some mirror takes files now, also where the mirror is out of service: then another start
-    /// finds a mirror that works. Blocks.
+    /// Returns whether any mirror, even a retired one, is writable now, so that a restart would find a working mirror.
+    /// Blocks.
     pub fn could_start(&self) -> bool {
         self.core.mirrors.all().iter().any(|mirror| mirror.takes_files())
     }
 
-    /// Takes the mirror in `directory`, if it is one, out of service: its disk has failed or was pulled out, which
-    /// writes to files that are open do not always notice.
+    /// Takes the mirror in `directory`, if any, out of service because its disk has failed or was removed. Writes to
+    /// open files do not always detect this.
     pub fn retire_mirror(&self, directory: &Path) {
         self.core.mirrors.retire_at(directory);
     }
 
-    /// Empties `directory` and makes it a mirror, in place of the one that was there or of one that is out of service,
-    /// and waits until it has everything.
+    /// Empties `directory`, makes it a mirror, and waits until it is complete. It replaces the previous mirror in that
+    /// directory, or otherwise one that is out of service.
     ///
     /// # Errors
     ///
-    /// [`Error::Unavailable`] when no other mirror works and has everything: nothing is emptied then, for what is out
-    /// of service may be the last copy. [`Error::Io`] when it cannot be written.
+    /// [`Error::Unavailable`] if no other mirror is in service and complete. Nothing is emptied in that case, because a
+    /// retired mirror may be the last copy. [`Error::Io`] if the directory cannot be written.
     pub async fn replace_mirror(&self, directory: &Path) -> Result<()> {
         let others = self.core.mirrors.in_service();
         if !others.iter().any(|other| other.directory() != directory && other.has_packs()) {
@@ -409,34 +419,35 @@ impl MetaEngine {
         receiver.await.unwrap_or(Err(Error::Unavailable))
     }
 
-    /// Rereads the next pack in all its copies, down to the hashes, and repairs what one copy has intact. Blocks, for
-    /// as long as reading [`MetaConfig::pack_bytes_max`] bytes from each mirror takes at most. `None` when there is
-    /// nothing to read now.
+    /// Scrubs the next pack: verifies the hashes in all its copies, and repairs damage from an intact copy. Returns
+    /// `None` if there is nothing to scrub now. Blocks for at most the time needed to read
+    /// [`MetaConfig::pack_bytes_max`] bytes from each mirror.
     ///
     /// # Errors
     ///
-    /// [`Error::Trees`] when the pack cannot be read at all; the next call goes on behind it.
+    /// [`Error::Trees`] if the pack cannot be read at all. The next call continues the scan.
     pub fn scrub_next(&self) -> Result<Option<MetaScrub>> {
         scrub_after(&mut self.scrubbed.lock(), &self.core.current(), &self.core.mirrors)
     }
 
-    /// Rereads the log in all its copies and repairs what one copy has intact; how many segments of mirrors were
-    /// damaged.
+    /// Scrubs all copies of the log and repairs damage from an intact copy. Returns the number of damaged segment
+    /// copies.
     ///
     /// # Errors
     ///
-    /// [`Error::LogHole`] when something is damaged in every copy: this node would not start again as who it is.
-    /// [`Error::Unavailable`] once no mirror works.
+    /// [`Error::LogHole`] if a record is damaged in every copy. The node could then not restart under its current
+    /// identity. [`Error::Unavailable`] if no mirror works.
     pub async fn reread_log(&self) -> Result<usize> {
         self.core.log.reread().await
     }
 
-    /// When the last [`MetaEngine::reread_log`] began after which every copy was intact, since the start.
+    /// Returns the start time of the last [`MetaEngine::reread_log`] that left every copy intact, if there was one
+    /// since the engine was opened.
     pub fn log_reread_at(&self) -> Option<UnixMillis> {
         self.core.log.reread_at()
     }
 
-    /// Ends the background work and the log's. Call [`MetaEngine::flush`] before for a quick restart.
+    /// Stops the worker and the log's writers. Call [`MetaEngine::flush`] first for a quick restart.
     pub async fn close(&self) {
         // The channel is closed only once the worker has ended.
         let _ = self.jobs.send(Job::Close).await;

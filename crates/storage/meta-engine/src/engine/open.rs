@@ -1,4 +1,4 @@
-//! Finds the newest durable state and gets everything going.
+//! Startup: selects the newest usable root record, opens the log and checks the mirrors.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ use crate::mirror::{Mirror, Mirrors};
 use crate::packs::MirroredPacks;
 use crate::roots::{PackList, RootRecord, read_records};
 
-/// The secret of all trees of a lineage follows from its id, so that all its nodes, and all forks, cut alike.
+/// Context for deriving the tree key from the lineage id. All nodes and forks thus choose the same page boundaries.
 const TREE_KEY_CONTEXT: &str = "stonecrop 2026 meta tree key v1";
 
 /// The root records of one mirror, newest first.
@@ -36,7 +36,7 @@ struct Chosen {
     base: Base,
 }
 
-/// Opens everything but the worker, and says where that begins.
+/// Opens everything except the worker, and returns the worker's initial state.
 pub(super) async fn open(env: &Env, candidates: &[PathBuf], config: MetaConfig) -> Result<(Core, Start)> {
     let (mirrors_env, candidates) = (env.clone(), candidates.to_vec());
     let mirrors =
@@ -47,7 +47,7 @@ pub(super) async fn open(env: &Env, candidates: &[PathBuf], config: MetaConfig) 
     env.blocking(move || open_state(mirrors, log, config, &clock)).await
 }
 
-/// Finds the newest state that the log can go on from. Blocks.
+/// Loads the newest usable state and checks that the log continues from it. Blocks.
 fn open_state(
     mirrors: Arc<Mirrors>,
     log: MetaLog,
@@ -122,7 +122,7 @@ fn read_all(mirrors: &Mirrors, highest: Level) -> Result<Vec<MirrorRecords>> {
     Ok(found)
 }
 
-/// The newest record that can be used; without any, the empty state.
+/// Selects the newest usable root record, or the empty state if there is none.
 fn choose(
     records: &[&RootRecord],
     mirrors: &Mirrors,
@@ -166,7 +166,7 @@ fn open_base(
         Some(record) => ground.open_tree(record.forest)?,
         None => ground.empty_tree(),
     };
-    // Reads the path to the first tree: the record is of no use without it.
+    // Read the path to the first tree, because the record is unusable without it.
     forest.cursor().next()?;
     Ok(Base::new(ground, forest, list))
 }
@@ -175,7 +175,7 @@ fn sealed_packs(packs: &PackList) -> Vec<SealedPack> {
     packs.iter().map(|(id, pack)| SealedPack { id: *id, length: pack.length }).collect()
 }
 
-/// The log must go on where the state ends.
+/// Fails if the log has purged entries that the state does not include.
 pub(super) fn refuse_gap(applied: Option<LogId>, log: &MetaLog) -> Result<()> {
     let index = |id: Option<LogId>| id.map_or(0, |id| id.index + 1);
     match log.state().purged {
@@ -184,7 +184,7 @@ pub(super) fn refuse_gap(applied: Option<LogId>, log: &MetaLog) -> Result<()> {
     }
 }
 
-/// What each mirror lacks of the chosen state.
+/// Returns a fill task for each mirror that lacks the chosen root record or any of its packs.
 fn missing_packs<'a>(
     found: impl Iterator<Item = &'a MirrorRecords>,
     chosen: &Chosen,
@@ -208,20 +208,20 @@ fn missing_packs<'a>(
     fills
 }
 
-/// Declares the mirrors complete as far as the log goes, and drops those that are too many.
+/// Marks the mirrors as having the complete log, and releases surplus mirrors.
 fn settle_mirrors(mirrors: &Mirrors, start: &Start, count: usize) {
     for mirror in mirrors.in_service() {
         if let Err(error) = mirror.confirm(mirrors.lineage_id()) {
             mirror.retire(&error);
         }
     }
-    // While one lacks packs, a surplus mirror may be the one that has them.
+    // While any mirror lacks packs, a surplus mirror may hold the only copy.
     if start.fills.is_empty() {
         mirrors.release_beyond(count);
     }
 }
 
-/// Removes packs that no usable record names: they were being written when the node stopped.
+/// Removes packs that no intact root record references, such as those being written when the node stopped.
 fn discard_garbage(base: &Base, records: &[&RootRecord]) {
     let lists = records.iter().map(|record| &record.packs);
     let needed: BTreeMap<PackId, _> = lists.flatten().map(|(id, pack)| (*id, *pack)).collect();

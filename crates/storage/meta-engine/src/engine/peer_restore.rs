@@ -1,4 +1,4 @@
-//! Restoring the state from a peer when something of this node's own is damaged in every copy.
+//! Restores the state from a peer when part of the local state is damaged in every copy.
 
 use std::sync::Arc;
 
@@ -9,18 +9,19 @@ use super::snapshot_source::SnapshotHeader;
 use crate::error::{Error, Result};
 
 impl MetaEngine {
-    /// Whether something of the state has been found damaged in every copy, before or after the last start.
+    /// Returns whether part of the state was found damaged in every copy. The flag survives restarts.
     pub fn is_damaged(&self) -> bool {
         self.core.storage.is_damaged()
     }
 
-    /// Index of the entry that a snapshot must include to stand in for this state: what the log begins behind, too.
+    /// Returns the lowest index that a replacement snapshot must include: the later of the last applied entry and the
+    /// last purged entry.
     pub fn restore_index_min(&self) -> u64 {
         let purged = self.core.log.state().purged;
         self.applied().max(purged).map_or(0, |id| id.index)
     }
 
-    /// Whether the log goes on where the state ends. Otherwise nothing can be applied before the state is
+    /// Checks that the log continues where the state ends. If it does not, nothing can be applied until the state is
     /// [restored from a peer](MetaEngine::restore_from_peer).
     ///
     /// # Errors
@@ -30,14 +31,14 @@ impl MetaEngine {
         refuse_gap(self.applied(), &self.core.log)
     }
 
-    /// Puts another node's state in place of this one's, of which nothing is trusted but the log: where that goes
-    /// another way than the state it was never decided, and is cut off. Durable on return; a crash leaves the one state
-    /// or the other. For a start, before anything is applied.
+    /// Replaces this node's state with a peer's snapshot, trusting no local data except the log. Log entries that
+    /// conflict with the snapshot were never committed and are truncated. Durable on return; a crash leaves either the
+    /// old or the new state. Call it at startup, before applying any entry.
     ///
     /// # Errors
     ///
-    /// [`Error::SnapshotGone`] when the snapshot is older than this one, and those of [`MetaEngine::fetch_snapshot`]
-    /// and [`MetaEngine::install_snapshot`].
+    /// [`Error::SnapshotGone`] if the snapshot is older than the local state, and the errors of
+    /// [`MetaEngine::fetch_snapshot`] and [`MetaEngine::install_snapshot`].
     pub async fn restore_from_peer(&self, header: &SnapshotHeader, source: &dyn PageSource) -> Result<()> {
         let applied = header.applied();
         if applied.index < self.restore_index_min() {
@@ -55,7 +56,8 @@ impl MetaEngine {
         self.env.blocking(move || core.storage.forget_damage()).await
     }
 
-    /// The newest snapshot, made first where it would be older than entry `index`.
+    /// Returns a snapshot that includes entry `index`, flushing first if necessary. Returns `None` if that entry has
+    /// not been applied.
     ///
     /// # Errors
     ///

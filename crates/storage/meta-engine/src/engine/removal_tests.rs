@@ -1,4 +1,4 @@
-//! Long runs of removed records: they are leapt over, and nothing else is.
+//! Tests that cursors skip long runs of tombstones without skipping any live record.
 
 use std::ops::Bound;
 
@@ -12,11 +12,11 @@ use crate::sim::{block_on, directories, env_of, new_files};
 
 const TREE: TreeId = TreeId::Objects(BucketId(1));
 
-/// One entry's work on the keys `0..3000`.
+/// The edits of one entry on the keys `0..3000`.
 #[derive(Clone, Debug)]
 enum Step {
     Put(u32, u32),
-    /// Every key of the range that is a multiple of the last number.
+    /// Removes every key in the range that is a multiple of the last number.
     Remove(u32, u32, u32),
     Flush,
 }
@@ -87,7 +87,7 @@ proptest! {
         has_space in any::<bool>(),
     ) {
         let files = new_files(1, 1);
-        // With little memory, flushes begin by themselves and pages leave the cache.
+        // With little memory, flushes start automatically and pages are evicted from the cache.
         let config = if has_space { MetaConfig::default() } else { config() };
         let Opened { engine, .. } = block_on(MetaEngine::open(&env_of(&files, 1), &directories(1), config)).unwrap();
         let mut model = MemoryView::new();
@@ -112,7 +112,7 @@ fn what_is_behind_many_removed_records_is_found_at_once() {
     let engine = opened.engine;
     apply(&engine, 1, &edits_of(&Step::Put(0, 50_001)));
     block_on(engine.flush()).unwrap();
-    // Whoever removes a record has read it.
+    // A real command reads a record before removing it, which caches its page.
     let view = engine.view();
     let mut all = view.cursor(TREE).unwrap();
     while all.next().unwrap().is_some() {}

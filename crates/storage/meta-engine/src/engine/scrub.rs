@@ -1,4 +1,4 @@
-//! Rereading the packs, one at a time.
+//! Scrubs the packs, one at a time.
 
 use std::ops::Bound;
 
@@ -8,10 +8,10 @@ use super::layers::Layers;
 use crate::error::Result;
 use crate::mirror::Mirrors;
 
-/// What rereading one pack in all its copies found.
+/// The result of scrubbing all copies of one pack.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MetaScrub {
-    /// How many packs there are: a pass over all takes that many calls.
+    /// The total number of packs, which is the number of calls in a full pass.
     pub pack_count: usize,
     /// Bytes read, all copies together.
     pub bytes: u64,

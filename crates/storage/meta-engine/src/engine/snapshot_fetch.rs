@@ -1,4 +1,4 @@
-//! Fetching the snapshot of another node: [`prolly::sync`] over all trees, with the network left to the caller.
+//! Fetches another node's snapshot by running [`prolly::sync`] over all trees. The caller provides the transport.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
@@ -17,36 +17,37 @@ use super::base::Base;
 use super::snapshot_source::{OfferedTree, PageRequest, SnapshotHeader};
 use crate::error::{Error, Result};
 
-/// What was fetched is kept this long for a fetch that goes on with it.
+/// How long an interrupted fetch is kept so that it can be resumed.
 const IDLE_TIME: Duration = Duration::from_secs(600);
 
-/// What [`PageSource::pages`] returns.
+/// The future returned by [`PageSource::pages`].
 pub type PagesFuture<'a> = Pin<Box<dyn Future<Output = Result<Bytes>> + Send + 'a>>;
 
-/// Carries requests to the node that has a snapshot: [`MetaEngine::serve`] answers them there.
+/// Transport to the node that has a snapshot. [`MetaEngine::serve`] handles the requests there.
 pub trait PageSource: Send + Sync {
-    /// The answer to `request`. Its errors end the fetch; what was fetched is kept for the next one.
+    /// Sends `request` and returns the response. An error ends the fetch, but the fetched pages are kept for the next
+    /// one.
     fn pages(&self, request: PageRequest) -> PagesFuture<'_>;
 }
 
-/// A snapshot of which every page is here, in packs that nothing names yet. Dropped, these are removed again.
+/// A completely fetched snapshot, in packs that no root record references yet. If it is dropped, the packs are removed.
 pub struct FetchedSnapshot {
     pub(super) header: SnapshotHeader,
     pub(super) roots: Vec<(TreeId, RootRef)>,
-    /// What was fetched.
+    /// The writer of the fetched pages.
     pub(super) writer: PackWriter,
-    /// Where the pages are that were here already.
+    /// The local trees whose pages the snapshot reuses.
     pub(super) base: Arc<Base>,
 }
 
 impl FetchedSnapshot {
-    /// What tells of it.
+    /// Returns the snapshot's header.
     pub fn header(&self) -> &SnapshotHeader {
         &self.header
     }
 }
 
-/// A fetch that is under way, or was broken off.
+/// A fetch that is running or was interrupted.
 struct Progress {
     header: SnapshotHeader,
     trees: Vec<TreeId>,
@@ -65,7 +66,7 @@ impl Progress {
         Ok(Self { header, trees, walk, writer, base, used_at: now })
     }
 
-    /// Goes to another snapshot, with what was fetched.
+    /// Switches to another snapshot, keeping the pages already fetched.
     fn redirect(self, header: SnapshotHeader) -> Result<Self> {
         let (trees, goals) = goals_of(&header, &self.base)?;
         Ok(Self { header, trees, walk: self.walk.redirect(goals)?, ..self })
@@ -82,11 +83,11 @@ fn goals_of(header: &SnapshotHeader, base: &Base) -> Result<(Vec<TreeId>, Vec<Go
     let trees = header.trees()?;
     let relatives: BTreeMap<TreeId, TreeId> = trees.iter().filter_map(|tree| Some((tree.id, tree.relative?))).collect();
     let related: BTreeSet<TreeId> = relatives.iter().flat_map(|(copy, relative)| [*copy, *relative]).collect();
-    // A local tree that cannot be opened is fetched like one that is not there.
+    // A local tree that cannot be opened is fetched as if it were missing.
     let local_root = |id| base.tree(id).map_or_else(|_| *base.ground().empty_tree().root(), |tree| *tree.root());
     let goal = |OfferedTree { id, root: remote, .. }| {
         let (mut nearest, mut local) = (id, local_root(id));
-        // What is not here is mostly like something that is. Relatives are older, so this ends.
+        // A missing tree usually resembles a local relative. Relatives are older, so the loop terminates.
         while local.is_empty()
             && let Some(relative) = relatives.get(&nearest).copied().filter(|relative| *relative < nearest)
         {
@@ -97,10 +98,10 @@ fn goals_of(header: &SnapshotHeader, base: &Base) -> Result<(Vec<TreeId>, Vec<Go
     Ok(trees.into_iter().map(goal).unzip())
 }
 
-/// The one fetch of a node.
+/// The state of the node's single snapshot fetch.
 pub(super) struct Fetching {
     clock: Arc<dyn Clock>,
-    /// Held by whoever carries messages.
+    /// Held for the duration of a fetch, so that only one runs at a time.
     pub(super) turn: tokio::sync::Mutex<()>,
     progress: Mutex<Option<Progress>>,
 }
@@ -110,7 +111,7 @@ impl Fetching {
         Self { clock, turn: tokio::sync::Mutex::new(()), progress: Mutex::new(None) }
     }
 
-    /// Begins to fetch the snapshot of `header`, or goes on with it. Blocks.
+    /// Starts or resumes fetching the snapshot of `header`. Blocks.
     pub(super) fn begin(&self, header: &SnapshotHeader, base: Arc<Base>) -> Result<()> {
         let mut progress = self.progress.lock();
         let begun = match progress.take() {
@@ -122,7 +123,7 @@ impl Fetching {
         Ok(())
     }
 
-    /// The next request, or everything. Blocks.
+    /// Returns the next request, or the snapshot if it is complete. Blocks.
     pub(super) fn step(&self) -> Result<Step> {
         let mut slot = self.progress.lock();
         let mut progress = slot.take().ok_or(Error::SnapshotGone)?;
@@ -137,21 +138,21 @@ impl Fetching {
         }
     }
 
-    /// Takes an answer. Blocks.
+    /// Processes a response. Blocks.
     pub(super) fn take(&self, answer: Bytes) -> Result<()> {
         let mut slot = self.progress.lock();
         let mut progress = slot.take().ok_or(Error::SnapshotGone)?;
         let taken = progress.walk.take(answer, &mut progress.writer);
-        // A pack that failed is of no use any more; a bad answer has changed nothing.
+        // A bad response changes nothing, so the progress is kept. After a failed pack write it is discarded.
         if matches!(taken, Ok(()) | Err(prolly::Error::Malformed { .. } | prolly::Error::Gone)) {
             *slot = Some(progress);
         }
         Ok(taken?)
     }
 
-    /// Lets go of what nobody goes on with.
+    /// Discards a fetch that has been idle for `IDLE_TIME`.
     pub(super) fn expire(&self) {
-        // Whoever holds the lock is fetching.
+        // If the lock is held, the fetch is active.
         let Some(mut progress) = self.progress.try_lock() else { return };
         let now = self.clock.monotonic();
         if progress.as_ref().is_some_and(|progress| progress.used_at + IDLE_TIME <= now) {
@@ -161,18 +162,21 @@ impl Fetching {
 }
 
 impl MetaEngine {
-    /// Fetches what this node lacks of a snapshot. Applying goes on meanwhile. One fetch runs at a time, others
-    /// wait for it. Dropped or failed, it has cost nothing but the last answer: the next one, of the same snapshot or a
-    /// newer one, does not fetch again what came.
+    /// Fetches the pages of a snapshot that this node lacks. Entries can be applied meanwhile. Only one fetch runs at a
+    /// time; others wait.
+    ///
+    /// Cancellation or failure loses only the last response. The next fetch, of the same or a newer snapshot, reuses
+    /// the pages already received.
     ///
     /// # Errors
     ///
-    /// What `source` reports; [`Error::Trees`] when it does not send what was asked for, or nothing can be written.
+    /// Any error from `source`. [`Error::Trees`] if a response does not match its request or the pages cannot be
+    /// written.
     pub async fn fetch_snapshot(&self, header: &SnapshotHeader, source: &dyn PageSource) -> Result<FetchedSnapshot> {
         self.fetch_snapshot_beside(self.core.current().base.clone(), header, source).await
     }
 
-    /// Fetches what `base` lacks of a snapshot.
+    /// Fetches the pages of a snapshot that `base` lacks.
     pub(super) async fn fetch_snapshot_beside(
         &self,
         base: Arc<Base>,
@@ -195,7 +199,7 @@ impl MetaEngine {
     }
 }
 
-/// What a fetch needs next.
+/// The next step of a fetch.
 pub(super) enum Step {
     Ask(PageRequest),
     Done(Box<FetchedSnapshot>),

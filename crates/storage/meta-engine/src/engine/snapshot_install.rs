@@ -1,4 +1,4 @@
-//! Making a fetched snapshot the node's own state.
+//! Installs a fetched snapshot as the node's state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,13 +16,13 @@ use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
 impl MetaEngine {
-    /// Puts a fetched snapshot in place of this node's state, unless that is newer, and lets the log begin after it;
-    /// durable on return. A crash leaves the one state or the other. Nothing may be applied meanwhile.
+    /// Replaces this node's state with a fetched snapshot and purges the log up to it, unless the local state is newer.
+    /// Durable on return; a crash leaves either the old or the new state. No entry may be applied meanwhile.
     ///
     /// # Errors
     ///
-    /// [`Error::WrongState`] when it is not what its header says: nothing is installed. [`Error::Unavailable`] when no
-    /// mirror works: the next start finds one state or the other.
+    /// [`Error::WrongState`] if the snapshot does not match its header; nothing is installed. [`Error::Unavailable`] if
+    /// no mirror works; the next start finds either the old or the new state.
     pub async fn install_snapshot(&self, fetched: FetchedSnapshot) -> Result<()> {
         let applied = fetched.header().applied();
         let (sender, receiver) = oneshot::channel();
@@ -34,25 +34,25 @@ impl MetaEngine {
     }
 }
 
-/// What became of a fetched snapshot.
+/// The outcome of installing a snapshot.
 pub(super) enum Installed {
-    /// It is the node's state now.
+    /// The snapshot is now the node's state.
     Now,
-    /// The node's state is as new.
+    /// The node's state was at least as new, and was kept.
     TooLate,
 }
 
 impl Worker {
-    /// Puts the fetched snapshot in place of the present state, in memory and on the mirrors. A crash leaves one or the
-    /// other.
+    /// Replaces the current state with the fetched snapshot, in memory and on the mirrors. A crash leaves either the
+    /// old or the new state.
     ///
     /// # Errors
     ///
-    /// [`Error::WrongState`] when it is not what its header says, [`meta::Error::Unreached`] when it needs a later
-    /// release: nothing is installed. [`Error::Unavailable`] when no mirror works.
+    /// [`Error::WrongState`] if the snapshot does not match its header, and [`meta::Error::Unreached`] if it needs a
+    /// later release. Nothing is installed in either case. [`Error::Unavailable`] if no mirror works.
     pub(super) fn install(&mut self, fetched: FetchedSnapshot) -> Result<Installed> {
         let FetchedSnapshot { header, roots, mut writer, base } = fetched;
-        // Of what is damaged a copy that is no newer is of use, too.
+        // A damaged state is also replaced by a snapshot of the same index.
         let oldest = header.applied().index + u64::from(self.core.storage.is_damaged());
         if self.core.current().marks.applied.is_some_and(|applied| oldest <= applied.index) {
             tracing::info!(index = header.applied().index, "a fetched snapshot came too late to be of use");
@@ -83,23 +83,23 @@ impl Worker {
         let marks = header.marks(level);
         self.write_record(&installed, &marks)?;
         let replaced = self.core.replace_all(installed.clone(), marks.clone());
-        // Into the other slot, too: the log is about to begin behind the state that is named there.
+        // Overwrite the other slot too, because the log is about to be purged past the state that it references.
         self.write_record(&installed, &marks)?;
         self.retire_base(replaced);
         tracing::info!(index = header.applied().index, trees = roots.len(), "took over the state of another node");
         Ok(Installed::Now)
     }
 
-    /// Goes on filling mirrors until one has everything, without which nothing can be made durable. After a start that
-    /// found no root that can be read, none has.
+    /// Fills mirrors until one is complete, because root records are written only to complete mirrors. No mirror is
+    /// complete after a start that found no readable root.
     fn complete_one(&mut self) {
         while !self.fills.is_empty() && !self.core.mirrors.in_service().iter().any(|mirror| mirror.has_packs()) {
             self.fill_some();
         }
     }
 
-    /// Gives every mirror the packs that it lacks because it joined while they were being fetched, or was to get
-    /// others.
+    /// Copies missing packs of `installed` to each mirror, or adds them to its pending fill. A mirror lacks packs if it
+    /// joined during the fetch, or was being filled with other packs.
     fn complete_mirrors(&mut self, installed: &Base) {
         for mirror in self.core.mirrors.in_service() {
             let mut missing = installed.packs().clone();

@@ -1,5 +1,5 @@
-//! The snapshot that a node gets that falls behind: the newest durable state, by the hashes of its trees, and their
-//! pages.
+//! Serves Raft snapshots to lagging nodes. A snapshot is the newest durable state: a header with the root hashes of its
+//! trees, and their pages on request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,38 +22,38 @@ use crate::error::{Error, Result};
 use crate::log::LogId;
 use crate::roots::RootRecord;
 
-/// Snapshots that may be fetched at a time. Each keeps its packs on the disks.
+/// Maximum number of snapshots being served at a time. Each one pins its packs on disk.
 const LEASES_MAX: usize = 4;
-/// A snapshot is kept for those who fetch it until nobody has asked for this long.
+/// A snapshot stays pinned for this long after the last request for it.
 const LEASE_TIME: Duration = Duration::from_secs(120);
-/// An answer takes no further page once it has this size, in bytes. One value may make it 8 MiB larger.
+/// No further page is added to a response of this size, in bytes. One large value may exceed it by 8 MiB.
 const ANSWER_BYTES_MAX: usize = 2 << 20;
 
-/// Tells of a snapshot, which another node may fetch from the one that has it. It holds nothing: whoever comes too late
-/// for the pages asks for the next one.
+/// Describes a snapshot that another node can fetch. The header does not pin the snapshot. If its pages are gone, the
+/// fetching node must request a newer header.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotHeader {
-    /// Number of the root record, at the node that has it.
+    /// Number of the root record on the serving node.
     number: u64,
     applied: LogId,
     membership: Option<Vec<u8>>,
     effects: [u8; 32],
     state: [u8; 32],
-    /// Ids and encoded roots. Behind the root of a bucket's snapshot stands the id of the tree that is most like it:
-    /// who has that one needs only what is different.
+    /// Tree ids and encoded roots. The root of a bucket snapshot is followed by the id of the most similar tree. A node
+    /// that has that tree needs only the differences.
     trees: Vec<([u8; TreeId::ENCODED_SIZE], Vec<u8>)>,
 }
 
-/// Asks for pages of a snapshot; what exactly, [`prolly::sync`] says.
+/// A request for pages of a snapshot. [`prolly::sync`] defines its contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PageRequest {
-    /// Which snapshot it is about.
+    /// The snapshot's root record number.
     pub(super) number: u64,
     pub(super) wants: Vec<u8>,
 }
 
 impl SnapshotHeader {
-    /// Of the newest state. Reads the forest.
+    /// Builds the header for `record`, or returns `None` if no entry was applied. Reads the forest.
     fn new(record: &RootRecord, base: &Arc<Base>) -> Result<Option<Self>> {
         let Some(applied) = record.applied else { return Ok(None) };
         let relatives = match record.level {
@@ -76,22 +76,22 @@ impl SnapshotHeader {
         }))
     }
 
-    /// The entry applied last.
+    /// Returns the last entry that the snapshot includes.
     pub fn applied(&self) -> LogId {
         self.applied
     }
 
-    /// The membership as of that entry, as given to [`MetaEngine::apply_membership`].
+    /// Returns the membership as of that entry, as given to [`MetaEngine::apply_membership`].
     pub fn membership(&self) -> Option<&[u8]> {
         self.membership.as_deref()
     }
 
-    /// A hash of all records: equal states have equal hashes on all nodes.
+    /// Returns the hash of all records. Equal states have equal hashes on all nodes.
     pub fn state_hash(&self) -> [u8; 32] {
         self.state
     }
 
-    /// The same header, but for a lie.
+    /// Returns the header with a falsified state hash.
     #[cfg(test)]
     pub(super) fn with_state_hash(self, state: [u8; 32]) -> Self {
         Self { state, ..self }
@@ -101,7 +101,7 @@ impl SnapshotHeader {
         self.number
     }
 
-    /// What belongs to the state; its `level` is in its records.
+    /// Returns the snapshot's marks. The caller reads the feature level, `level`, from the snapshot's records.
     pub(super) fn marks(&self, level: Level) -> Marks {
         Marks {
             applied: Some(self.applied),
@@ -111,7 +111,7 @@ impl SnapshotHeader {
         }
     }
 
-    /// The trees, by the roots that they have where they come from.
+    /// Returns the trees, with their roots as stored on the serving node.
     pub(super) fn trees(&self) -> Result<Vec<OfferedTree>> {
         let known = |id| TreeId::decode(id).ok_or(meta::Error::Inconsistent("a snapshot has a tree of no known kind"));
         let decode = |(id, root): &([u8; TreeId::ENCODED_SIZE], Vec<u8>)| {
@@ -129,13 +129,13 @@ impl SnapshotHeader {
 pub(super) struct OfferedTree {
     pub(super) id: TreeId,
     pub(super) root: RootRef,
-    /// The tree that is most like it, if it is a copy.
+    /// The most similar tree, if this one is a copy.
     pub(super) relative: Option<TreeId>,
 }
 
 impl MetaEngine {
-    /// The newest durable state, for a node that has fallen behind what the log still holds; `None` before the first
-    /// flush.
+    /// Returns the header of the newest durable state, for a node that needs entries already purged from the log.
+    /// Returns `None` before the first flush.
     ///
     /// # Errors
     ///
@@ -145,20 +145,20 @@ impl MetaEngine {
         self.env.blocking(move || core.snapshots.newest()).await
     }
 
-    /// Answers a [`PageSource`](super::PageSource) of the node that fetches a snapshot. The first request keeps the
-    /// state for those who fetch it, until nobody has asked for two minutes.
+    /// Handles a request from the [`PageSource`](super::PageSource) of a fetching node. The first request pins the
+    /// snapshot. The pin expires after two minutes without a request.
     ///
     /// # Errors
     ///
-    /// [`Error::SnapshotGone`] when the state is not kept any more, [`meta::Error::Overloaded`] when too many are being
-    /// fetched, [`Error::Trees`] when the request is malformed.
+    /// [`Error::SnapshotGone`] if the snapshot is no longer retained, [`meta::Error::Overloaded`] if too many are being
+    /// fetched, [`Error::Trees`] if the request is malformed.
     pub async fn serve(&self, request: PageRequest) -> Result<Bytes> {
         let core = self.core.clone();
         self.env.blocking(move || core.snapshots.serve(&request)).await
     }
 
-    /// Identity of the cluster's metadata: [`MetaConfig::lineage_id`](super::MetaConfig::lineage_id) of a node that
-    /// joins.
+    /// Returns the identity of the cluster's metadata. A joining node uses it as its
+    /// [`MetaConfig::lineage_id`](super::MetaConfig::lineage_id).
     pub fn lineage_id(&self) -> u128 {
         self.core.mirrors.lineage_id()
     }
@@ -185,28 +185,28 @@ impl SnapshotSource {
         Self { clock, state: Mutex::new(SourceState { newest: None, leases: BTreeMap::new() }) }
     }
 
-    /// Notes which state is durable now.
+    /// Records the newest durable state.
     pub(super) fn set_newest(&self, record: RootRecord, base: Arc<Base>) {
         self.state.lock().newest = Some((Arc::new(record), base));
     }
 
-    /// Tells of the newest one; `None` while there is none. Blocks.
+    /// Returns the header of the newest snapshot, if there is one. Blocks.
     pub(super) fn newest(&self) -> Result<Option<SnapshotHeader>> {
         let Some((record, base)) = self.state.lock().newest.clone() else { return Ok(None) };
         SnapshotHeader::new(&record, &base)
     }
 
-    /// Answers a request for pages. Blocks.
+    /// Handles a request for pages. Blocks.
     ///
     /// # Errors
     ///
-    /// [`Error::SnapshotGone`], [`meta::Error::Overloaded`], [`Error::Trees`] when the request is none.
+    /// [`Error::SnapshotGone`], [`meta::Error::Overloaded`], or [`Error::Trees`] if the request is malformed.
     pub(super) fn serve(&self, request: &PageRequest) -> Result<Bytes> {
         let base = self.lease(request.number)?;
         Ok(prolly::sync::answer(base.ground().packs.as_ref(), &request.wants, ANSWER_BYTES_MAX)?.into())
     }
 
-    /// The state with this number, kept from now on.
+    /// Returns the snapshot with this number, and takes or renews its lease.
     fn lease(&self, number: u64) -> Result<Arc<Base>> {
         let now = self.clock.monotonic();
         let mut state = self.state.lock();
@@ -227,7 +227,7 @@ impl SnapshotSource {
         Ok(base)
     }
 
-    /// Lets go of states that nobody fetches any more.
+    /// Releases the snapshots whose leases have expired.
     pub(super) fn expire(&self) {
         let now = self.clock.monotonic();
         self.state.lock().leases.retain(|_, lease| now < lease.used_at + LEASE_TIME);

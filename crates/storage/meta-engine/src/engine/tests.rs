@@ -1,4 +1,4 @@
-//! The engine against a map in memory, power cuts, lost and rotten mirrors.
+//! Tests the engine against an in-memory model, with power failures and with lost or corrupt mirrors.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -15,7 +15,7 @@ use super::*;
 use crate::log::LogEntry;
 use crate::sim::{block_on, case_factor, directories, env_of, new_files};
 
-/// Everything small, so that every mechanism is at work.
+/// Returns small limits, so that every mechanism is exercised.
 pub(super) fn config() -> MetaConfig {
     MetaConfig {
         overlay_bytes_min: 20_000,
@@ -38,7 +38,7 @@ pub(super) fn id(index: u64) -> LogId {
     LogId { term: 1, node: 1, index }
 }
 
-/// What entry `index` does: puts, removals, now and then a dropped tree; a few keys often, many seldom.
+/// Returns the edits of entry `index`: puts, removals and occasionally a dropped tree. A few keys are hot.
 fn edits_of(index: u64) -> Edits {
     let mut state = index.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;
     let mut next = |below: u64| {
@@ -66,7 +66,7 @@ fn edits_of(index: u64) -> Edits {
     }
     let mut edits: Edits = edits.into_values().collect();
     if index.is_multiple_of(23) {
-        // Of a tree that others change, or of a copy.
+        // Copy either a tree that other entries change, or another copy.
         let from = trees[usize::try_from(1 + next(2)).unwrap()];
         let from = if next(3) == 0 { copy_of(index + 1) } else { from };
         edits.insert(0, Edit::CopyTree { from, to: copy_of(index) });
@@ -74,7 +74,7 @@ fn edits_of(index: u64) -> Edits {
     edits
 }
 
-/// Copies take each other's place, and that of what was changed in them.
+/// Returns one of three tree ids, so that a new copy replaces an earlier one and its changes.
 fn copy_of(index: u64) -> TreeId {
     TreeId::Objects(BucketId(10 + index % 3))
 }
@@ -84,7 +84,7 @@ async fn apply_entry(engine: &MetaEngine, index: u64) -> Result<()> {
     engine.change(id(index), &[edits_of(index)], |_, edits| Ok(((), edits.clone()))).map(|_| ())
 }
 
-/// The state after the first `count` entries.
+/// Returns the state after the first `count` entries.
 pub(super) fn model_of(count: u64) -> MemoryView {
     let mut model = MemoryView::new();
     (1..=count).for_each(|index| edits_of(index).into_iter().for_each(|edit| model.edit(edit)));
@@ -114,7 +114,7 @@ pub(super) fn check_same(view: &dyn View, model: &MemoryView, context: &str) {
     }
 }
 
-/// Points, seeks and sums at and around `probes`.
+/// Compares lookups, seeks and summaries at and around `probes` with the model.
 fn check_queries(view: &dyn View, model: &MemoryView, probes: &[u32]) {
     let key = |probe: u32| Bytes::from(format!("\u{10}key {probe:05}"));
     for (tree, probes) in all_trees().into_iter().flat_map(|tree| probes.windows(2).map(move |pair| (tree, pair))) {
@@ -151,7 +151,7 @@ fn check_queries(view: &dyn View, model: &MemoryView, probes: &[u32]) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
-    /// P11 with overlays: whatever was flushed or frozen in between, each view is and stays the state it was taken of.
+    /// P11 with overlays: a view keeps showing the state at its creation, regardless of later freezes and flushes.
     #[test]
     fn views_equal_a_sorted_map_whenever_they_were_taken(
         steps in prop::collection::vec((1..40u64, prop::bool::ANY, prop::bool::ANY), 1..12),
@@ -294,7 +294,7 @@ fn any_power_cut_leaves_a_prefix_with_all_that_was_acknowledged() {
     }
 }
 
-/// A closed node with 60 entries and the last flush some entries ago.
+/// Returns the files of a closed node with 60 entries, the last few of them not flushed.
 fn filled(mirror_count: usize, seed: u64) -> SimFiles {
     let files = new_files(mirror_count, seed);
     let opened = open(&files, &directories(mirror_count), seed).unwrap();
@@ -601,7 +601,7 @@ fn the_last_copy_is_not_emptied_to_become_a_mirror_again() {
     block_on(opened.engine.close());
 }
 
-/// Appends and applies entries from `first` on until the engine admits no more; the number of the last one applied.
+/// Appends and applies entries from `first` on until the engine admits no more. Returns the last applied index.
 fn run_until_full(opened: &Opened, first: u64) -> u64 {
     for index in first.. {
         let entry = LogEntry { id: id(index), kind: 1, payload: index.to_le_bytes().to_vec().into() };
@@ -635,7 +635,7 @@ fn a_full_disk_stops_writes_until_there_is_space_again() {
         while !opened.engine.admits() {
             std::thread::yield_now();
         }
-        // While one disk was full and the other was not, the node went on without the one.
+        // If only one disk was full, its mirror was retired.
         for mirror in opened.engine.mirrors().iter().filter(|mirror| !mirror.in_service) {
             block_on(opened.engine.replace_mirror(&mirror.directory)).unwrap();
         }

@@ -1,4 +1,4 @@
-//! Taking over another node's snapshot: fetching, installing, power cuts at every call.
+//! Tests fetching and installing another node's snapshot, with a power failure at every file operation.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -26,8 +26,8 @@ fn open_in(env: &Env, config: MetaConfig) -> Result<Opened> {
     block_on(MetaEngine::open(env, &directories(2), MetaConfig { lineage_id: Some(LINEAGE_ID), ..config }))
 }
 
-/// A node that went through the entries up to `count`, a multiple of three, and flushed. It collects nothing, so that
-/// its snapshot changes with flushes only.
+/// Returns a node that has applied and flushed `count` entries, a multiple of three. Garbage collection is off, so only
+/// flushes change its snapshot.
 fn leader(count: u64) -> Opened {
     let config = MetaConfig { collect_bytes_min: u64::MAX, ..config() };
     let opened = open_in(&env_of(&new_files(2, 1), 1), config).unwrap();
@@ -36,7 +36,7 @@ fn leader(count: u64) -> Opened {
     opened
 }
 
-/// The way to another node, which breaks after some requests.
+/// A connection to another node that fails after a given number of requests.
 struct Road {
     to: Arc<MetaEngine>,
     requests_left: AtomicU64,
@@ -65,7 +65,7 @@ fn header(opened: &Opened) -> SnapshotHeader {
     block_on(opened.engine.snapshot()).unwrap().unwrap()
 }
 
-/// Takes over the snapshot of `from`.
+/// Fetches and installs the snapshot of `from`.
 fn catch_up(opened: &Opened, from: &Opened) -> Result<()> {
     let road = Road::new(from, u64::MAX);
     let header = header(from);
@@ -85,7 +85,7 @@ fn check_taken_over(opened: &Opened, from: &Opened, index: u64, context: &str) {
     assert_eq!((log.purged, log.last), (Some(id(index)), Some(id(index))), "{context}");
 }
 
-/// Puts into every tree of a node something that no other node has.
+/// Writes a record that no other node has into every tree of a node.
 fn diverge(opened: &Opened, index: u64) {
     let trees = [TreeId::Catalog, TreeId::Objects(BucketId(1)), TreeId::Objects(BucketId(9))];
     let put = |(number, tree): (u64, TreeId)| Edit::Put {
@@ -115,7 +115,7 @@ fn a_node_takes_over_a_state_wherever_its_own_is() {
         }
         catch_up(&opened, &from).unwrap();
         check_taken_over(&opened, &from, 201, &context);
-        // A second time there is nothing to do; then both go on alike, and over a restart.
+        // A second catch-up does nothing. The node then applies further entries correctly, also across a restart.
         catch_up(&opened, &from).unwrap();
         assert_eq!(run(&opened, 202..232), (231, 231), "{context}");
         block_on(opened.engine.close());
@@ -127,7 +127,7 @@ fn a_node_takes_over_a_state_wherever_its_own_is() {
     block_on(from.engine.close());
 }
 
-/// Cuts the power at call `crash_at` of taking over a state; `false` once it is done before.
+/// Cuts the power at call `crash_at` of a snapshot transfer. Returns `false` if the transfer finished first.
 fn check_power_cut(from: &Opened, crash_at: u64) -> bool {
     let context = format!("crash at call {crash_at}");
     let files = new_files(2, 4);
@@ -248,7 +248,7 @@ fn a_fetch_that_broke_off_goes_on_though_both_sides_moved_on() {
             }
             Err(error) => assert!(matches!(error, Error::Meta(meta::Error::Stopping)), "{error}"),
         }
-        // Between two attempts the follower flushes, and the leader changes something now and then.
+        // Between attempts the follower flushes, and the leader occasionally applies more entries.
         block_on(opened.engine.flush()).unwrap();
         if round % 2 == 0 && round < 6 {
             run(&from, 403 + round * 3..409 + round * 3);
@@ -277,7 +277,7 @@ fn a_snapshot_that_is_not_what_its_header_says_is_not_installed() {
     block_on(from.engine.close());
 }
 
-/// Whether the scrub finds something that is damaged in every copy.
+/// Returns whether the scrub finds data that is damaged in every copy.
 fn finds_loss(opened: &Opened) -> bool {
     let lost_in =
         |found: Result<Option<MetaScrub>>| found.map_or(true, |found| found.is_some_and(|found| 0 < found.lost));
@@ -287,7 +287,7 @@ fn finds_loss(opened: &Opened) -> bool {
 #[test]
 fn what_is_damaged_in_every_copy_is_taken_from_another_node() {
     let from = leader(60);
-    // So many flips leave some pages, or not even a root.
+    // Depending on the number of bit flips, some pages survive or not even a root does.
     for (index, has_diverged, flips) in
         [(60, false, 30), (45, false, 30), (30, true, 30), (45, false, 8000), (30, true, 8000)]
     {
@@ -301,7 +301,7 @@ fn what_is_damaged_in_every_copy_is_taken_from_another_node() {
             files.flip_bits(&directory.join("packs"), flips, 1);
         }
         if has_diverged {
-            // What a leader sent that nobody followed.
+            // Uncommitted entries from a deposed leader.
             let stray = |index| LogEntry { id: LogId { term: 99, ..id(index) }, kind: 1, payload: Bytes::new() };
             block_on(opened.log.append((31..70).map(stray).collect(), Box::new(|_| {}))).unwrap();
         }
@@ -326,7 +326,7 @@ fn what_is_damaged_in_every_copy_is_taken_from_another_node() {
     block_on(from.engine.close());
 }
 
-/// Shows what the first clock shows, and waits as the second does: deadlines that are set aside move no time.
+/// Reads the time from the first clock and sleeps on the second, so that pending timeouts do not advance the time.
 struct StandingClock(ManualClock, RealClock);
 
 impl Clock for StandingClock {
@@ -355,7 +355,7 @@ fn a_state_is_kept_while_it_is_fetched_and_no_longer() {
     let move_on = |first: u64| {
         run(&from, first..first + 120);
         block_on(from.engine.flush()).unwrap();
-        // The second one is answered once what follows the first, a collection, is over.
+        // The second flush returns only after the garbage collection that follows the first.
         block_on(from.engine.flush()).unwrap();
     };
     let fetch =
@@ -363,7 +363,7 @@ fn a_state_is_kept_while_it_is_fetched_and_no_longer() {
     assert!(matches!(fetch(&old, 1), Err(Error::Meta(meta::Error::Stopping))));
     move_on(61);
     assert_eq!(fetch(&old, u64::MAX).unwrap().header().applied(), old.applied());
-    // Nobody asks: it goes. What was told of and never asked for was not kept at all.
+    // The idle lease expires. A snapshot whose pages were never requested was never pinned.
     let unasked = header(&from);
     clock.0.advance(Duration::from_secs(121));
     move_on(181);
@@ -376,7 +376,7 @@ fn a_state_is_kept_while_it_is_fetched_and_no_longer() {
     block_on(from.engine.close());
 }
 
-/// The state that an hour's changes to one bucket leave: 63-byte keys, 200-byte values, in entries of 1000.
+/// Puts objects with 63-byte keys and 200-byte values into one bucket, 1000 per entry.
 fn put_objects(opened: &Opened, first_entry: u64, keys: impl Iterator<Item = u64>, value: u8) -> u64 {
     let tree = TreeId::Objects(BucketId(1));
     let key = |number: u64| format!("\u{10}directory-{:06}/an-object-with-a-long-name-{number:016}", number / 50);

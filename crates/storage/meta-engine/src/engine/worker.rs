@@ -22,13 +22,13 @@ use crate::roots::{PackList, RootRecord};
 
 /// Work for the worker.
 pub(super) enum Job {
-    /// Make durable what is applied. Who asked for it is told.
+    /// Flushes all applied entries. The result goes to the sender, if any.
     Flush(Option<oneshot::Sender<Result<()>>>),
-    /// Fill this mirror, which the log has accepted, and tell.
+    /// Copies all packs to a mirror that has already joined the log.
     Fill(Arc<Mirror>, oneshot::Sender<Result<()>>),
-    /// Make this state the node's own, and tell.
+    /// Installs a fetched snapshot.
     Install(Box<FetchedSnapshot>, oneshot::Sender<Result<Installed>>),
-    /// End.
+    /// Stops the worker.
     Close,
 }
 
@@ -43,16 +43,16 @@ pub(super) struct Worker {
     pub(super) core: Arc<Core>,
     jobs: Receiver<Job>,
     pub(super) fills: Vec<Fill>,
-    /// The newest durable record, and the one before; `None` before the first.
+    /// The newest durable root record, or `None` before the first. `previous` is its predecessor.
     newest: Option<RootRecord>,
     previous: Option<RootRecord>,
     next_number: u64,
-    /// Trees that were replaced, while somebody may still read them.
+    /// Replaced trees that readers may still be using.
     old_bases: Vec<Weak<Base>>,
     collector: Collector,
 }
 
-/// Where a worker begins.
+/// The worker's initial state.
 pub(super) struct Start {
     pub(super) newest: Option<RootRecord>,
     pub(super) previous: Option<RootRecord>,
@@ -67,7 +67,7 @@ impl Worker {
         Self { core, jobs, fills, newest, previous, next_number, old_bases: Vec::new(), collector }
     }
 
-    /// The worker's work.
+    /// Runs jobs until the engine closes. While the queue is empty, fills mirrors and collects garbage.
     pub(super) async fn run(mut self) {
         loop {
             let job = if self.fills.is_empty() && !self.collector.is_under_way() {
@@ -94,9 +94,9 @@ impl Worker {
                     self.fills.push(Fill { mirror, missing, done: Some(done) });
                 }
                 Some(Job::Install(fetched, done)) => {
-                    // The new trees may reach pages that the present ones do not.
+                    // The new trees may reference pages that the marking considers dead.
                     self.collector.abandon();
-                    // Whoever asked may have gone.
+                    // The requester may have stopped waiting.
                     let _ = done.send(self.install(*fetched));
                 }
                 Some(Job::Close) | None => return,
@@ -111,13 +111,13 @@ impl Worker {
             self.core.note_failure();
         }
         if let Some(done) = done {
-            // Whoever asked may have gone.
+            // The requester may have stopped waiting.
             let _ = done.send(result);
         }
         self.collect_some().await;
     }
 
-    /// Folds all that is applied into the trees and makes it durable.
+    /// Folds the applied changes into the trees and makes them durable.
     async fn flush(&mut self) -> Result<()> {
         let (frozen, base) = self.core.freeze();
         let durable = self.newest.as_ref().and_then(|newest| newest.applied);
@@ -135,7 +135,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Makes `base` the state that a restart finds.
+    /// Writes a root record for `base` to all complete mirrors, so that a restart loads this state.
     pub(super) fn write_record(&mut self, base: &Arc<Base>, marks: &Marks) -> Result<()> {
         let record = RootRecord {
             number: self.next_number,
@@ -148,7 +148,7 @@ impl Worker {
             packs: base.packs().clone(),
             forwards: base.ground().packs.forward_lists().to_vec(),
         };
-        // Used up even by a failure: some mirror may have the record.
+        // A failed write also consumes the number, because some mirror may have stored the record.
         self.next_number += 1;
         let complete = self.core.mirrors.in_service().into_iter().filter(|mirror| mirror.has_packs());
         change_each(complete.map(|mirror| (mirror, ())), |mirror, ()| {
@@ -162,7 +162,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Remembers that somebody may read `base`, and removes packs that nobody needs any more.
+    /// Tracks the replaced `base` until its last reader is gone, and removes unreferenced packs.
     pub(super) fn retire_base(&mut self, base: Arc<Base>) {
         self.old_bases.push(Arc::downgrade(&base));
         drop(base);
@@ -188,8 +188,8 @@ impl Worker {
         }
     }
 
-    /// Writes the newest record once more on disks that are short of space: what only the record before needs, packs
-    /// and the log since, can go then.
+    /// Writes the newest root record again if disk space is low. This releases the packs and log entries that only the
+    /// previous record needs.
     fn let_go_of_previous(&mut self) -> Result<()> {
         let (Some(newest), Some(previous)) = (&self.newest, &self.previous) else { return Ok(()) };
         let is_same = newest.packs == previous.packs && newest.applied == previous.applied;
@@ -202,7 +202,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Takes one step of the collection of packs, if one is under way or due.
+    /// Runs one step of garbage collection, if a collection is in progress or due.
     async fn collect_some(&mut self) {
         if let Err(error) = self.collect().await.and_then(|()| self.let_go_of_previous()) {
             tracing::error!(%error, source = ?error, "cannot collect metadata packs");
@@ -213,7 +213,7 @@ impl Worker {
     async fn collect(&mut self) -> Result<()> {
         let base = self.core.current().base.clone();
         let Some(marks) = self.newest.as_ref().map(Marks::of_record) else { return Ok(()) };
-        // A pack that is half written must not keep a disk full.
+        // On failure, remove any partly written pack, which could keep the disk full.
         let collected = self.collector.step(&self.core, &base).inspect_err(|_| self.discard_unneeded())?;
         let Some(collected) = collected.map(Arc::new) else { return Ok(()) };
         give_way().await;
@@ -224,7 +224,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Copies one pack to a mirror that lacks some, or declares it full.
+    /// Copies one pack to an incomplete mirror, or marks the mirror complete.
     pub(super) fn fill_some(&mut self) {
         let Some(mut fill) = self.fills.pop() else { return };
         match self.fill_step(&mut fill) {
@@ -234,21 +234,21 @@ impl Worker {
                     fill.mirror.retire(error);
                 }
                 if let Some(done) = fill.done {
-                    // Whoever asked may have gone.
+                    // The requester may have stopped waiting.
                     let _ = done.send(finished.map(|_| ()));
                 }
             }
         }
     }
 
-    /// Whether the mirror has everything now.
+    /// Runs one step of `fill`. Returns whether the mirror is now complete.
     fn fill_step(&self, fill: &mut Fill) -> Result<bool> {
         if !fill.mirror.in_service() {
             return Err(Error::Unavailable);
         }
         match fill.missing.pop_first() {
             Some((id, pack)) => {
-                // Emptied packs are not needed any more.
+                // Skip packs that garbage collection has emptied since.
                 if self.core.current().base.packs().get(&id) == Some(&pack) {
                     self.core.storage.copy_to(id, &pack, &fill.mirror)?;
                 }
@@ -269,13 +269,13 @@ impl Worker {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        // Also when it panicked: nobody may wait for a flush that never comes.
+        // This also runs after a panic, so that no task waits for a flush that will never happen.
         self.core.note_failure();
     }
 }
 
-/// Others get on between the steps of a flush: on a thread of its own they do anyway, in a simulation only here, where
-/// the worker then pauses for as long as its disks take.
+/// Yields between the steps of a flush. In production the worker has its own thread. In a simulation other tasks can
+/// run only at these points, where the worker pauses for the simulated disk latency.
 async fn give_way() {
     tokio::task::yield_now().await;
 }

@@ -1,8 +1,8 @@
-//! What the log holds: entries in order of their ids.
+//! Log entries and their ids.
 
 use bytes::Bytes;
 
-/// Names one entry: who proposed it, in which term, and its place in the log.
+/// Identifies an entry by its term, its proposer and its index.
 ///
 /// The order is Raft's: term, then proposer, then index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -11,22 +11,22 @@ pub struct LogId {
     pub term: u64,
     /// That leader's node number.
     pub node: u64,
-    /// Place in the log; consecutive.
+    /// Position in the log. Indexes are consecutive.
     pub index: u64,
 }
 
-/// One entry. The log does not look into `payload`.
+/// One log entry. The log does not interpret `payload`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
-    /// Its name and place.
+    /// The entry's id.
     pub id: LogId,
-    /// What the payload is; meaningful to the writer alone.
+    /// The type of the payload, defined by the caller.
     pub kind: u8,
-    /// The entry itself.
+    /// The entry's contents.
     pub payload: Bytes,
 }
 
-/// Where the log begins and ends.
+/// The bounds of the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogState {
     /// The newest entry that was purged; the log continues right after it.

@@ -1,4 +1,4 @@
-//! Where the entries of the log are: in files, and the newest also in memory.
+//! The in-memory index of the log: the file position of each entry, and the cached payloads of the newest.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -9,7 +9,7 @@ use super::entry::{LogId, LogState};
 use super::record::Sequence;
 use super::scan::SegmentName;
 
-/// Where a record lies, in every mirror.
+/// The position of a record, which is the same in every mirror.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) segment: SegmentName,
@@ -33,7 +33,7 @@ pub(super) struct Slot {
 pub(super) struct Index {
     purged: Option<LogId>,
     slots: VecDeque<Slot>,
-    /// Slots in front of this one have no payload in memory.
+    /// The number of leading slots whose payload is not cached.
     uncached: usize,
     cached_bytes: usize,
     appended_bytes: u64,
@@ -50,7 +50,7 @@ impl Index {
         LogState { purged: self.purged, last }
     }
 
-    /// The index that the next entry must have; any when the log is new.
+    /// Returns the index that the next entry must have, or `None` for a new log, which accepts any.
     pub(super) fn next(&self) -> Option<u64> {
         self.state().last.map(|last| last.index + 1)
     }
@@ -63,7 +63,7 @@ impl Index {
         self.slots.push_back(slot);
     }
 
-    /// Drops payloads of the oldest entries from memory until at most `bytes` remain, but none above `acknowledged`.
+    /// Evicts the oldest payloads until at most `bytes` remain cached. Never evicts records after `acknowledged`.
     pub(super) fn shrink_cache(&mut self, bytes: usize, acknowledged: Sequence) {
         while bytes < self.cached_bytes {
             match self.slots.get_mut(self.uncached) {
@@ -85,7 +85,7 @@ impl Index {
         self.uncached = self.uncached.min(self.slots.len());
     }
 
-    /// Removes the entries up to and with `last`, which may lie beyond the end.
+    /// Removes the entries up to and including `last`, which may be past the end of the log.
     pub(super) fn purge(&mut self, last: LogId) {
         while self.slots.front().is_some_and(|slot| slot.id.index <= last.index) {
             let slot = self.slots.pop_front().expect("checked to have a first one");
@@ -97,12 +97,12 @@ impl Index {
         }
     }
 
-    /// The oldest entry.
+    /// Returns the oldest entry.
     pub(super) fn first(&self) -> Option<&Slot> {
         self.slots.front()
     }
 
-    /// The entries of `range` that the log holds.
+    /// Returns the entries of `range` that the log holds.
     pub(super) fn range(&self, range: &Range<u64>) -> impl Iterator<Item = &Slot> {
         let first = self.slots.front().map_or(0, |slot| slot.id.index);
         let position = |index: u64| {
@@ -113,7 +113,7 @@ impl Index {
         self.slots.range(start.min(end)..end)
     }
 
-    /// Bytes of all payloads that were ever pushed.
+    /// Returns the total size of all payloads ever pushed, in bytes.
     pub(super) fn appended_bytes(&self) -> u64 {
         self.appended_bytes
     }

@@ -1,4 +1,4 @@
-//! Giving the log to a mirror that comes in place of another.
+//! Copies the log to a replacement mirror.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
 impl MetaLog {
-    /// Gives a prepared, empty mirror everything the log holds and lets it take part.
+    /// Copies the whole log to a prepared, empty mirror, and then counts that mirror toward acknowledgements.
     ///
     /// # Errors
     ///
@@ -21,7 +21,8 @@ impl MetaLog {
         let joining = async {
             self.change_and_wait(|_| {}).await?;
             self.copy_segments(older, sources, mirror).await?;
-            // Before it counts: it may then be the only one to have an entry, and a start empties what is no mirror.
+            // Write the identity file before the mirror counts. From then on it may hold the only copy of an entry, and
+            // startup empties directories that are not mirrors.
             let (mirror, lineage_id) = (mirror.clone(), self.shared.state.lock().tail.lineage_id);
             self.env.blocking(move || declare(&mirror, lineage_id)).await
         };
@@ -41,14 +42,15 @@ impl MetaLog {
         joined
     }
 
-    /// Gives `mirror` the stream from a new segment on; its place, the segments before, and who has them.
+    /// Adds `mirror` to the stream at the start of a new segment. Returns its member id, the older segments, and the
+    /// mirrors that have them.
     fn begin_joining(&self, mirror: &Arc<Mirror>) -> (MemberId, Vec<SegmentName>, Vec<Arc<Mirror>>) {
         let mut state = self.shared.state.lock();
         let finished = state.stream.remove_retired(mirror.directory());
         let older = state.tail.segments.clone();
         let sources: Vec<Arc<Mirror>> = state.stream.counted_mirrors().cloned().collect();
         let id = state.stream.add_joining(mirror.clone());
-        // In one step with joining: the first thing the mirror is given must be the beginning of a segment.
+        // Done under the same lock as joining, because the mirror's first operation must start a segment.
         state.begin_segment(0);
         drop(state);
         finished.announce();
@@ -70,7 +72,8 @@ impl MetaLog {
     }
 }
 
-/// Makes the directory a mirror, unless its writer has failed: that could not mark it while it was none.
+/// Writes the mirror's identity file. If its writer has failed, marks the mirror as retired and fails. The writer could
+/// not leave that marker before the identity file existed.
 fn declare(mirror: &Mirror, lineage_id: u128) -> Result<()> {
     if mirror.in_service() {
         mirror.confirm(lineage_id)?;

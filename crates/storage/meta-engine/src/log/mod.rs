@@ -1,4 +1,4 @@
-//! The durable log: entries in order, Raft's vote and committed position, on up to three mirrors.
+//! The durable Raft log: entries, the vote and the committed position, on up to three mirrors.
 //!
 //! ```text
 //!  append ─► State: index (memory) + stream ─► writer of mirror 1 ─► fdatasync ─┐
@@ -6,14 +6,18 @@
 //!                                          └─► writer of mirror 3 ─► fdatasync ─┘
 //! ```
 //!
-//! Everything that changes the log becomes a record in one stream, which a worker for each mirror writes and syncs;
-//! what queues up during a sync is written before the next one (group commit). A record is acknowledged once two copies
-//! are durable, or the only one when one mirror works; a third follows at its own pace. A mirror whose write or sync
-//! fails is retired and the others go on. At the next start, `recover` takes the union of what the mirrors have and
-//! repairs each. Format: `docs/formats/metadata-log.md`.
+//! Every change to the log becomes a record in one stream. One writer per mirror writes and syncs that stream. Records
+//! queued during a sync are written together before the next one (group commit). A record is acknowledged once two
+//! copies are durable, or one if only one mirror works. A third copy is written asynchronously.
 //!
-//! Invariants: an acknowledged record is never lost while one of the mirrors that acknowledged it is readable; damage
-//! in front of the end is repaired or refused, never taken for a torn tail; no sync is ever tried again.
+//! A mirror whose write or sync fails is retired, and the others continue. At the next start, `recover` takes the union
+//! of the mirrors' records and repairs each mirror. Format: `docs/formats/metadata-log.md`.
+//!
+//! Invariants:
+//!
+//! * An acknowledged record is never lost while one of the mirrors that acknowledged it is readable.
+//! * Damage before the end of the log is repaired or reported, never mistaken for a torn tail.
+//! * A failed sync is never retried.
 
 mod entry;
 mod index;
@@ -50,7 +54,7 @@ use self::writer::Writer;
 use crate::error::{Error, Result};
 use crate::mirror::{Mirror, Mirrors};
 
-/// What is called once when appended entries are durable or never will be. Runs in a writer: it must not block.
+/// Callback that runs once, when appended entries are durable or have failed. It runs in a writer and must not block.
 pub type Done = Box<dyn FnOnce(Result<()>) + Send>;
 
 /// Largest payload of an entry, in bytes.
@@ -63,7 +67,7 @@ pub(crate) struct LogConfig {
     pub(crate) segment_size: u64,
     /// Payloads of the newest entries kept in memory, in bytes.
     pub(crate) cache_bytes: usize,
-    /// Bytes that may wait for the mirrors before appenders wait.
+    /// Bytes that may be queued for the mirrors before appenders have to wait.
     pub(crate) queue_bytes_max: usize,
 }
 
@@ -76,7 +80,7 @@ pub struct MetaLog {
 }
 
 impl MetaLog {
-    /// Recovers the log from the mirrors in service, repairs them, and begins a new generation.
+    /// Recovers the log from the mirrors in service, repairs them, and starts a new generation.
     ///
     /// # Errors
     ///
@@ -103,7 +107,7 @@ impl MetaLog {
         Ok(log)
     }
 
-    /// Where the log begins and ends. Entries count as soon as [`MetaLog::append`] returned.
+    /// Returns the bounds of the log. They include entries as soon as [`MetaLog::append`] has returned.
     pub fn state(&self) -> LogState {
         self.shared.state.lock().index.state()
     }
@@ -111,8 +115,8 @@ impl MetaLog {
     /// Appends `entries`, whose indexes continue the log, and returns once they are readable; `done` is called when
     /// they are durable.
     ///
-    /// Waits only while the queue to the disks is full. Dropped before it resolves, it has appended nothing, and `done`
-    /// is never called.
+    /// Waits only while the write queue is full. If the future is dropped before it resolves, nothing is appended and
+    /// `done` is never called.
     ///
     /// # Errors
     ///
@@ -146,8 +150,8 @@ impl MetaLog {
         .await
     }
 
-    /// Removes the entries up to and with `last`; durable on return. `last` may lie beyond the end of the log, which
-    /// then continues after it.
+    /// Removes the entries up to and including `last`; durable on return. If `last` is past the end of the log, the log
+    /// continues after it.
     ///
     /// # Errors
     ///
@@ -172,7 +176,7 @@ impl MetaLog {
         Ok(())
     }
 
-    /// Keeps `vote` in place of the one before; durable on return.
+    /// Replaces the stored vote; durable on return.
     ///
     /// # Errors
     ///
@@ -185,25 +189,25 @@ impl MetaLog {
         .await
     }
 
-    /// The vote saved last.
+    /// Returns the last saved vote.
     pub fn vote(&self) -> Option<Bytes> {
         self.shared.state.lock().vote.clone()
     }
 
-    /// Keeps `committed` in place of the one before. Durable with the next append: a lost one costs nothing but a
-    /// shorter replay before Raft commits again.
+    /// Replaces the committed position. It becomes durable with the next append. Losing it only shortens the replay at
+    /// startup, until Raft commits again.
     pub fn save_committed(&self, committed: Option<LogId>) {
         let mut state = self.shared.state.lock();
         state.committed_is_new |= state.committed != committed;
         state.committed = committed;
     }
 
-    /// The committed position saved last.
+    /// Returns the last saved committed position.
     pub fn committed(&self) -> Option<LogId> {
         self.shared.state.lock().committed
     }
 
-    /// The front of `range` whose payloads take `bytes_max` at most, and its first entry in any case.
+    /// Returns the longest prefix of `range` whose payloads total at most `bytes_max`, but at least its first entry.
     pub fn limited(&self, range: Range<u64>, bytes_max: usize) -> Range<u64> {
         let state = self.shared.state.lock();
         let mut slots = state.index.range(&range);
@@ -215,8 +219,8 @@ impl MetaLog {
         range.start..over.map_or(range.end, |slot| slot.id.index)
     }
 
-    /// The entries of `range` that the log holds, in order. Blocks on the disk for old ones: call it off the reactor
-    /// unless the range is recent.
+    /// Returns the entries of `range` that the log holds, in order. Old entries are read from disk, so call it off the
+    /// reactor unless the range is recent.
     ///
     /// # Errors
     ///
@@ -234,7 +238,7 @@ impl MetaLog {
                 Some(payload) => payload,
                 None => match reader.read(&slot.place) {
                     Ok(payload) => payload,
-                    // Purged while we read.
+                    // The entry was purged during the read.
                     Err(_) if self.state().purged.is_some_and(|purged| slot.id.index <= purged.index) => continue,
                     Err(error) => return Err(error),
                 },
@@ -244,18 +248,18 @@ impl MetaLog {
         Ok(entries)
     }
 
-    /// Whether more entries should come: the log works, and no mirror waits for space on its disk.
+    /// Returns whether the log can accept more entries: a mirror works, and none is waiting for disk space.
     pub(crate) fn admits(&self) -> bool {
         let state = self.shared.state.lock();
         state.full_mirrors == 0 && state.stream.is_alive()
     }
 
-    /// Bytes of payloads appended since the log was opened.
+    /// Returns the payload bytes appended since the log was opened.
     pub(crate) fn appended_bytes(&self) -> u64 {
         self.shared.state.lock().index.appended_bytes()
     }
 
-    /// Writes out what is queued, leaves a record that all of it was durable, and ends the writers.
+    /// Writes the queued records, appends a record that shows they were all durable, and stops the writers.
     pub(crate) async fn close(&self) {
         // When no mirror works any more there is nothing left to write.
         let _ = self.change_and_wait(|_| {}).await;
@@ -284,7 +288,7 @@ impl MetaLog {
         self.writers.lock().push(worker);
     }
 
-    /// Puts the control record that `change` gives into the stream, and waits until it is acknowledged.
+    /// Appends the control record returned by `change` to the stream, and waits until it is acknowledged.
     async fn change(&self, change: impl FnOnce(&mut State) -> Control + Send) -> Result<()> {
         self.change_and_wait(|state| {
             let control = change(state);
@@ -293,7 +297,7 @@ impl MetaLog {
         .await
     }
 
-    /// Makes a change of the state under the lock and waits until all records are acknowledged.
+    /// Runs `change` under the lock, and waits until all records so far are acknowledged.
     async fn change_and_wait(&self, change: impl FnOnce(&mut State) + Send) -> Result<()> {
         let (done, acknowledged) = completion();
         {
@@ -315,7 +319,7 @@ impl MetaLog {
     async fn wait_for_space(&self) {
         loop {
             let mut freed = std::pin::pin!(self.shared.space.notified());
-            // Registered before the check, so that space made in between is not missed.
+            // Register before checking, so that space freed in between is not missed.
             freed.as_mut().enable();
             if self.shared.state.lock().stream.queued_bytes() < self.config.queue_bytes_max {
                 return;

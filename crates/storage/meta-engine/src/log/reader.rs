@@ -1,4 +1,4 @@
-//! [`Reader`]: payloads of entries that are no longer in memory.
+//! [`Reader`]: reads the payloads of entries that are no longer cached.
 
 use std::sync::Arc;
 

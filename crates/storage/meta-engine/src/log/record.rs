@@ -1,4 +1,4 @@
-//! The bytes of records and segment headers: `docs/formats/metadata-log.md`.
+//! The encoding of log records and segment headers: `docs/formats/metadata-log.md`.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::entry::{LogEntry, LogId};
 use crate::error::{Error, Result};
 
-/// Place of a record in the lineage of the log.
+/// The sequence number of a record. Both entries and control records are numbered.
 pub(super) type Sequence = u64;
 
 /// Bytes before a record's payload.
@@ -24,14 +24,14 @@ const SEGMENT_VERSION: u16 = 1;
 const TYPE_ENTRY: u8 = 1;
 const TYPE_CONTROL: u8 = 2;
 
-/// A record that is no entry. The order of the variants is part of the format.
+/// A control record: any record other than an entry. The order of the variants is part of the format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Control {
-    /// Everything but the entries, as of the start of a segment.
+    /// The hard state as of the start of a segment.
     State(HardState),
-    /// Entries from this index on are void.
+    /// Removes the entries from this index on.
     Truncate(u64),
-    /// Entries up to `last` are void, and sequence numbers below `floor` are not needed any more.
+    /// Removes the entries up to and including `last`. Records below sequence number `floor` are no longer needed.
     Purge { last: LogId, floor: Sequence },
     /// Replaces the vote.
     Vote(Vec<u8>),
@@ -39,17 +39,17 @@ pub(super) enum Control {
     Committed(Option<LogId>),
 }
 
-/// What the log keeps besides entries.
+/// The log's persistent state other than its entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct HardState {
-    /// Sequence numbers below it are not needed any more.
+    /// Records below this sequence number are no longer needed.
     pub(super) floor: Sequence,
     pub(super) purged: Option<LogId>,
     pub(super) vote: Option<Vec<u8>>,
     pub(super) committed: Option<LogId>,
 }
 
-/// What the log gives a record besides its place in a file.
+/// The sequence numbers that the log assigns to a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stamp {
     pub(super) sequence: Sequence,
@@ -63,25 +63,25 @@ pub(super) struct RecordHeader {
     pub(super) stamp: Stamp,
     pub(super) is_entry: bool,
     pub(super) kind: u8,
-    /// Of an entry.
+    /// The entry's id. Unused in control records.
     pub(super) id: LogId,
     pub(super) payload_length: usize,
 }
 
 impl RecordHeader {
-    /// Bytes the record takes, padding included.
+    /// Returns the size of the record in bytes, including padding.
     pub(super) fn size(&self) -> usize {
         record_size(self.payload_length)
     }
 }
 
-/// Bytes that a record with a payload of `payload_length` bytes takes, padding included.
+/// Returns the size of a record with `payload_length` bytes of payload, including padding.
 pub(super) fn record_size(payload_length: usize) -> usize {
     (RECORD_HEADER_SIZE + payload_length).next_multiple_of(ALIGNMENT)
 }
 
-/// Encodes and decodes the records of one lineage. Their checksums are salted with the lineage's secret, so that the
-/// payload of a damaged record, which a user may have chosen, cannot pass for a record itself.
+/// Encodes and decodes the records of one lineage. Checksums are salted with the secret lineage id. Recovery therefore
+/// cannot mistake user-chosen bytes in the payload of a damaged record for a record.
 #[derive(Clone, Copy)]
 pub(super) struct Records {
     salt: u32,
@@ -121,8 +121,8 @@ impl Records {
         out.resize(start + record_size(payload.len()), 0);
     }
 
-    /// Where the next record may begin, at `from` or behind it. Most of a young segment is zeros, for which each start
-    /// waits.
+    /// Returns the first aligned offset of the record magic at or after `from`. The search must be fast, because every
+    /// startup scans the zeros that fill most of a new segment.
     pub(super) fn next_candidate(bytes: &[u8], mut from: usize) -> Option<usize> {
         loop {
             let found = from + memmem::find(bytes.get(from..)?, &RECORD_MAGIC)?;
@@ -133,7 +133,8 @@ impl Records {
         }
     }
 
-    /// The record that starts `bytes`, if a whole and valid one does: its header and payload.
+    /// Decodes the header and payload of the record at the start of `bytes`. Returns `None` if it is incomplete or
+    /// invalid.
     pub(super) fn decode(self, bytes: &[u8]) -> Option<(RecordHeader, &[u8])> {
         let (header, rest) = bytes.split_first_chunk::<RECORD_HEADER_SIZE>()?;
         if header[..4] != RECORD_MAGIC {
@@ -158,7 +159,7 @@ impl Records {
     }
 }
 
-/// The control record with this payload.
+/// Decodes the payload of a control record.
 ///
 /// # Errors
 ///
@@ -168,7 +169,7 @@ pub(super) fn decode_control(payload: &[u8], path: &Path) -> Result<Control> {
         .map_err(|_| Error::Unsupported { what: "control record of the log", path: path.to_path_buf() })
 }
 
-/// What a segment says of itself.
+/// The header of a segment file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SegmentHeader {
     pub(super) generation: u32,
@@ -191,7 +192,7 @@ impl SegmentHeader {
         bytes
     }
 
-    /// The header that starts `bytes`; `None` when it is damaged or cut short.
+    /// Decodes the header at the start of `bytes`. Returns `None` if it is damaged or truncated.
     ///
     /// # Errors
     ///

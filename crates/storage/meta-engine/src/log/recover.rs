@@ -1,4 +1,4 @@
-//! Finds the newest state of the log that the mirrors have together, and brings every mirror up to it.
+//! Log recovery: merges the records of all mirrors into the newest log, and repairs each mirror to match it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use super::scan::{Located, Scanned, SegmentName, read_segment, scan_mirror, scan
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
-/// The log as found.
+/// The recovered log.
 pub(super) struct Recovered {
     pub(super) hard_state: HardState,
     pub(super) slots: VecDeque<Slot>,
@@ -20,17 +20,17 @@ pub(super) struct Recovered {
     pub(super) segments: Vec<SegmentName>,
     /// Sequence number of the next record.
     pub(super) next: Sequence,
-    /// Highest generation that any mirror knows of; 0 when there is none.
+    /// Highest generation found on any mirror, or 0 if there is none.
     pub(super) generation: u32,
 }
 
-/// One mirror and what it has.
+/// One mirror and its scanned segments.
 struct Copy {
     mirror: Arc<Mirror>,
     segments: BTreeMap<SegmentName, Scanned>,
 }
 
-/// A segment as the mirrors hold it together, cut to the sequence numbers that are taken from it.
+/// The union of all copies of a segment, limited to the records that no later segment supersedes.
 struct Merged {
     name: SegmentName,
     records: BTreeMap<Sequence, Located>,
@@ -90,7 +90,8 @@ fn scan_all(mirrors: &[Arc<Mirror>], lineage_id: u128) -> Result<Vec<Copy>> {
     if copies.is_empty() { Err(Error::Unavailable) } else { Ok(copies) }
 }
 
-/// Each start draws a nonce for its generation: two nonces are two starts that did not know of each other.
+/// Fails if a generation has two nonces, and otherwise returns the nonce of each. Every start picks a random nonce for
+/// its generation, so two nonces mean that the mirrors were used independently.
 fn refuse_diverged(copies: &[Copy]) -> Result<BTreeMap<u32, (u64, PathBuf)>> {
     let mut nonces: BTreeMap<u32, (u64, PathBuf)> = BTreeMap::new();
     for copy in copies {
@@ -107,7 +108,7 @@ fn refuse_diverged(copies: &[Copy]) -> Result<BTreeMap<u32, (u64, PathBuf)>> {
     Ok(nonces)
 }
 
-/// The segments that count, in order, without what later generations replaced.
+/// Returns the merged segments in order, without the records that later generations superseded.
 fn live_segments(copies: &[Copy]) -> Vec<Merged> {
     let mut merged: BTreeMap<SegmentName, BTreeMap<Sequence, Located>> = BTreeMap::new();
     for segment in copies.iter().flat_map(|copy| copy.segments.values()) {
@@ -118,7 +119,7 @@ fn live_segments(copies: &[Copy]) -> Vec<Merged> {
     }
     let mut live: Vec<Merged> = Vec::new();
     for (name, records) in merged {
-        // Without any record its creation was cut short: nothing was ever written behind it.
+        // A segment without records was interrupted during creation, so nothing was written after it.
         let replaced = live.last().is_some_and(|last| name.generation < last.name.generation);
         if records.is_empty() || replaced {
             continue;
@@ -135,7 +136,7 @@ fn live_segments(copies: &[Copy]) -> Vec<Merged> {
     live
 }
 
-/// The longest run of records without a hole that ends the log, and the sequence number behind it.
+/// Returns the longest gap-free suffix of the log, and the next sequence number. Fails if a needed record is missing.
 fn whole_chain(live: Vec<Merged>) -> Result<(Vec<Merged>, Sequence)> {
     let acknowledged =
         live.iter().flat_map(|segment| segment.records.values().map(|record| record.header.stamp.acknowledged));
@@ -151,13 +152,13 @@ fn whole_chain(live: Vec<Merged>) -> Result<(Vec<Merged>, Sequence)> {
         }
         let is_complete = segment.end == Some(next);
         if !is_complete && next <= proven {
-            // What lies in front of a hole is of use only if nothing behind it needs it.
+            // Discard the records before a gap. The floor check below fails if they are still needed.
             hole = Some(next);
             chain.clear();
             next = segment.end.ok_or(Error::LogHole { sequence: next })?;
             continue;
         }
-        // Beyond `next` there is at most the rest of a torn write, in the last segment.
+        // Records after `next` can only be the remains of a torn write in the last segment.
         segment.records.split_off(&next);
         if !segment.records.is_empty() {
             chain.push(segment);
@@ -180,7 +181,7 @@ fn floor_of(record: &Located) -> Option<Sequence> {
     }
 }
 
-/// What the records of the chain amount to.
+/// Replays the chain's records, and returns the resulting hard state and entries.
 fn replay(chain: &[Merged]) -> Result<(HardState, VecDeque<Slot>)> {
     let mut state = HardState::default();
     let mut slots: VecDeque<Slot> = VecDeque::new();
@@ -225,7 +226,7 @@ fn replay(chain: &[Merged]) -> Result<(HardState, VecDeque<Slot>)> {
     Ok((state, slots))
 }
 
-/// Gives `copy` every segment of the chain, whole, durable, and nothing but it.
+/// Makes the mirror of `copy` hold exactly the segments of the chain, complete and durable.
 fn repair(
     copy: &Copy,
     chain: &[Merged],
@@ -233,7 +234,7 @@ fn repair(
     copies: &[Copy],
 ) -> Result<()> {
     let directory = copy.mirror.log_directory();
-    // Each one was synced before the next was begun.
+    // Only the newest segment can be unsynced, because each was synced before the next was started.
     let newest = copy.segments.keys().max_by_key(|name| (name.generation, name.first));
     for segment in chain {
         let own = copy.segments.get(&segment.name).filter(|own| holds(own, segment));
@@ -251,16 +252,16 @@ fn repair(
     for name in copy.segments.keys().filter(|name| !kept.contains(name)) {
         copy.mirror.remove(&name.path(&directory))?;
     }
-    // The names too may be there only as long as the machine runs.
+    // The directory entries may also exist only in the kernel's cache.
     copy.mirror.sync_directory(&directory)
 }
 
-/// Writes a segment that `mirror` seems to hold again in place, and cuts it: after a failed sync the kernel shows bytes
-/// that the device never got, and takes them for written. Whether the mirror holds it indeed.
+/// Rewrites an apparently complete segment in place, truncates it and syncs it. After a failed sync, the page cache may
+/// hold bytes that are marked clean but never reached the device. Returns whether the mirror really holds the segment.
 fn settle(mirror: &Mirror, segment: &Merged, lineage_id: u128) -> Result<bool> {
     let (bytes, scanned) = read_segment(mirror, segment.name, lineage_id)?;
     let end = usize::try_from(size_of(segment)).expect("a segment fits memory");
-    // What was found may have left the kernel's memory since.
+    // The bytes seen by the first scan may have been evicted from the page cache since.
     let Some(content) = bytes.get(..end).filter(|_| holds(&scanned, segment)) else { return Ok(false) };
     mirror.attempt("settle", &segment.name.path(&mirror.log_directory()), |files| {
         let file = files.open(&segment.name.path(&mirror.log_directory()), OpenMode::ReadWrite)?;
@@ -273,7 +274,7 @@ fn settle(mirror: &Mirror, segment: &Merged, lineage_id: u128) -> Result<bool> {
     Ok(true)
 }
 
-/// Gives `mirror` the segment anew, each record from a copy that has it.
+/// Rebuilds the segment on `mirror`, taking each record from a copy that has it.
 fn rewrite(mirror: &Mirror, segment: &Merged, header: SegmentHeader, copies: &[Copy]) -> Result<()> {
     let path = segment.name.path(&mirror.log_directory());
     tracing::warn!(segment = %path.display(), "repairing a segment of the metadata log");
@@ -281,9 +282,9 @@ fn rewrite(mirror: &Mirror, segment: &Merged, header: SegmentHeader, copies: &[C
     mirror.replace(&path, &[&bytes])
 }
 
-/// Rereads a segment that nobody writes any more, all of whose records lie before `end`, in all `mirrors`, and rewrites
-/// the copies that are damaged. What cannot be read counts as damaged; a mirror that cannot be written is retired.
-/// Returns how many copies were damaged.
+/// Scrubs a closed segment on all `mirrors`, and rewrites the damaged copies. `end` is the sequence number after its
+/// last record. An unreadable copy is treated as damaged, and a mirror that cannot be written is retired. Returns the
+/// number of damaged copies.
 ///
 /// # Errors
 ///
@@ -319,7 +320,7 @@ pub(super) fn reread(name: SegmentName, end: Sequence, mirrors: &[Arc<Mirror>], 
     Ok(damaged.len())
 }
 
-/// Whether `own` has all records of `segment`, and where they belong.
+/// Returns whether `own` has a valid header and all records of `segment` at the right offsets.
 fn holds(own: &Scanned, segment: &Merged) -> bool {
     let mut records = own.records.iter();
     own.nonce.is_some()
@@ -330,13 +331,13 @@ fn holds(own: &Scanned, segment: &Merged) -> bool {
         })
 }
 
-/// Bytes that the segment's file has from start to end.
+/// Returns the size of the segment up to the end of its last record, in bytes.
 fn size_of(segment: &Merged) -> u64 {
     let last = segment.records.last_key_value();
     last.map_or(SEGMENT_HEADER_SIZE as u64, |(_, record)| record.offset + record.header.size() as u64)
 }
 
-/// The segment's bytes, each record from a mirror that has it.
+/// Assembles the segment's bytes, taking each record from a mirror that has it.
 fn assemble(segment: &Merged, header: SegmentHeader, copies: &[Copy]) -> Result<Vec<u8>> {
     let mut bytes = header.encode().to_vec();
     bytes.resize(usize::try_from(size_of(segment)).expect("a segment fits memory"), 0);

@@ -1,4 +1,4 @@
-//! Rereading what the mirrors have, before anybody needs it.
+//! Scrubs the log, so that damage is repaired before recovery needs the records.
 
 use std::sync::Arc;
 
@@ -11,14 +11,16 @@ use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
 impl MetaLog {
-    /// Rereads what is durable in all copies, and rewrites the copies that are damaged; how many segments of mirrors
-    /// were. Begins a segment, as the one that is written to cannot be judged; rereads nothing where that would take a
-    /// disk's last space.
+    /// Verifies all copies of the durable records, and rewrites the damaged copies. Returns the number of damaged
+    /// segment copies.
+    ///
+    /// Starts a new segment first, because a segment that is being written cannot be verified. Does nothing if a mirror
+    /// has space for fewer than two segments.
     ///
     /// # Errors
     ///
-    /// [`Error::LogHole`] when a record is damaged in every copy: the next start would find it, and refuse.
-    /// [`Error::Unavailable`] once no mirror works.
+    /// [`Error::LogHole`] if a record is damaged in every copy, which would also fail the next start.
+    /// [`Error::Unavailable`] if no mirror works.
     pub(crate) async fn reread(&self) -> Result<usize> {
         let is_tight = |mirror: &Arc<Mirror>| mirror.space() < 2 * self.config.segment_size;
         if self.shared.state.lock().stream.counted_mirrors().any(is_tight) {
@@ -51,7 +53,7 @@ impl MetaLog {
         Ok(damaged)
     }
 
-    /// When the last [`MetaLog::reread`] began after which every copy was intact.
+    /// Returns the start time of the last [`MetaLog::reread`] that left every copy intact.
     pub(crate) fn reread_at(&self) -> Option<UnixMillis> {
         self.shared.state.lock().reread
     }

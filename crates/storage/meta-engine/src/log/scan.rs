@@ -1,4 +1,4 @@
-//! Reads what one mirror has of the log.
+//! Scans the log segments of one mirror.
 
 use std::path::{Path, PathBuf};
 
@@ -7,9 +7,9 @@ use super::record::{ALIGNMENT, Control, RecordHeader, Records, SEGMENT_HEADER_SI
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
-/// Names a segment: two files with this name hold the same bytes, on whatever mirror they are.
+/// Identifies a segment. Files with the same name hold the same bytes on every mirror.
 ///
-/// The order is that of the records inside, and of generations where they overlap.
+/// Segments are ordered by their first sequence number, then by generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SegmentName {
     pub(super) first: Sequence,
@@ -25,31 +25,31 @@ impl SegmentName {
         let (first, generation) = name.strip_suffix(".segment")?.split_once('-')?;
         let first = Sequence::from_str_radix(first, 16).ok()?;
         let parsed = Self { first, generation: u32::from_str_radix(generation, 16).ok()? };
-        // Only the one spelling that `path` makes.
+        // Accept only the canonical spelling that `path` produces.
         parsed.path(Path::new("")).to_str().is_some_and(|canonical| canonical == name).then_some(parsed)
     }
 }
 
-/// A valid record and where it lies in its segment.
+/// A valid record and its offset in the segment.
 #[derive(Clone, Debug)]
 pub(super) struct Located {
     pub(super) header: RecordHeader,
     pub(super) offset: u64,
-    /// What it says, unless it is an entry.
+    /// The decoded control record, or `None` for an entry.
     pub(super) control: Option<Control>,
 }
 
-/// One segment file as found.
+/// The result of scanning one segment file.
 pub(super) struct Scanned {
     pub(super) name: SegmentName,
-    /// `None` when it is damaged.
+    /// The nonce from the header, or `None` if the header is damaged.
     pub(super) nonce: Option<u64>,
     /// In order of offset.
     pub(super) records: Vec<Located>,
     pub(super) file_size: u64,
 }
 
-/// All segments of `mirror`, in order of name.
+/// Scans all segments of `mirror`, and returns them in name order.
 ///
 /// # Errors
 ///
@@ -66,7 +66,7 @@ pub(super) fn scan_mirror(mirror: &Mirror, lineage_id: u128) -> Result<Vec<Scann
     Ok(segments)
 }
 
-/// One segment of `mirror`; one without anything when there is no such file.
+/// Scans one segment of `mirror`. A missing file yields an empty result.
 ///
 /// # Errors
 ///
@@ -75,7 +75,7 @@ pub(super) fn scan_segment(mirror: &Mirror, name: SegmentName, lineage_id: u128)
     read_segment(mirror, name, lineage_id).map(|(_, scanned)| scanned)
 }
 
-/// The bytes of one segment of `mirror`, and what they say.
+/// Reads one segment of `mirror`, and returns its bytes and the scan result.
 ///
 /// # Errors
 ///
@@ -87,14 +87,14 @@ pub(super) fn read_segment(mirror: &Mirror, name: SegmentName, lineage_id: u128)
     if header.is_some_and(|header| header.lineage_id != lineage_id) {
         return Err(Error::ForeignMirror { first: mirror.directory().to_path_buf(), second: path });
     }
-    // A header that contradicts the name is as good as damaged.
+    // A header that contradicts the file name is treated as damaged.
     let header = header.filter(|header| (header.first, header.generation) == (name.first, name.generation));
     let records = find_records(&bytes, name, Records::of_lineage(lineage_id), &path)?;
     let scanned = Scanned { name, nonce: header.map(|header| header.nonce), records, file_size: bytes.len() as u64 };
     Ok((bytes, scanned))
 }
 
-/// The valid records, also those behind damage.
+/// Returns the valid records, including those that follow a damaged region.
 fn find_records(bytes: &[u8], name: SegmentName, format: Records, path: &Path) -> Result<Vec<Located>> {
     let mut found: Vec<Located> = Vec::new();
     let mut position = SEGMENT_HEADER_SIZE;

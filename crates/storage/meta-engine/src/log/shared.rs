@@ -1,4 +1,4 @@
-//! What the log's callers and its writers share.
+//! State shared by the log's callers and its writers.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub(super) struct Shared {
     pub(super) clock: Arc<dyn Clock>,
 }
 
-/// The log as its callers see it, and the stream that makes it so on the disks.
+/// The log as its callers see it, and the stream of operations that persists it.
 pub(super) struct State {
     pub(super) index: Index,
     pub(super) vote: Option<Bytes>,
@@ -32,26 +32,26 @@ pub(super) struct State {
     /// Whether `committed` has changed since it was last put into the stream.
     pub(super) committed_is_new: bool,
     pub(super) stream: Stream,
-    /// Mirrors whose disks have no space for the next segment.
+    /// The number of mirrors waiting for disk space for the next segment.
     pub(super) full_mirrors: usize,
-    /// When the last rereading began after which every copy was intact.
+    /// Start time of the last scrub that left every copy intact.
     pub(super) reread: Option<UnixMillis>,
     pub(super) tail: Tail,
 }
 
-/// Where the stream goes next.
+/// The write position of the stream.
 pub(super) struct Tail {
     pub(super) format: Records,
     pub(super) lineage_id: u128,
     pub(super) generation: u32,
     pub(super) nonce: u64,
     pub(super) segment_size: u64,
-    /// All segments, the open one last; none before the first is begun.
+    /// All segments, with the open one last. Empty until the first segment is started.
     pub(super) segments: Vec<SegmentName>,
     pub(super) floor: Sequence,
-    /// Number of the next record.
+    /// Sequence number of the next record.
     pub(super) next: Sequence,
-    /// Where the next record goes in the open segment.
+    /// Offset of the next record in the open segment.
     pub(super) offset: u64,
     /// End of the open segment.
     pub(super) end: u64,
@@ -64,7 +64,7 @@ impl Tail {
 }
 
 impl State {
-    /// Puts `entries` into index and stream.
+    /// Appends `entries` to the index and the stream.
     pub(super) fn append(&mut self, entries: Vec<LogEntry>) {
         if self.committed_is_new {
             self.committed_is_new = false;
@@ -94,13 +94,13 @@ impl State {
         self.write(start, bytes);
     }
 
-    /// Puts a control record into the stream.
+    /// Appends a control record to the stream.
     pub(super) fn control(&mut self, control: &Control) {
         let stamp = |tail: &Tail, stream: &Stream| Stamp { sequence: tail.next, acknowledged: stream.acknowledged() };
         let mut bytes = Vec::new();
         self.tail.format.encode_control(stamp(&self.tail, &self.stream), control, &mut bytes);
         if self.tail.end < self.tail.offset + bytes.len() as u64 {
-            // The number has changed with the segment's own first record.
+            // Encode the record again, because the new segment's first record takes its sequence number.
             self.begin_segment(bytes.len() as u64);
             bytes.clear();
             self.tail.format.encode_control(stamp(&self.tail, &self.stream), control, &mut bytes);
@@ -118,7 +118,7 @@ impl State {
         }
     }
 
-    /// Begins a segment that has space for `payload` bytes of records besides its own first.
+    /// Starts a segment with space for at least `payload` bytes after its initial state record.
     pub(super) fn begin_segment(&mut self, payload: u64) {
         let name = SegmentName { first: self.tail.next, generation: self.tail.generation };
         let header = SegmentHeader {

@@ -1,7 +1,7 @@
-//! The one stream of changes that all mirrors write, and who has written how much of it.
+//! The queue of file operations that every mirror executes, and each mirror's progress in it.
 //!
-//! Pure bookkeeping under the log's lock: the writers, a worker for each mirror, take operations off the stream and
-//! report what is durable. A slow mirror therefore delays acknowledgements only where two copies need it.
+//! This module only does bookkeeping, under the log's lock. One writer per mirror takes operations from the stream and
+//! reports when they are durable. A slow mirror delays acknowledgements only if it is needed for the second copy.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -16,10 +16,10 @@ use super::scan::SegmentName;
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
-/// Copies that make a record acknowledged, when that many mirrors work.
+/// Durable copies needed to acknowledge a record, if that many mirrors work.
 const COPIES_WANTED: usize = 2;
 
-/// A change of the files, the same in every mirror.
+/// A file operation that is executed identically on every mirror.
 #[derive(Clone)]
 pub(super) enum Operation {
     /// Creates a segment of `size` bytes that begins with `bytes`.
@@ -39,23 +39,23 @@ impl Operation {
     }
 }
 
-/// Whether a member's copy counts.
+/// Whether a member's copy counts toward acknowledgements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Standing {
-    /// It has the stream from a point on, but not yet what came before.
+    /// The member receives new operations, but does not have the older segments yet.
     Joining,
     Counted,
     Gone,
 }
 
-/// One mirror's place in the stream.
+/// One mirror's progress in the stream.
 struct Member {
     mirror: Arc<Mirror>,
     standing: Standing,
-    /// Number of the next operation it takes.
+    /// Number of the member's next operation.
     next: u64,
     durable: Sequence,
-    /// When it began the work it has not reported on.
+    /// Start time of the batch in progress, if any.
     busy_since: Option<Duration>,
     /// Whether it was removed by somebody other than its writer, which must still mark the mirror.
     is_dismissed: bool,
@@ -65,7 +65,7 @@ struct Member {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MemberId(usize);
 
-/// The stream.
+/// The queued operations, the mirrors that execute them, and the callers that await acknowledgement.
 #[derive(Default)]
 pub(super) struct Stream {
     operations: VecDeque<Operation>,
@@ -78,16 +78,16 @@ pub(super) struct Stream {
     closing: bool,
 }
 
-/// Callbacks to run once the lock is released, and with what.
+/// Callbacks to run after the lock is released, and their result.
 #[must_use = "the waiters wait for it"]
 pub(super) struct Finished {
     pub(super) waiters: Vec<Done>,
-    /// Whether they are told of success.
+    /// Whether the callbacks receive success.
     pub(super) acknowledged: bool,
 }
 
 impl Finished {
-    /// Tells the waiters. Never call it under the log's lock.
+    /// Runs the callbacks. Never call it under the log's lock.
     pub(super) fn announce(self) {
         for done in self.waiters {
             done(if self.acknowledged { Ok(()) } else { Err(Error::Unavailable) });
@@ -96,17 +96,17 @@ impl Finished {
 }
 
 impl Stream {
-    /// A stream whose records up to `acknowledged` are in all mirrors already.
+    /// Creates a stream whose records up to `acknowledged` are already on all mirrors.
     pub(super) fn new(acknowledged: Sequence) -> Self {
         Self { acknowledged, ..Self::default() }
     }
 
-    /// Adds a mirror that has everything so far.
+    /// Adds a mirror that has all records so far.
     pub(super) fn add_counted(&mut self, mirror: Arc<Mirror>) -> MemberId {
         self.add(mirror, Standing::Counted)
     }
 
-    /// Adds a mirror that takes part from the next operation on, and counts after [`Stream::count`].
+    /// Adds a mirror that starts with the next operation. It counts toward acknowledgements after [`Stream::count`].
     pub(super) fn add_joining(&mut self, mirror: Arc<Mirror>) -> MemberId {
         self.add(mirror, Standing::Joining)
     }
@@ -124,7 +124,7 @@ impl Stream {
         MemberId(self.members.len() - 1)
     }
 
-    /// Counts a joining member from now on: it has got what came before.
+    /// Counts a joining member toward acknowledgements. Call it once the member has the older segments.
     pub(super) fn count(&mut self, id: MemberId) {
         let member = &mut self.members[id.0];
         if member.standing == Standing::Joining {
@@ -136,12 +136,12 @@ impl Stream {
         self.counted().next().is_some()
     }
 
-    /// Mirrors whose copy counts.
+    /// Returns the mirrors that count toward acknowledgements.
     pub(super) fn counted_mirrors(&self) -> impl Iterator<Item = &Arc<Mirror>> {
         self.counted().map(|member| &member.mirror)
     }
 
-    /// Mirrors whose copy counts, and goes up to before `end`.
+    /// Returns the counted mirrors on which all records before `end` are durable.
     pub(super) fn mirrors_that_have(&self, end: Sequence) -> Vec<Arc<Mirror>> {
         self.counted().filter(|member| end <= member.durable + 1).map(|member| member.mirror.clone()).collect()
     }
@@ -164,23 +164,24 @@ impl Stream {
         self.operations.push_back(operation);
     }
 
-    /// Has `done` called once all records up to `sequence` are acknowledged.
+    /// Registers `done` to be called once all records up to `sequence` are acknowledged.
     pub(super) fn wait_for(&mut self, sequence: Sequence, done: Done) {
         assert!(self.waiters.back().is_none_or(|(last, _)| *last <= sequence), "waiters come in order");
         self.waiters.push_back((sequence, done));
     }
 
-    /// Asks the writers to end once they have written everything.
+    /// Makes the writers stop once they have drained the queue.
     pub(super) fn close(&mut self) {
         self.closing = true;
     }
 
-    /// Whether `id` should go on: it is not gone, and the log is not closing.
+    /// Returns whether writer `id` should continue: it has not been removed, and the log is not closing.
     pub(super) fn is_wanted(&self, id: MemberId) -> bool {
         self.members[id.0].standing != Standing::Gone && !self.closing
     }
 
-    /// What `id` has to do next, at most `bytes` bytes or one operation; `None` once it should end.
+    /// Returns the next batch for `id`: at most `bytes` bytes, or one larger operation. Returns `None` if the writer
+    /// should stop.
     pub(super) fn take(&mut self, id: MemberId, bytes: usize, now: Duration) -> Option<Vec<Operation>> {
         let base = self.base;
         let member = &mut self.members[id.0];
@@ -206,7 +207,7 @@ impl Stream {
         Some(taken)
     }
 
-    /// `id` has made `count` operations durable, up to record `durable`.
+    /// Records that `id` has made `count` operations durable, up to record `durable`.
     pub(super) fn complete(&mut self, id: MemberId, count: usize, durable: Option<Sequence>) -> Finished {
         let member = &mut self.members[id.0];
         member.busy_since = None;
@@ -217,7 +218,7 @@ impl Stream {
         self.settle()
     }
 
-    /// `id` failed: the others go on without it.
+    /// Removes the member `id`. The others continue without it.
     pub(super) fn remove(&mut self, id: MemberId) -> Finished {
         self.members[id.0].standing = Standing::Gone;
         self.settle()
@@ -253,12 +254,13 @@ impl Stream {
         stalled.map(|(number, member)| (MemberId(number), member.mirror.clone())).collect()
     }
 
-    /// Whether somebody waits for an acknowledgement.
+    /// Returns whether any caller is waiting for an acknowledgement.
     pub(super) fn is_awaited(&self) -> bool {
         !self.waiters.is_empty()
     }
 
-    /// Forgets what all have written, finds out what is acknowledged now, and who waited for it.
+    /// Drops the operations that all members have executed, advances the acknowledged sequence number, and returns the
+    /// callbacks that are now due.
     fn settle(&mut self) -> Finished {
         let present = self.members.iter().filter(|member| member.standing != Standing::Gone);
         let written = present.map(|member| member.next).min().unwrap_or(self.base + self.operations.len() as u64);
@@ -284,11 +286,11 @@ impl Stream {
     }
 }
 
-/// Makes a [`Done`] and what resolves when it is called.
+/// Returns a [`Done`] callback and a future that resolves when it is called.
 pub(super) fn completion() -> (Done, impl Future<Output = Result<()>> + Send) {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let done: Done = Box::new(move |result| {
-        // A caller that went away does not need to know.
+        // The caller may have stopped waiting.
         let _ = sender.send(result);
     });
     (done, async move { receiver.await.unwrap_or(Err(Error::Unavailable)) })

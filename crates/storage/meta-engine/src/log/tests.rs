@@ -1,4 +1,4 @@
-//! The log against power cuts, dead, lost and rotten mirrors.
+//! Tests the log with power failures and with failed, lost or corrupt mirrors.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::sim::{block_on, case_factor, directories, env_of, new_files};
 
 const CONFIG: LogConfig = LogConfig { segment_size: 1024, cache_bytes: 256, queue_bytes_max: 1 << 20 };
 
-/// What the log should hold.
+/// The expected contents of the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Model {
     purged: Option<LogId>,
@@ -20,7 +20,7 @@ struct Model {
     vote: Option<Bytes>,
 }
 
-/// One record's worth of change.
+/// A change that produces one record.
 #[derive(Clone, Debug)]
 enum Step {
     Append(LogEntry),
@@ -42,7 +42,7 @@ impl Model {
         }
     }
 
-    /// What fits a message.
+    /// Returns a summary short enough for an assertion message.
     fn outline(&self) -> (Option<LogId>, usize, Option<LogId>, &Option<Bytes>) {
         (self.purged, self.entries.len(), self.entries.last().map(|entry| entry.id), &self.vote)
     }
@@ -51,7 +51,7 @@ impl Model {
         self.entries.last().map(|entry| entry.id).or(self.purged).map_or(0, |id| id.index)
     }
 
-    /// A step that fits this state; every kind comes up.
+    /// Returns a step that is valid in this state. Every kind of step occurs.
     fn next_step(&self, number: u64) -> Step {
         let id = |index| LogId { term: number / 10, node: 1, index };
         match (number % 11, self.entries.len()) {
@@ -193,7 +193,7 @@ fn check_kill_after_failure(mirror_count: usize, fail_at: u64, seed: u64) -> boo
     failed
 }
 
-/// After a failed sync the kernel shows what the device never got, until the power goes.
+/// After a failed sync, reads return bytes that never reached the device, until the power fails.
 #[test]
 fn what_a_failed_sync_left_in_memory_is_not_trusted_after_a_kill() {
     for (mirror_count, round) in (1..=3).flat_map(|count| (0..case_factor()).map(move |round| (count, round))) {
@@ -225,7 +225,7 @@ fn losing_any_one_directory_loses_nothing_and_it_is_filled_again() {
             let (log, _) = open(&files, &all, 6).unwrap();
             assert_eq!(Model::of(&log), model);
             block_on(log.close());
-            // Now the refilled one alone has everything.
+            // Check that the refilled mirror alone has the complete log.
             for other in all.iter().filter(|directory| **directory != all[lost]) {
                 files.vanish(other);
             }
@@ -313,7 +313,7 @@ fn rot_in_one_mirror_is_healed_from_another() {
     }
 }
 
-/// I13: damage in front of the end is never taken for a torn tail.
+/// I13: damage before the end of the log is never mistaken for a torn tail.
 #[test]
 fn rot_without_another_mirror_is_refused_or_harmless() {
     let mut refused = 0;
@@ -322,7 +322,7 @@ fn rot_without_another_mirror_is_refused_or_harmless() {
         let flips = files.flip_bits(&directories(1)[0].join("log"), 1, seed);
         match open(&files, &directories(1), seed + 1) {
             Ok((log, _)) => {
-                // Between the last record, of no consequence, and the end.
+                // The flip hit the last record, which is not needed, or the unused space after it.
                 assert_eq!(Model::of(&log), model, "seed {seed}, {flips:?}");
             }
             Err(Error::LogHole { .. }) => refused += 1,

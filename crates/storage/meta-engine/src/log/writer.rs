@@ -13,14 +13,14 @@ use super::stream::{Finished, MemberId, Operation};
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
-/// Most bytes between two syncs: bounds how long a waiter waits for others' bytes.
+/// Maximum bytes between two syncs. It bounds the time that a caller waits for the bytes of others.
 const BATCH_BYTES_MAX: usize = 8 << 20;
-/// A mirror that is at one batch for longer than this is retired, if others work.
+/// Timeout for one batch. The writer of another mirror retires a mirror that exceeds it.
 const STALL_LIMIT: Duration = Duration::from_secs(10);
-/// How often a writer looks after the others when it has nothing else to do.
+/// How often an idle writer checks the other mirrors for stalls.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Resolves when it is time to look after the other mirrors.
+/// Timer for the next stall check.
 type Watch = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Writes one mirror's copy until the log is closed or the mirror fails.
@@ -39,7 +39,7 @@ struct OpenSegment {
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        // Also when it panicked: nobody may wait for what it does not write.
+        // This also runs after a panic, so that no caller waits for a writer that has stopped.
         let finished = self.shared.state.lock().stream.remove(self.id);
         finished.announce();
     }
@@ -50,7 +50,7 @@ impl Writer {
         Self { shared, mirror, id, open: None }
     }
 
-    /// The worker's work.
+    /// Writes batches until the log is closed or the mirror fails.
     pub(super) async fn run(mut self) {
         let mut watch = self.shared.clock.sleep(WATCH_INTERVAL);
         while let Some(operations) = self.next_batch(&mut watch).await {
@@ -65,7 +65,7 @@ impl Writer {
                 }
             };
             finished.announce();
-            // Those who wait for space, and idle writers that should see who is gone.
+            // Wake the appenders that wait for space in the queue.
             self.shared.space.notify_waiters();
         }
         // A stalled write may succeed in the end. The mirror still lacks what the others have written since.
@@ -75,24 +75,24 @@ impl Writer {
         }
     }
 
-    /// Leaves the stream to the others.
+    /// Removes this mirror from the stream.
     fn leave(&self) -> Finished {
         let (finished, others_go_on) = {
             let mut state = self.shared.state.lock();
             (state.stream.remove(self.id), state.stream.is_alive())
         };
-        // The last one to fail has everything.
+        // The last mirror to fail has missed no writes, so it is not marked.
         if others_go_on {
             self.mirror.mark_retired();
         }
         finished
     }
 
-    /// Waits for work; `None` once there will be none. Looks after stalled mirrors meanwhile.
+    /// Waits for the next batch, checking for stalled mirrors meanwhile. Returns `None` if the writer should stop.
     async fn next_batch(&self, watch: &mut Watch) -> Option<Vec<Operation>> {
         loop {
             let mut work = std::pin::pin!(self.shared.work.notified());
-            // Registered before the look, so that work queued in between is not missed.
+            // Register before checking, so that work queued in between is not missed.
             work.as_mut().enable();
             let now = self.shared.clock.monotonic();
             let batch = self.shared.state.lock().stream.take(self.id, BATCH_BYTES_MAX, now)?;
@@ -111,7 +111,7 @@ impl Writer {
     }
 
     fn look_after_others(&self) {
-        // Somebody may have made space without any write here.
+        // Disk space may have been freed without any write by this writer.
         self.mirror.measure_space();
         let since = self.shared.clock.monotonic().saturating_sub(STALL_LIMIT);
         let state = self.shared.state.lock();
@@ -124,14 +124,14 @@ impl Writer {
         }
     }
 
-    /// Carries out the operations and makes them durable; the last record's number, if there was one.
+    /// Executes the operations and makes them durable. Returns the sequence number of the last record, if any.
     async fn write(&mut self, operations: &[Operation]) -> Result<Option<Sequence>> {
         let mut durable = None;
         let mut rest = operations;
         while let Some((operation, others)) = rest.split_first() {
             match operation {
                 Operation::Begin { name, size, bytes, last } => {
-                    // A segment that exists proves its predecessor complete.
+                    // Recovery takes the existence of a segment as proof that its predecessor is complete.
                     self.sync()?;
                     self.begin(*name, *size, bytes).await?;
                     durable = Some(*last);
@@ -144,7 +144,7 @@ impl Writer {
                     rest = others;
                 }
                 Operation::Remove(names) => {
-                    // The record that allows it comes before it in the stream.
+                    // The preceding purge record must be durable before the segments are removed.
                     self.sync()?;
                     self.remove_segments(names)?;
                     rest = others;
@@ -155,8 +155,8 @@ impl Writer {
         Ok(durable)
     }
 
-    /// Begins a segment, once there is space for it: the file that did not fit is removed, so nothing is tried twice on
-    /// the same file.
+    /// Creates a segment, retrying while the disk is full. The file of a failed attempt is removed, so no write or sync
+    /// is retried on the same file.
     async fn begin(&mut self, name: SegmentName, size: u64, bytes: &[u8]) -> Result<()> {
         loop {
             match self.try_begin(name, size, bytes) {
@@ -171,7 +171,7 @@ impl Writer {
         }
     }
 
-    /// Waits a little; whether to try again.
+    /// Waits for new work or `WATCH_INTERVAL`. Returns whether to retry.
     async fn wait_for_space(&mut self) -> bool {
         self.shared.state.lock().full_mirrors += 1;
         tokio::select! {

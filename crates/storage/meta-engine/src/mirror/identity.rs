@@ -1,4 +1,4 @@
-//! The file that makes a directory a mirror: `docs/formats/metadata-mirror.md`.
+//! The identity file, which marks a directory as a mirror: `docs/formats/metadata-mirror.md`.
 
 use std::io;
 use std::path::Path;
@@ -14,7 +14,7 @@ const MAGIC: [u8; 8] = *b"SCMIRR\r\n";
 const VERSION: u16 = 1;
 const SIZE: usize = 64;
 
-/// Reads the lineage id of the mirror in `directory`; `None` when the directory is no mirror.
+/// Reads the lineage id of the mirror in `directory`. Returns `None` if the directory is not a mirror.
 ///
 /// # Errors
 ///
@@ -42,7 +42,7 @@ pub(super) fn read(files: &dyn Files, directory: &Path) -> Result<Option<u128>> 
     Ok(Some(u128::from_le_bytes(std::array::from_fn(|i| bytes[16 + i]))))
 }
 
-/// Bytes of the identity of a mirror of `lineage_id`.
+/// Encodes the identity file for a mirror of `lineage_id`.
 pub(super) fn encode(lineage_id: u128) -> [u8; SIZE] {
     let mut bytes = [0; SIZE];
     bytes[..8].copy_from_slice(&MAGIC);

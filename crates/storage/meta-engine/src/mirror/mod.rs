@@ -1,8 +1,8 @@
-//! The directories that hold copies of the metadata.
+//! Mirrors: the directories that hold copies of the metadata.
 //!
-//! A mirror is in service until the first write or sync in it fails; then it is retired until the next start (a failed
-//! sync may have dropped bytes that a later one reports as written: Rebello et al., USENIX ATC 2020). Every start
-//! brings all mirrors up to the newest state that any of them has.
+//! A mirror is in service until a write or sync in it fails. It is then retired until the next start, because a failed
+//! sync may drop bytes that a later sync reports as written (Rebello et al., USENIX ATC 2020). Every start brings all
+//! mirrors up to the newest state that any of them has.
 
 mod identity;
 mod set;
@@ -18,27 +18,27 @@ use env::{File, Files, OpenMode};
 
 use crate::error::{Error, Result};
 
-/// Marks a mirror that missed writes: it must not be the only one a node starts from.
+/// Marker file of a mirror that missed writes. A node must not start from such mirrors alone.
 const RETIRED_FILE: &str = "retired";
 
-/// Marks a mirror of metadata of which something is damaged in every copy.
+/// Marker file that records that part of the metadata is damaged in every copy.
 const DAMAGED_FILE: &str = "damaged";
 
-/// Written to see whether it can be.
+/// Temporary file used to test whether a directory is writable.
 const PROBE_FILE: &str = "probe";
 
-/// Whether `directory` may hold a copy of some metadata: also where that cannot be read, which is for
-/// [`MetaEngine::open`](crate::MetaEngine::open) to judge, who knows the other mirrors. Blocks.
+/// Returns whether `directory` may be a mirror. An unreadable directory may be one: only
+/// [`MetaEngine::open`](crate::MetaEngine::open) can decide, because it sees the other mirrors. Blocks.
 pub fn may_be_mirror(env: &env::Env, directory: &Path) -> bool {
     !matches!(identity::read(env.files.as_ref(), directory), Ok(None))
 }
 
-/// Makes the same change in every mirror and returns what came of it where it worked. The other mirrors are retired.
-/// But when it worked nowhere, and only for want of space, none is: the change may be tried again.
+/// Applies `change` to every mirror and returns the successful results. Mirrors on which it fails are retired. If it
+/// fails on all of them because their disks are full, none is retired, and the change may be retried.
 ///
 /// # Errors
 ///
-/// The last failure, when it worked nowhere.
+/// The last error, if the change failed on every mirror.
 pub(crate) fn change_each<I, O>(
     copies: impl IntoIterator<Item = (Arc<Mirror>, I)>,
     mut change: impl FnMut(&Mirror, I) -> Result<O>,
@@ -67,15 +67,15 @@ pub(crate) struct Mirror {
     files: Arc<dyn Files>,
     directory: PathBuf,
     in_service: AtomicBool,
-    /// Whether it has all packs of the newest root record, and so may have the record.
+    /// Whether the mirror has all packs of the newest root record. Only then may it store that record.
     has_packs: AtomicBool,
-    /// Free bytes of the file system beside the reserve, when they were last measured.
+    /// Free bytes of the file system, excluding the reserve, at the last measurement.
     space: AtomicU64,
 }
 
-/// Most space that deletes and what the node does on its own have for themselves on a full disk, in bytes.
+/// Maximum disk space reserved for deletes and background work, in bytes.
 const RESERVE_MAX: u64 = 128 << 20;
-/// The same as a share of a small file system.
+/// On a small file system, the reserve is its size divided by this number.
 const RESERVE_SHARE: u64 = 32;
 
 impl Mirror {
@@ -89,13 +89,13 @@ impl Mirror {
         }
     }
 
-    /// Free bytes beside the reserve, as of the last measurement; no end of them before the first.
+    /// Returns the free bytes, excluding the reserve, at the last measurement. Returns `u64::MAX` before the first.
     pub(crate) fn space(&self) -> u64 {
         self.space.load(Ordering::Relaxed)
     }
 
-    /// Asks the file system for its free bytes, for all who must not wait for the answer. What cannot be asked is found
-    /// out by the next write.
+    /// Measures and caches the free space, for callers that must not block. Errors are ignored, because the next write
+    /// detects a failed disk.
     pub(crate) fn measure_space(&self) {
         if let Ok(space) = self.files.space(&self.directory) {
             let reserve = (space.total / RESERVE_SHARE).min(RESERVE_MAX);
@@ -103,7 +103,7 @@ impl Mirror {
         }
     }
 
-    /// Empties `directory` to become a mirror; it counts as one only after [`Mirror::confirm`].
+    /// Empties `directory` for use as a mirror. It becomes one only after [`Mirror::confirm`].
     ///
     /// # Errors
     ///
@@ -130,34 +130,34 @@ impl Mirror {
         self.directory.join("packs")
     }
 
-    /// Whether no write or sync in it has failed since the start.
+    /// Returns whether the mirror has not been retired since it was opened.
     pub(crate) fn in_service(&self) -> bool {
         self.in_service.load(Ordering::Acquire)
     }
 
-    /// Takes the mirror out of service because of `error`. Says so once.
+    /// Takes the mirror out of service because of `error`. Only the first call logs.
     pub(crate) fn retire(&self, error: &Error) {
         if self.in_service.swap(false, Ordering::AcqRel) {
             tracing::error!(directory = %self.directory.display(), %error, source = ?error, "metadata mirror retired");
         }
     }
 
-    /// Whether it has all packs of the newest root record.
+    /// Returns whether the mirror has all packs of the newest root record.
     pub(crate) fn has_packs(&self) -> bool {
         self.has_packs.load(Ordering::Acquire)
     }
 
-    /// Notes that it has all packs of the newest root record.
+    /// Records that the mirror has all packs of the newest root record.
     pub(crate) fn note_packs(&self) {
         self.has_packs.store(true, Ordering::Release);
     }
 
-    /// Leaves a note in the directory, if it takes one, that this copy missed writes.
+    /// Tries to write the marker file that records that this copy missed writes.
     pub(crate) fn mark_retired(&self) {
         self.mark(RETIRED_FILE);
     }
 
-    /// Leaves a note in the directory, if it takes one, that something is damaged in every copy.
+    /// Tries to write the marker file that records damage in every copy.
     pub(crate) fn mark_damaged(&self) {
         self.mark(DAMAGED_FILE);
     }
@@ -165,7 +165,7 @@ impl Mirror {
     fn mark(&self, name: &str) {
         let path = self.directory.join(name);
         let marked = self.files.exists(&self.directory.join(identity::FILE)).and_then(|is_mirror| {
-            // Another mirror may be about to begin here.
+            // Without an identity file, the directory may be about to become a new mirror.
             if is_mirror {
                 self.files.open(&path, OpenMode::CreateOrOpen)?;
                 self.files.sync_directory(&self.directory)?;
@@ -181,9 +181,9 @@ impl Mirror {
         self.is_marked(RETIRED_FILE)
     }
 
-    /// Whether [`Mirror::mark_damaged`] has left its note.
+    /// Returns whether the marker of [`Mirror::mark_damaged`] exists.
     pub(crate) fn is_marked_damaged(&self) -> bool {
-        // One that cannot be read is no reason for anything.
+        // An unreadable marker is treated as absent.
         self.is_marked(DAMAGED_FILE).unwrap_or(false)
     }
 
@@ -192,7 +192,7 @@ impl Mirror {
         self.files.exists(&path).map_err(|source| Error::Io { operation: "look for", path, source })
     }
 
-    /// Takes back the note of [`Mirror::mark_damaged`].
+    /// Removes the marker of [`Mirror::mark_damaged`].
     ///
     /// # Errors
     ///
@@ -209,7 +209,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// Whether files can be written in all its directories now, whatever has failed before. Blocks.
+    /// Tests whether all the mirror's directories are writable now, regardless of earlier failures. Blocks.
     pub(crate) fn takes_files(&self) -> bool {
         [self.directory.clone(), self.log_directory(), self.pack_directory()].iter().all(|directory| {
             let probe = directory.join(PROBE_FILE);
@@ -222,7 +222,7 @@ impl Mirror {
         })
     }
 
-    /// Runs `call` on `path` and says which call failed on what.
+    /// Runs `call`, and adds `operation` and `path` to its error.
     pub(crate) fn attempt<T>(
         &self,
         operation: &'static str,
@@ -236,7 +236,7 @@ impl Mirror {
         self.attempt("open", path, |files| files.open(path, mode))
     }
 
-    /// Names in a directory of this mirror; none when it does not exist.
+    /// Lists a directory of this mirror. A missing directory is treated as empty.
     pub(crate) fn list(&self, directory: &Path) -> Result<Vec<String>> {
         self.attempt("list", directory, |files| match files.list(directory) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -244,7 +244,7 @@ impl Mirror {
         })
     }
 
-    /// Removes a file; durable only after [`Mirror::sync_directory`]. One that is not there is as good as removed.
+    /// Removes a file if it exists. Durable only after [`Mirror::sync_directory`].
     pub(crate) fn remove(&self, path: &Path) -> Result<()> {
         self.attempt("remove", path, |files| match files.remove(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -283,9 +283,9 @@ impl Mirror {
         })
     }
 
-    /// Makes an empty mirror of whatever the directory was.
+    /// Creates the mirror's directories and deletes all files in them.
     fn prepare(&self) -> Result<()> {
-        // A disk that has been taken away must not come back as a directory with nothing but a mirror in it.
+        // The parent must exist. Otherwise a removed disk would reappear as a directory containing only a mirror.
         let parent = self.directory.parent().unwrap_or(&self.directory);
         self.attempt("find", parent, |files| match files.exists(parent)? {
             true => Ok(()),
@@ -307,7 +307,7 @@ impl Mirror {
         self.sync_directory(parent)
     }
 
-    /// Declares the directory a mirror of `lineage_id` that has everything the log holds.
+    /// Marks the directory as a mirror of `lineage_id` with the complete log, and removes its retired marker.
     pub(crate) fn confirm(&self, lineage_id: u128) -> Result<()> {
         let path = self.directory.join(identity::FILE);
         if self.read_whole(&path)?.as_deref() != Some(&identity::encode(lineage_id)) {
@@ -316,9 +316,9 @@ impl Mirror {
         self.unmark(RETIRED_FILE)
     }
 
-    /// Ends the directory's time as a mirror and empties it.
+    /// Removes the mirror's identity file and empties the directory.
     fn release(&self) -> Result<()> {
-        // First of all it stops being a mirror: half emptied it would be a damaged one.
+        // Remove the identity first, because a partly emptied mirror would appear damaged.
         self.remove(&self.directory.join(identity::FILE))?;
         self.sync_directory(&self.directory)?;
         self.prepare()

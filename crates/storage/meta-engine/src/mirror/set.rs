@@ -1,4 +1,4 @@
-//! Which directories are mirrors.
+//! The set of mirrors: discovery at startup, replacement and release.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub(crate) struct Mirrors {
     members: RwLock<Vec<Arc<Mirror>>>,
 }
 
-/// What the candidates turned out to be.
+/// The candidate directories, classified.
 #[derive(Default)]
 struct Found {
     lineage_id: Option<u128>,
@@ -26,8 +26,8 @@ struct Found {
 }
 
 impl Mirrors {
-    /// Finds the mirrors among the `candidates`, and prepares vacant ones until there are `count`. When no candidate is
-    /// a mirror, and all could be read, the lineage `lineage_id` begins here, or a new one.
+    /// Finds the mirrors among the `candidates`, and prepares vacant ones until there are `count`. If all candidates
+    /// are readable and none is a mirror, starts the lineage `lineage_id`, or one with a random id.
     ///
     /// # Errors
     ///
@@ -37,7 +37,7 @@ impl Mirrors {
         let mut found = inspect(env, candidates)?;
         let lineage_id = match (found.lineage_id, found.damaged.take().or(found.unreadable.take())) {
             (Some(lineage_id), _) => lineage_id,
-            // The only mirror may be among those that cannot be read: beginning anew would lose everything.
+            // An unreadable candidate may be the only mirror. Starting empty would then lose all metadata.
             (None, Some(error)) => return Err(error),
             (None, None) => lineage_id.unwrap_or_else(|| env.random_u128()),
         };
@@ -61,7 +61,7 @@ impl Mirrors {
         self.lineage_id
     }
 
-    /// The mirrors in service.
+    /// Returns the mirrors in service.
     pub(crate) fn in_service(&self) -> Vec<Arc<Mirror>> {
         self.members.read().iter().filter(|mirror| mirror.in_service()).cloned().collect()
     }
@@ -70,24 +70,24 @@ impl Mirrors {
         self.members.read().iter().any(|mirror| mirror.in_service())
     }
 
-    /// Whether every mirror in service has `size` bytes of space beside its reserve.
+    /// Returns whether every mirror in service has `size` free bytes in addition to its reserve.
     pub(crate) fn have_space(&self, size: u64) -> bool {
         self.members.read().iter().filter(|mirror| mirror.in_service()).all(|mirror| size <= mirror.space())
     }
 
-    /// All mirrors, retired ones included.
+    /// Returns all mirrors, including retired ones.
     pub(crate) fn all(&self) -> Vec<Arc<Mirror>> {
         self.members.read().clone()
     }
 
-    /// Takes the mirror in `directory`, if there is one, out of service: something else is there now.
+    /// Retires the mirror in `directory`, if any, because it is being replaced or its disk is gone.
     pub(crate) fn retire_at(&self, directory: &Path) {
         for mirror in self.all().iter().filter(|mirror| mirror.directory() == directory) {
             mirror.retire(&Error::MirrorReplaced);
         }
     }
 
-    /// Adds a mirror, in place of the one with the same directory or of one out of service.
+    /// Adds a mirror. It replaces the one with the same directory, or otherwise one that is out of service.
     pub(crate) fn replace(&self, mirror: Arc<Mirror>) {
         let mut members = self.members.write();
         let same = members.iter().position(|member| member.directory() == mirror.directory());
@@ -97,7 +97,7 @@ impl Mirrors {
         }
     }
 
-    /// Ends the service of mirrors beyond the first `count` in service. Those that remain have everything.
+    /// Empties and removes the mirrors in service after the first `count`. The remaining mirrors must be complete.
     pub(crate) fn release_beyond(&self, count: usize) {
         let mut members = self.members.write();
         let mut kept = 0;
@@ -150,7 +150,8 @@ fn refuse_foreign(found: &Found, lineage_id: u128, directory: &Path) -> Result<(
     }
 }
 
-/// A mirror that was retired lacks what the others went on to write. Without them it would bring back an old state.
+/// Fails if all mirrors are marked as retired. They lack later writes, so starting from them would restore an old
+/// state.
 fn refuse_stale(mirrors: &[Arc<Mirror>]) -> Result<()> {
     let mut stale = None;
     for mirror in mirrors {

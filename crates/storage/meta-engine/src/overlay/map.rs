@@ -1,19 +1,19 @@
-//! An ordered map whose copies share everything that they have in common.
+//! A persistent (copy-on-write) ordered map whose clones share unchanged nodes.
 
 use std::borrow::Borrow;
 use std::sync::Arc;
 
-/// Most entries of a node. Wider nodes make lookups cheaper and the first change after a copy dearer.
+/// Maximum entries per node. Wider nodes make lookups cheaper, and the first change after a clone more expensive.
 const NODE_SIZE_MAX: usize = 24;
 
-/// What the entries of a part of a map amount to.
+/// Aggregate counts over a range of entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Weight {
-    /// How many there are.
+    /// The number of entries.
     pub(crate) entries: usize,
-    /// How many of them remove a record that is there without them.
+    /// Entries that remove a record known to exist in the lower layers.
     pub(crate) removing: usize,
-    /// How many of them may be a record themselves, or may remove one: nobody has looked.
+    /// Entries that hold a value, or remove a key whose presence in the lower layers is unknown.
     pub(crate) others: usize,
 }
 
@@ -26,7 +26,7 @@ impl Weight {
         }
     }
 
-    /// What is left of these entries without `part` of them.
+    /// Subtracts the weight of `part`, a subset of these entries.
     pub(crate) fn without(self, part: Self) -> Self {
         Self {
             entries: self.entries - part.entries,
@@ -38,11 +38,11 @@ impl Weight {
 
 /// A value that adds to the [`Weight`] of its map.
 pub(crate) trait Weigh {
-    /// What an entry with this value amounts to.
+    /// Returns the weight of an entry with this value.
     fn weight(&self) -> Weight;
 }
 
-/// An ordered map: a B-tree whose nodes are shared between copies, and whose inner nodes know what is below them.
+/// An ordered map: a copy-on-write B-tree whose inner nodes store the total weight of each subtree.
 ///
 /// `clone` takes constant time. A change copies the nodes from the root to its leaf, but only those that another copy
 /// still shares: a run of changes without a clone in between works in place.
@@ -58,7 +58,7 @@ enum Node<K, V> {
 }
 
 struct Child<K, V> {
-    /// Not above any key below it; of the first child, not a bound at all.
+    /// A lower bound of the keys in the subtree. It is meaningless for the first child.
     first: K,
     weight: Weight,
     node: Arc<Node<K, V>>,
@@ -87,7 +87,7 @@ fn sum<K, V>(children: &[Child<K, V>]) -> Weight {
     children.iter().fold(Weight::default(), |weight, child| weight.plus(child.weight))
 }
 
-/// What a node became: itself, and a right neighbour when it was full.
+/// The new right sibling of a node, if an insertion split it.
 type Split<K, V> = Option<Child<K, V>>;
 
 impl<K: Clone, V> Clone for Node<K, V> {
@@ -147,7 +147,7 @@ impl<K: Ord + Clone, V: Clone + Weigh> PersistentMap<K, V> {
         result
     }
 
-    /// What the entries with keys below `key` amount to.
+    /// Returns the total weight of the entries with keys less than `key`.
     pub(crate) fn weight_before<Q: Ord + ?Sized>(&self, key: &Q) -> Weight
     where
         K: Borrow<Q>,
@@ -171,7 +171,7 @@ impl<K: Ord + Clone, V: Clone + Weigh> PersistentMap<K, V> {
         weight
     }
 
-    /// The key of the entry that has `position` others before it.
+    /// Returns the key at the zero-based `position`.
     pub(crate) fn key_at(&self, mut position: usize) -> Option<&K> {
         let mut node = self.root.as_deref()?;
         loop {
@@ -189,7 +189,7 @@ impl<K: Ord + Clone, V: Clone + Weigh> PersistentMap<K, V> {
         }
     }
 
-    /// All entries in order.
+    /// Iterates over all entries in key order.
     pub(crate) fn iter(&self) -> MapIter<'_, K, V> {
         let mut iter = MapIter { above: Vec::new(), leaf: [].iter() };
         if let Some(root) = &self.root {
@@ -198,7 +198,7 @@ impl<K: Ord + Clone, V: Clone + Weigh> PersistentMap<K, V> {
         iter
     }
 
-    /// A cursor before the first entry.
+    /// Returns a cursor positioned before the first entry.
     pub(crate) fn cursor(&self) -> MapCursor<K, V> {
         let mut cursor = MapCursor { map: self.clone(), path: Vec::new() };
         cursor.descend(self.root.clone(), |_| 0, |_| 0);
@@ -206,7 +206,7 @@ impl<K: Ord + Clone, V: Clone + Weigh> PersistentMap<K, V> {
     }
 }
 
-/// The child of an inner node that `key` belongs to.
+/// Returns the index of the child whose subtree covers `key`.
 fn child_of<K: Borrow<Q>, V, Q: Ord + ?Sized>(children: &[Child<K, V>], key: &Q) -> usize {
     children[1..].partition_point(|child| child.first.borrow() <= key)
 }
@@ -246,14 +246,14 @@ fn update_below<K: Ord + Clone, V: Clone + Default + Weigh, R>(
     }
 }
 
-/// The upper half of an overfull node.
+/// Splits off the upper half of `items` if the node is overfull.
 fn split_off<T>(items: &mut Vec<T>) -> Option<Vec<T>> {
     (NODE_SIZE_MAX < items.len()).then(|| items.split_off(items.len() / 2))
 }
 
-/// The entries of a map in order.
+/// An iterator over the entries of a map, in key order.
 pub(crate) struct MapIter<'a, K, V> {
-    /// Children to come, of the nodes from the root down.
+    /// The unvisited children of each node on the path from the root.
     above: Vec<std::slice::Iter<'a, Child<K, V>>>,
     leaf: std::slice::Iter<'a, Arc<(K, V)>>,
 }
@@ -293,15 +293,15 @@ impl<'a, K, V> Iterator for MapIter<'a, K, V> {
     }
 }
 
-/// A place between two entries of a map as it was when the cursor was made.
+/// A position between two entries, in a snapshot of the map taken when the cursor was created.
 pub(crate) struct MapCursor<K, V> {
     map: PersistentMap<K, V>,
-    /// From the root to a leaf: each node, and the position in it of the child taken, or of the next entry.
+    /// The nodes from the root to a leaf, each with the index of the current child or of the next entry.
     path: Vec<(Arc<Node<K, V>>, usize)>,
 }
 
 impl<K: Ord + Clone, V: Clone> MapCursor<K, V> {
-    /// The map that it is in.
+    /// Returns the cursor's snapshot of the map.
     pub(crate) fn map(&self) -> &PersistentMap<K, V> {
         &self.map
     }
@@ -319,7 +319,7 @@ impl<K: Ord + Clone, V: Clone> MapCursor<K, V> {
         );
     }
 
-    /// The next entry, without moving.
+    /// Returns the next entry without advancing.
     pub(crate) fn peek(&mut self) -> Option<&(K, V)> {
         self.settle();
         match self.path.last() {
@@ -331,7 +331,7 @@ impl<K: Ord + Clone, V: Clone> MapCursor<K, V> {
         }
     }
 
-    /// Moves behind the next entry.
+    /// Advances past the next entry.
     pub(crate) fn advance(&mut self) {
         self.settle();
         if let Some((_, position)) = self.path.last_mut() {
@@ -339,7 +339,7 @@ impl<K: Ord + Clone, V: Clone> MapCursor<K, V> {
         }
     }
 
-    /// Goes on to the next leaf when this one is used up.
+    /// Moves to the next leaf if the current one is exhausted.
     fn settle(&mut self) {
         while let Some((node, position)) = self.path.last() {
             let next = match node.as_ref() {

@@ -1,9 +1,9 @@
-//! Changes that are applied but not yet folded into the trees.
+//! The overlay: an in-memory buffer of changes that are applied but not yet flushed to the trees.
 //!
-//! Readers and the one writer never wait for each other, because an [`Overlay`] is a value: taking a copy costs two
-//! counters, and a change copies only what a copy still shares (see [`map`]). The alternative, one mutable map with a
-//! version list under each key, needs a lock around every step of a reader and a rule for forgetting old versions; this
-//! needs neither, for about a microsecond more a change.
+//! Readers and the single writer never wait for each other, because an [`Overlay`] is a persistent data structure. A
+//! clone costs two counters, and a change copies only the nodes that a clone still shares (see [`map`]). The
+//! alternative is one mutable map with a version list per key. That needs a lock around every read step, and garbage
+//! collection of old versions. This design needs neither, and costs about one microsecond more per change.
 
 mod map;
 
@@ -13,28 +13,28 @@ use meta::{Edit, TreeId};
 use self::map::Weigh;
 pub(crate) use self::map::{MapCursor, PersistentMap, Weight};
 
-/// What a record of the overlay costs beside key and value: entry, counters, its share of the nodes.
+/// Memory per overlay record in addition to its key and value, in bytes: the entry, counters and a share of the nodes.
 const ENTRY_OVERHEAD: usize = 160;
-/// What a change counts again for each copy of its tree. It takes no more memory, but is folded and compared once for
-/// each: so many copies bring the next flush forward.
+/// Bytes charged per change for each copy of its tree. A copy uses no extra memory, but each is folded and compared
+/// separately. The charge makes many copies trigger an earlier flush.
 const COPIED_CHANGE_SIZE: usize = 32;
 
-/// The newest value of a key, or that it was removed.
+/// The newest value of a key, or a tombstone.
 #[derive(Clone, Default)]
 pub(crate) struct Change {
-    /// `None` of a record that was removed.
+    /// `None` if the record was removed.
     pub(crate) value: Option<Bytes>,
     below: Below,
 }
 
-/// Whether there is a record under a key without these changes.
+/// Whether the layers below this overlay contain a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Below {
-    /// There is one.
+    /// The key is present.
     Present,
-    /// There is none.
+    /// The key is absent.
     Absent,
-    /// Nobody has looked.
+    /// The key was not looked up.
     #[default]
     Unknown,
 }
@@ -54,7 +54,7 @@ impl Weigh for TreeOverlay {
     }
 }
 
-/// Changes of all trees. A copy is a snapshot.
+/// The changes to all trees. A clone is a snapshot.
 #[derive(Clone, Default)]
 pub(crate) struct Overlay {
     trees: PersistentMap<TreeId, TreeOverlay>,
@@ -66,24 +66,24 @@ pub(crate) struct Overlay {
 pub(crate) struct TreeOverlay {
     pub(crate) underlay: Underlay,
     pub(crate) changes: PersistentMap<Bytes, Change>,
-    /// Bytes of memory that it takes beside what it shares with the tree that it was copied from, about.
+    /// Approximate memory use in bytes, excluding the data shared with the tree that this one was copied from.
     size: usize,
 }
 
-/// What the changes of a tree lie on, in the layers further down.
+/// The tree in the lower layers to which a tree's changes apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Underlay {
     /// The tree itself.
     #[default]
     Itself,
-    /// Nothing: it was dropped before these changes.
+    /// No tree: it was dropped before these changes.
     Nothing,
     /// Another tree, of which it is a copy.
     Copied(TreeId),
 }
 
 impl Underlay {
-    /// The tree to look at further down for what these changes do not say about `tree`; `None` if there is nothing.
+    /// Returns the tree in the lower layers that holds the unchanged keys of `tree`, if any.
     pub(crate) fn of(self, tree: TreeId) -> Option<TreeId> {
         match self {
             Self::Itself => Some(tree),
@@ -94,7 +94,7 @@ impl Underlay {
 }
 
 impl Overlay {
-    /// Bytes of memory that it takes, about.
+    /// Returns the approximate memory use, in bytes.
     pub(crate) fn size(&self) -> usize {
         self.size
     }
@@ -103,17 +103,17 @@ impl Overlay {
         self.trees.len() == 0
     }
 
-    /// The changes of one tree.
+    /// Returns the changes to one tree.
     pub(crate) fn tree(&self, tree: TreeId) -> Option<&TreeOverlay> {
         self.trees.get(&tree)
     }
 
-    /// The changes of all trees, in order of tree.
+    /// Iterates over the changes to all trees, in order of tree id.
     pub(crate) fn trees(&self) -> impl Iterator<Item = (&TreeId, &TreeOverlay)> {
         self.trees.iter()
     }
 
-    /// Notes an edit. Of a removal, `below` says whether it has something to remove where these changes are not known.
+    /// Records an edit. For a removal, `below` states whether the lower layers contain the key.
     pub(crate) fn take(&mut self, edit: Edit, below: Below) {
         match edit {
             Edit::Put { tree, key, value } => self.change(tree, key, Change { value: Some(value), below }),
@@ -145,7 +145,7 @@ impl Overlay {
             let replaced = overlay.changes.update(key, |value| std::mem::replace(value, change));
             let is_new = known < overlay.changes.len();
             let removed = if is_new { 0 } else { size_of_change(key_length, &replaced) };
-            // What is replaced may be another tree's, too, and be counted there.
+            // The replaced change may be shared with another tree and charged to that one.
             overlay.size = (size + added).saturating_sub(removed);
             (size, overlay.size)
         });
