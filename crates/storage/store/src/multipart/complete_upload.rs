@@ -14,18 +14,18 @@ use crate::keys::ObjectEncryption;
 use crate::multipart::upload::{UploadId, Uploads};
 use crate::write::put::{CHECKSUM_DEFAULT, PutResult};
 
-/// A part as a completion names it.
+/// A part as listed in a completion request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompletedPart {
     /// Part number.
     pub number: u16,
-    /// Entity tag, without quotes.
+    /// ETag, without quotes.
     pub etag: String,
     /// Checksum, when the client repeats it.
     pub checksum: Option<Checksum>,
 }
 
-/// What makes an upload an object.
+/// The parameters of CompleteMultipartUpload.
 #[derive(Clone, Debug, Default)]
 pub struct CompleteRequest {
     /// The parts, ascending by number.
@@ -36,19 +36,19 @@ pub struct CompleteRequest {
     pub checksum_kind: Option<ChecksumKind>,
     /// `x-amz-mp-object-size`.
     pub size: Option<u64>,
-    /// When to make the object.
+    /// The precondition on the current version of the key.
     pub condition: Precondition,
-    /// The key of an upload that is encrypted with its customer's.
+    /// The SSE-C key of the upload, if any.
     pub customer_key: Option<CustomerKey>,
-    /// What it was in the store that it comes from; `None` if it is new.
+    /// The original identity of a version that is copied from another store. `None` for a new one.
     pub replica: Option<Replica>,
 }
 
-/// Largest object that a completion, or an append, may make.
+/// Maximum size of an object that results from a completion or an append.
 pub(crate) const MULTIPART_SIZE_MAX: u64 = 5 << 40;
 
 impl Uploads<'_> {
-    /// Makes the upload an object of the parts named. Completing again with the same parts answers the same.
+    /// Completes the upload with the listed parts. Repeating the request with the same parts returns the same result.
     ///
     /// # Errors
     ///
@@ -70,7 +70,7 @@ impl Uploads<'_> {
             .await?;
         let checksum = match &found {
             Some((record, parts)) => completed_checksum(record, parts, &request)?,
-            // Completed already, perhaps: then applying the command again gives the first answer again.
+            // The upload may already be completed. Applying the command again then returns the original result.
             None => None,
         };
         let encryption = found.as_ref().and_then(|(record, _)| record.encryption.as_ref());
@@ -79,7 +79,7 @@ impl Uploads<'_> {
             self.store.keys().decrypt_keys(encryption.as_ref(), request.customer_key.as_ref()).await?;
         }
         let named = named_parts(&request.parts);
-        // Of an upload that nobody knows, no part is wrong.
+        // For an unknown upload, `NoSuchUpload` takes precedence over `InvalidPart`.
         let (parts, etag) = if found.is_none() { named.map_err(|_| Error::NoSuchUpload)? } else { named? };
         let command = CompleteUpload {
             bucket,
@@ -97,7 +97,7 @@ impl Uploads<'_> {
     }
 }
 
-/// The parts as the command names them, and the entity tag of the object that they make.
+/// Converts the parts for the command, and computes the ETag of the resulting object.
 fn named_parts(parts: &[CompletedPart]) -> Result<(Vec<meta::command::CompletedPart>, Etag)> {
     let first = parts.first().map_or(0, |part| part.number);
     let parts = parts.iter().map(named_part).collect::<Result<Vec<_>>>()?;
@@ -105,7 +105,7 @@ fn named_parts(parts: &[CompletedPart]) -> Result<(Vec<meta::command::CompletedP
     Ok((parts, etag))
 }
 
-/// A part as the command names it.
+/// Converts a part for the command.
 fn named_part(part: &CompletedPart) -> Result<meta::command::CompletedPart> {
     let number = part.number;
     let etag = Etag::parse(&part.etag).ok_or(Error::InvalidPart { number })?;
@@ -149,7 +149,7 @@ fn completed_checksum(
     }
 }
 
-/// The stored part that a completion names.
+/// Returns the stored part that matches a part in the completion request.
 fn stored_part<'a>(stored: &'a [(u16, PartRecord)], named: &CompletedPart) -> Result<&'a PartRecord> {
     let number = named.number;
     let found = stored.binary_search_by_key(&number, |(number, _)| *number);

@@ -17,21 +17,21 @@ use crate::multipart::upload::{UploadId, Uploads};
 use crate::read::get::{ByteRange, ObjectBody, RESTARTS_MAX};
 use crate::version::VersionName;
 
-/// How far an upload is.
+/// The state of an upload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UploadStatus {
     /// Parts may still be added and replaced.
     InProgress,
-    /// It is an object.
+    /// The upload has become an object.
     Completed,
 }
 
-/// An upload, or the object that it has become, as far as it matters to who may read its parts.
+/// The properties of an upload, or of the resulting object, that are needed to authorize reading its parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartSource {
-    /// Which of them it is.
+    /// Whether the upload is in progress or completed.
     pub status: UploadStatus,
-    /// Its access control list; `None`: it is the bucket's owner's alone.
+    /// Its access control list. `None` means that it is private to the bucket's owner.
     pub acl: Option<String>,
     /// Its tags.
     pub tags: BTreeMap<String, String>,
@@ -39,27 +39,27 @@ pub struct PartSource {
 
 /// A part being read.
 pub struct PartReader {
-    /// How far its upload is.
+    /// The state of its upload.
     pub status: UploadStatus,
-    /// Its entity tag; objects do not keep those of their parts.
+    /// Its ETag. `None` after completion, because objects do not keep the ETags of their parts.
     pub etag: Option<Etag>,
     /// Its checksum.
     pub checksum: Option<Checksum>,
     /// Its size.
     pub size: u64,
-    /// The bytes of it that `body` yields.
+    /// The range within the part that `body` yields.
     pub range: Range<u64>,
     /// Storage class of the object; `None` is `STANDARD`.
     pub storage_class: Option<String>,
-    /// The version that the upload has become, where there are versions.
+    /// The version id of the completed object, if the bucket has versions.
     pub version: Option<VersionName>,
-    /// How it is encrypted; `None`: it is not.
+    /// The encryption method, or `None` if unencrypted.
     pub encryption: Option<Method>,
-    /// The bytes. An error after the first chunk means: abort the connection.
+    /// The data. After an error that follows the first chunk, the caller must abort the connection.
     pub body: ObjectBody,
 }
 
-/// An upload in one of the two places where it can be.
+/// The records of an upload, before or after its completion.
 enum Found {
     InProgress(UploadRecord, Option<PartRecord>),
     Completed(ObjectRecord, Option<VersionName>),
@@ -70,8 +70,8 @@ impl Uploads<'_> {
     ///
     /// # Errors
     ///
-    /// `NoSuchUpload`, also once its completion is forgotten; `PartMissing`, `InvalidRange`, `InvalidRequest` for one
-    /// that is encrypted with its customer's key, `SlowDown`, `Unavailable`.
+    /// `NoSuchUpload` (also once the record of its completion is gone), `PartMissing`, `InvalidRange`, `InvalidRequest`
+    /// for an upload with SSE-C, `SlowDown`, `Unavailable`.
     pub async fn get_part(
         self,
         bucket: &Bucket,
@@ -81,7 +81,7 @@ impl Uploads<'_> {
     ) -> Result<PartReader> {
         let mut restarts = 0;
         loop {
-            // Registered before the records are read, so that the shards are not freed under the reader.
+            // Register the read before reading the records, so that the shards are not freed in the meantime.
             let reading = self.store.metadata().begin_read();
             let part = Part::of(self.find_part(bucket, upload, number).await?, number)?;
             let size = part.within.end - part.within.start;
@@ -107,7 +107,7 @@ impl Uploads<'_> {
                         body,
                     });
                 }
-                // The part may have been replaced and its shards freed; if so, read what is there now.
+                // The part may have been replaced and its shards freed. If so, read the current one.
                 Err(error) => {
                     self.store.metadata().read().await?;
                     let current = Part::of(self.find_part(bucket, upload, number).await?, number)?;
@@ -121,7 +121,7 @@ impl Uploads<'_> {
         }
     }
 
-    /// Describes what the parts of an upload belong to.
+    /// Returns the state, access control list and tags of an upload, for authorizing GetPart.
     ///
     /// # Errors
     ///
@@ -149,7 +149,7 @@ impl Uploads<'_> {
     }
 }
 
-/// The object that an upload has become, if it is still there under its key.
+/// Returns the object that resulted from an upload, if it still exists under `key`.
 fn find_completed(
     view: &dyn View,
     bucket: BucketId,
@@ -161,12 +161,12 @@ fn find_completed(
     let Some(VersionRecord::Object(record)) = query::version_without_body(view, bucket, key, name)? else {
         return Ok(None);
     };
-    // Another object may have taken its place, and the answer does not tell its key.
+    // The object may have been replaced, and the completion record does not contain the key.
     let same = record.modified == put.modified && record.etag == put.etag;
     Ok(same.then_some(Found::Completed(record, put.version)))
 }
 
-/// A part as it is read: the object whose bytes hold it, and which of them it is.
+/// A part prepared for reading: an object record that contains it, and its range within that object.
 struct Part {
     record: ObjectRecord,
     within: Range<u64>,
@@ -182,7 +182,7 @@ impl Part {
             Found::InProgress(upload, part) => {
                 let part = part.ok_or(Error::PartMissing { number })?;
                 let (size, etag, checksum) = (part.size(), part.etag.clone(), part.checksum.clone());
-                // As the object that would consist of this part alone.
+                // Build the record of an object that consists of this part alone.
                 let record = ObjectRecord {
                     storage_class: upload.storage_class,
                     parts: vec![ObjectPart { number, size, checksum: part.checksum }],

@@ -14,29 +14,28 @@ use crate::write::encrypt::ObjectEncryptor;
 use crate::write::put::ExpectedBody;
 use crate::write::retarget::WrittenTargets;
 
-/// How to store a part.
+/// The parameters for storing a part.
 pub(crate) struct PartPlan<'a> {
     pub(crate) expected: &'a ExpectedBody,
     /// Checksums to compute; the first is kept with the part.
     pub(crate) algorithms: &'a [ChecksumAlgorithm],
     /// Larger parts are refused.
     pub(crate) size_max: u64,
-    /// Encrypts it; `None` stores it as it is.
+    /// Encrypts the part. `None` stores it unencrypted.
     pub(crate) encryptor: Option<&'a ObjectEncryptor>,
-    /// What it is encrypted as.
+    /// The segment name under which the part is encrypted.
     pub(crate) name: SegmentName,
 }
 
-/// A part that has been stored and is what the client declared. Nothing names it yet.
+/// A stored part that matches the client's declarations. No record references it yet.
 pub(crate) struct StoredPart {
     pub(crate) part: PartRecord,
     pub(crate) digests: Digests,
-    /// To which targets it was written.
+    /// The disks that held its slots when it was written.
     pub(crate) targets: WrittenTargets,
 }
 
-/// Stores `body` for `write`, in stripes however small it is: it may become the middle of an object, whose body is all
-/// stripes or all inline.
+/// Stores `body` for `write`. Even a small part is striped, because an object cannot mix inline data and stripes.
 ///
 /// # Errors
 ///

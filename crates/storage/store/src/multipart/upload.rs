@@ -23,12 +23,12 @@ use crate::write::body::Body;
 use crate::write::encrypt::ObjectEncryptor;
 use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, OBJECT_SIZE_MAX, PutResult};
 
-/// Names one upload of a bucket: what the client sends with every request of it.
+/// Identifies an upload within a bucket. The client sends it with every request for the upload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UploadId {
-    /// Key of the object to be.
+    /// Key of the resulting object.
     pub key: String,
-    /// The token the client was given. Any string may stand here; one we never gave is `NoSuchUpload`.
+    /// The upload id that the client sent. Any string is accepted; one that was never issued gives `NoSuchUpload`.
     pub token: String,
 }
 
@@ -38,7 +38,7 @@ impl fmt::Display for UploadId {
     }
 }
 
-/// What the object to be gets besides its parts.
+/// The properties of the object that an upload creates.
 #[derive(Clone, Debug, Default)]
 pub struct CreateUploadRequest {
     /// Standard headers to keep, names in lower case.
@@ -49,41 +49,41 @@ pub struct CreateUploadRequest {
     pub storage_class: Option<String>,
     /// Tags.
     pub tags: BTreeMap<String, String>,
-    /// Access control list, which is kept as it is; `None`: the object will be the bucket's owner's alone.
+    /// Access control list, stored verbatim. `None` makes the object private to the bucket's owner.
     pub acl: Option<String>,
-    /// How to encrypt the parts, and so the object; `None` does not.
+    /// The encryption of the parts, and thus of the object. `None` stores them unencrypted.
     pub protection: Option<Protection>,
-    /// Lock of the object to be.
+    /// Object Lock settings of the resulting object.
     pub lock: VersionLock,
-    /// Checksum of the parts and of the object; `None` is CRC64NVME over the full object, without requiring the client
-    /// to name it with the parts. S3 allows `FullObject` for CRCs, `Composite` for all but CRC64NVME; the caller
-    /// checks that.
+    /// Checksum of the parts and of the object. `None` selects CRC64NVME over the full object, and does not require the
+    /// client to send it with the parts. S3 allows `FullObject` for CRCs, and `Composite` for all algorithms except
+    /// CRC64NVME. The caller checks that.
     pub checksum: Option<(ChecksumAlgorithm, ChecksumKind)>,
 }
 
 /// An upload in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Upload {
-    /// Its name.
+    /// Its key and upload id.
     pub id: UploadId,
     /// When it was created.
     pub created: UnixMillis,
     /// Storage class; `None` is `STANDARD`.
     pub storage_class: Option<String>,
-    /// Access control list of the object to be; `None`: it will be the bucket's owner's alone.
+    /// Access control list of the resulting object. `None` makes it private to the bucket's owner.
     pub acl: Option<String>,
-    /// What the client asked for when it created the upload.
+    /// The checksum that the client requested when it created the upload.
     pub checksum: Option<(ChecksumAlgorithm, ChecksumKind)>,
-    /// How it is encrypted; `None`: it is not.
+    /// The encryption method, or `None` if unencrypted.
     pub encryption: Option<Method>,
 }
 
-/// Which part of an upload to write.
+/// The part of an upload to write.
 #[derive(Clone, Debug)]
 pub struct PartTarget {
     /// Part number, 1 to 10 000.
     pub number: u16,
-    /// The key of an upload that is encrypted with its customer's.
+    /// The SSE-C key of the upload, if any.
     pub customer_key: Option<CustomerKey>,
 }
 
@@ -100,7 +100,7 @@ pub struct Part {
     pub number: u16,
     /// Its size.
     pub size: u64,
-    /// Its entity tag.
+    /// Its ETag.
     pub etag: Etag,
     /// Its checksum.
     pub checksum: Option<Checksum>,
@@ -119,18 +119,18 @@ pub struct PartPage {
     pub truncated: bool,
 }
 
-/// Which uploads to list.
+/// The parameters of ListMultipartUploads.
 #[derive(Clone, Debug, Default)]
 pub struct ListUploadsRequest {
     /// Only keys that start with it.
     pub prefix: String,
-    /// Rolls keys up to the first delimiter behind the prefix; never empty.
+    /// Groups keys into common prefixes at the first delimiter after the prefix. Never empty.
     pub delimiter: Option<String>,
     /// `key-marker`: uploads of later keys, or of this key when `upload_marker` is given.
     pub key_marker: Option<String>,
     /// `upload-id-marker`: uploads of `key_marker` later than this one. Without a key marker it is ignored.
     pub upload_marker: Option<String>,
-    /// Most entries (uploads and common prefixes together).
+    /// Maximum number of entries, counting both uploads and common prefixes.
     pub limit: usize,
 }
 
@@ -141,11 +141,11 @@ pub struct UploadPage {
     pub uploads: Vec<Upload>,
     /// Common prefixes in order.
     pub common_prefixes: Vec<String>,
-    /// `NextKeyMarker` and `NextUploadIdMarker` when something follows; the second is empty behind a common prefix.
+    /// `NextKeyMarker` and `NextUploadIdMarker` if the listing is truncated. The second is empty after a common prefix.
     pub next: Option<(String, String)>,
 }
 
-/// Begins, fills, completes and aborts multipart uploads, and reads and lists their parts.
+/// The operations on multipart uploads and their parts.
 #[derive(Clone, Copy)]
 pub struct Uploads<'a> {
     pub(crate) store: &'a Store,
@@ -180,8 +180,8 @@ impl Uploads<'_> {
     ///
     /// # Errors
     ///
-    /// `NoSuchUpload`, `InvalidRequest` (another checksum algorithm than the upload's), `Key` (another customer's key
-    /// too), and those of [`Store::put_object`].
+    /// `NoSuchUpload`, `InvalidRequest` (the checksum algorithm differs from the upload's), `Key` (also for a wrong
+    /// SSE-C key), and those of [`Store::put_object`].
     pub async fn put_part(
         self,
         bucket: &Bucket,
@@ -224,7 +224,7 @@ impl Uploads<'_> {
         })
     }
 
-    /// At most `limit` parts with numbers above `after`.
+    /// Lists at most `limit` parts with numbers above `after`.
     ///
     /// # Errors
     ///
@@ -288,7 +288,7 @@ impl Uploads<'_> {
         Ok(listed)
     }
 
-    /// Drops an upload and its parts.
+    /// Aborts an upload and deletes its parts.
     ///
     /// # Errors
     ///
@@ -328,7 +328,7 @@ impl Upload {
     }
 }
 
-/// The algorithm whose checksum is kept with a part.
+/// Returns the algorithm of the checksum that is stored with a part.
 fn part_algorithm(upload: &UploadRecord, declared: &ChecksumRequest) -> Result<ChecksumAlgorithm> {
     match (upload.checksum, declared.algorithm()) {
         (Some((algorithm, _)), Some(declared)) if algorithm != declared => {

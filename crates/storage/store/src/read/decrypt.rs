@@ -13,29 +13,29 @@ use crate::error::Result;
 use crate::layout::{Layout, StripeRange};
 use crate::shards::Stripe;
 
-/// Where the bytes of an object are, of which some are wanted.
+/// The segments of an object, and those among them that overlap the requested range.
 pub(crate) struct Sources {
     segments: Vec<Segment>,
     wanted: Vec<Source>,
 }
 
-/// A segment of which something is wanted.
+/// A segment that overlaps the requested range.
 struct Source {
-    /// Its position in the object.
+    /// Its index among the object's segments.
     position: usize,
-    /// Its bytes, counted from the object's start.
+    /// Its plaintext range within the object.
     plain: Range<u64>,
-    /// `None` if they are stored as they are.
+    /// `None` if the segment is unencrypted.
     cipher: Option<Arc<SegmentCipher>>,
 }
 
-/// Some bytes of one stripe: which of those that are stored are read, and what is made of them.
+/// One read within a stripe: the stored range, and how to decrypt it.
 pub(crate) struct Portion {
     pub(crate) stripe: Stripe,
     pub(crate) range: StripeRange,
-    /// How many bytes of the object they are.
+    /// The number of plaintext bytes that the read yields.
     pub(crate) size: u64,
-    /// `None` if they are sent as they are.
+    /// `None` if the data is unencrypted.
     pub(crate) decryptor: Option<Decryptor>,
 }
 
@@ -44,16 +44,16 @@ pub(crate) struct Decryptor {
     cipher: Arc<SegmentCipher>,
     stored_size: u64,
     stripe_size: u64,
-    /// The plain bytes that are wanted, counted from the segment's start.
+    /// The requested plaintext range within the segment.
     wanted: Range<u64>,
 }
 
 impl Sources {
-    /// Where the bytes `range` of `record`'s object are, encrypted under `keys` if there are any.
+    /// Locates the bytes `range` of the object `record`. `keys` are its data keys if it is encrypted.
     ///
     /// # Errors
     ///
-    /// `Damaged` when the manifest is not one of an encrypted body.
+    /// `Damaged` when the manifest is invalid for an encrypted body.
     pub(crate) fn new(record: &ObjectRecord, keys: Option<&[DataKey]>, range: &Range<u64>) -> Result<Self> {
         let segments = record.segments().to_vec();
         let mut wanted = Vec::new();
@@ -73,7 +73,7 @@ impl Sources {
         Ok(Self { segments, wanted })
     }
 
-    /// What to read next of the wanted bytes `range`: all that is in one stripe, but not much more than `size_max`.
+    /// Returns the next read for `range`. It stays within one stripe, and is not much larger than `size_max`.
     pub(crate) fn portion(&self, range: &Range<u64>, size_max: usize) -> Portion {
         let next = self.wanted.partition_point(|source| source.plain.end <= range.start);
         let Source { position, plain, cipher } = &self.wanted[next];
@@ -83,7 +83,7 @@ impl Sources {
         let format = cipher.as_ref().map(|cipher| cipher.format());
         let mut limit = start.saturating_add(size_max as u64);
         if format.is_some() && limit < end {
-            // Chunks are decrypted whole, and the next range begins with this one.
+            // Chunks are decrypted whole, so end at a chunk boundary and leave the partial chunk to the next read.
             limit = (limit / CHUNK_SIZE as u64 * CHUNK_SIZE as u64).max(start + 1);
         }
         let wanted = start..end.min(limit);
@@ -108,11 +108,11 @@ impl Sources {
     }
 }
 
-/// Decrypts a whole small body.
+/// Decrypts a whole inline body.
 ///
 /// # Errors
 ///
-/// `Damaged` when it is not what was encrypted.
+/// `Damaged` when the ciphertext fails authentication.
 pub(crate) fn decrypt_small(keys: &[DataKey], encrypted: &Bytes) -> Result<Bytes> {
     let cipher = SegmentCipher::new(keys, SegmentName::Whole)?;
     let mut plain = vec![0; encrypted.len() + cipher.format().overhead()];
@@ -121,7 +121,7 @@ pub(crate) fn decrypt_small(keys: &[DataKey], encrypted: &Bytes) -> Result<Bytes
     Ok(plain.into())
 }
 
-/// What the segment of an object is encrypted as.
+/// Returns the name under which the segment at `position` was encrypted.
 pub(crate) fn name_of(record: &ObjectRecord, position: usize) -> SegmentName {
     match record.parts.get(position) {
         Some(_) if position == 0 && record.was_whole => SegmentName::Whole,
@@ -130,7 +130,7 @@ pub(crate) fn name_of(record: &ObjectRecord, position: usize) -> SegmentName {
     }
 }
 
-/// How many bytes are encrypted in a segment, whose stripes hold whole chunks.
+/// Returns the plaintext size of an encrypted segment, whose stripes must hold whole chunks.
 fn plain_size(cipher: &SegmentCipher, segment: &Segment) -> Result<u64> {
     let format = cipher.format();
     let whole = segment.stripe_size().is_multiple_of(format.encrypted_chunk_size() as u64);
@@ -139,11 +139,11 @@ fn plain_size(cipher: &SegmentCipher, segment: &Segment) -> Result<u64> {
 }
 
 impl Decryptor {
-    /// Decrypts `pieces`, which were read from `stripe`; returns the wanted bytes among them.
+    /// Decrypts `pieces`, which were read from `stripe`, and returns the requested bytes among them.
     ///
     /// # Errors
     ///
-    /// `Damaged` when they are not what was encrypted.
+    /// `Damaged` when the ciphertext fails authentication.
     pub(crate) fn decrypt(&self, buffers: &Buffers, stripe: &StripeRange, pieces: &[Bytes]) -> Result<Bytes> {
         let position = |byte: usize| u64::from(stripe.number) * self.stripe_size + byte as u64;
         let stored = position(stripe.bytes.start)..position(stripe.bytes.end);

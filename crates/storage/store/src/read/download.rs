@@ -26,28 +26,28 @@ use crate::error::Result;
 use crate::read::decrypt::{Portion, Sources};
 use crate::read::stripe_reader::read_stripe;
 
-/// Portions that are being read, or have been, for one client: at first, and at most.
+/// The initial and the maximum read-ahead window of a download, in portions.
 const WINDOW_MIN: usize = 2;
 const WINDOW_MAX: usize = 8;
 
-/// A slow client is given what it takes in this time.
+/// A portion for a slow client is the amount that it consumes in this time.
 const PORTION_TIME: Duration = Duration::from_millis(250);
 
-/// The least that is read at once, and what a client is given of a larger piece while memory is short.
+/// The minimum size of a portion. While memory is short, larger pieces are also sent in chunks of this size.
 const PORTION_SIZE_MIN: usize = 64 * 1024;
 
-/// A client that takes more than this in [`PORTION_TIME`] is given whole stripes, unless memory is short.
+/// A client that consumes more than this in [`PORTION_TIME`] receives whole stripes, unless memory is short.
 const PORTION_SIZE_MAX: usize = 512 * 1024;
 
-/// What has not been asked for in this time may be given up.
+/// The buffers of a download that has not been polled for this long can be reclaimed.
 const IDLE_TIME: Duration = Duration::from_millis(100);
 
-/// The bytes of an object on their way to a client.
+/// The stream of an object's bytes to a client.
 pub(crate) struct Download {
     reader: Arc<Mutex<Reader>>,
 }
 
-/// What was read of a stripe, and its share of the memory.
+/// The data of one portion, and its memory reservation.
 struct Pieces {
     pieces: VecDeque<Bytes>,
     size: u64,
@@ -57,32 +57,31 @@ struct Pieces {
 struct Reader {
     store: Arc<BodyStore>,
     sources: Arc<Sources>,
-    /// The bytes that the client has not been given yet.
+    /// The range that has not been passed to the client yet.
     left: Range<u64>,
-    /// Where the next portion begins.
+    /// The offset of the next portion to read.
     next: u64,
     portion_size_max: usize,
     current: Option<Pieces>,
     current_since: Duration,
     ahead: VecDeque<MaybeDone<BoxFuture<'static, Result<Pieces>>>>,
-    /// How long `ahead` may be.
+    /// The current maximum length of `ahead`.
     window: usize,
-    /// When the client last asked for more.
+    /// The time of the last poll.
     asked_at: Duration,
-    /// Whether the client waits at present.
+    /// Whether the client is waiting for a read.
     is_awaited: bool,
     has_begun: bool,
-    /// Keeps the shards.
+    /// Keeps garbage collection from freeing the shards.
     _reading: ActiveRead,
 }
 
 impl Download {
-    /// Begins to read the bytes `range` of `sources`, of which there is at least one. The first have been read on
-    /// return.
+    /// Starts to read `range`, which must not be empty. The first portion has been read on return.
     ///
     /// # Errors
     ///
-    /// `SlowDown`, and as the stripe fails.
+    /// `SlowDown`, and the errors of reading a stripe.
     pub(crate) async fn begin(
         store: Arc<BodyStore>,
         sources: Sources,
@@ -119,7 +118,7 @@ impl Stream for Download {
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Bytes>>> {
         let mut reader = self.reader.lock();
         if let Err(error) = ready!(reader.poll_ready(context)) {
-            // Nothing follows an error.
+            // An error ends the stream.
             reader.left.start = reader.left.end;
             reader.ahead.clear();
             return Poll::Ready(Some(Err(error)));
@@ -130,7 +129,7 @@ impl Stream for Download {
 
 impl Reclaimable for Mutex<Reader> {
     fn reclaim(&self, now: Duration) {
-        // Whoever holds the lock uses what is behind it.
+        // A download whose lock is held is active.
         let Some(mut reader) = self.try_lock() else { return };
         if !reader.is_awaited && reader.asked_at + IDLE_TIME <= now {
             reader.give_up();
@@ -139,7 +138,7 @@ impl Reclaimable for Mutex<Reader> {
 }
 
 impl Reader {
-    /// Waits until there is something to give to the client, or nothing left.
+    /// Polls until data is available for the client or the download is complete.
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<()>> {
         self.asked_at = self.store.env().clock.monotonic();
         let needs_more = self.current.is_none() && !self.left.is_empty();
@@ -149,7 +148,7 @@ impl Reader {
             }
             while self.ahead.len() < self.window && self.next < self.left.end && self.read_next() {}
         }
-        // All of them and always: a read that is not polled neither begins nor takes what another node sends.
+        // Always poll all portions: an unpolled read neither starts nor receives data from another node.
         for portion in &mut self.ahead {
             let _ = Pin::new(portion).poll(context);
         }
@@ -170,16 +169,16 @@ impl Reader {
         Poll::Ready(Ok(()))
     }
 
-    /// Begins to read another portion; false if that must wait until the client has taken this one.
+    /// Starts to read the next portion if memory allows. Returns whether read-ahead may continue.
     fn read_next(&mut self) -> bool {
         let budget = self.store.budget.clone();
         let size_max =
             if budget.is_short() { self.portion_size_max.min(PORTION_SIZE_MAX) } else { self.portion_size_max };
         let portion = self.sources.portion(&(self.next..self.left.end), size_max);
-        // What is encrypted is there twice for a while.
+        // During decryption, both ciphertext and plaintext are in memory.
         let needed = portion.range.bytes.len() * if portion.decryptor.is_some() { 2 } else { 1 };
         let reserved = budget.try_reserve(needed);
-        // Only who holds nothing waits for memory, so that nobody waits for each other.
+        // To avoid deadlock, a download waits for memory only while it holds none.
         if reserved.is_none() && !self.ahead.is_empty() {
             return false;
         }
@@ -198,7 +197,7 @@ impl Reader {
         goes_on
     }
 
-    /// The next bytes for the client.
+    /// Returns the next bytes for the client.
     fn take(&mut self) -> Option<Bytes> {
         let current = self.current.as_mut()?;
         let piece = current.pieces.front_mut().expect("a portion has something to give");
@@ -207,7 +206,7 @@ impl Reader {
         } else if let Some(reservation) = self.store.budget.try_send(piece.len()) {
             Bytes::from_owner(Sent { bytes: std::mem::take(piece), _reservation: reservation })
         } else {
-            // A part of the piece would keep all of it in memory until the client takes it.
+            // A slice would keep the whole piece in memory until the client consumes it, so copy.
             Bytes::copy_from_slice(&piece.split_to(PORTION_SIZE_MIN))
         };
         if piece.is_empty() {
@@ -221,7 +220,7 @@ impl Reader {
         Some(taken)
     }
 
-    /// Chooses the size of portions by the time that the client took for this one.
+    /// Adapts the portion size to the time that the client took to consume the current portion.
     fn adapt(&mut self) {
         let Some(current) = &self.current else { return };
         let elapsed = self.asked_at.saturating_sub(self.current_since).as_millis().max(1);
@@ -230,7 +229,7 @@ impl Reader {
         self.portion_size_max = if size <= PORTION_SIZE_MAX { size } else { usize::MAX };
     }
 
-    /// Drops what was read and not taken. It will be read again, a little at a time.
+    /// Drops the buffered data. It is read again later, starting with small portions.
     fn give_up(&mut self) {
         if self.current.is_some() || !self.ahead.is_empty() {
             self.current = None;
@@ -246,7 +245,7 @@ impl Reader {
 async fn read(store: &BodyStore, portion: Portion, reservation: Reservation) -> Result<Pieces> {
     let Portion { stripe, range, size, decryptor } = portion;
     let mut pieces = match read_stripe(&store.shards, &stripe, &range).await {
-        // The record that was read says where its shards were when it was committed.
+        // The record has the shard locations from the time of the commit, and they may have changed since.
         Err(error) => match store.newer_stripe(&stripe).await? {
             Some(newer) => read_stripe(&store.shards, &newer, &range).await?,
             None => return Err(error),
@@ -264,7 +263,7 @@ async fn read(store: &BodyStore, portion: Portion, reservation: Reservation) -> 
     Ok(Pieces { pieces: pieces.into(), size, _reservation: reservation })
 }
 
-/// Bytes that the connection has and the client has not: their memory is in use until they have left.
+/// Bytes that were passed to the connection. Their reservation lasts until they have been sent.
 struct Sent {
     bytes: Bytes,
     _reservation: Reservation,

@@ -17,7 +17,7 @@ use crate::shadow::Route;
 use crate::store::Store;
 use crate::version::VersionName;
 
-/// One range of a `Range` header, positions inclusive as there.
+/// One range of a `Range` header. Positions are inclusive, as in HTTP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ByteRange {
     /// `first-last`.
@@ -28,49 +28,49 @@ pub enum ByteRange {
     Last(u64),
 }
 
-/// What of an object to read, and when.
+/// The parameters of a read.
 #[derive(Clone, Debug, Default)]
 pub struct GetRequest {
     /// The version to read; `None` reads the current one.
     pub version: Option<VersionName>,
     /// One range; `None` reads everything.
     pub range: Option<ByteRange>,
-    /// One part of a multipart object by its position from 1; with it, `range` must be `None`. An object that was put
-    /// whole has the part 1.
+    /// One part of a multipart object, by its position from 1. `range` must then be `None`. An object without parts
+    /// counts as part 1.
     pub part_number: Option<u16>,
-    /// When to read at all.
+    /// The conditions of the read.
     pub conditions: ReadConditions,
-    /// The key of an object that is encrypted with its customer's.
+    /// The SSE-C key of the object, if any.
     pub customer_key: Option<CustomerKey>,
 }
 
-/// What a request reads of which object.
+/// The object and the range that a request selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection {
-    /// What is known about the object.
+    /// The object's metadata.
     pub object: Object,
-    /// Its bytes that are read; answer 206 with `Content-Range` when the request had a range or a part number.
+    /// The selected bytes. The response is 206 with `Content-Range` if the request had a range or a part number.
     pub range: Range<u64>,
-    /// The part that was asked for, if the object has parts.
+    /// The requested part, if the object has parts.
     pub part: Option<PartSummary>,
 }
 
 /// An object being read.
 pub struct ObjectReader {
-    /// What is known about it.
+    /// The object's metadata.
     pub object: Object,
     /// The bytes that `body` yields.
     pub range: Range<u64>,
-    /// The part that was asked for, if the object has parts.
+    /// The requested part, if the object has parts.
     pub part: Option<PartSummary>,
-    /// The bytes. An error after the first chunk means: abort the connection.
+    /// The data. After an error that follows the first chunk, the caller must abort the connection.
     pub body: ObjectBody,
 }
 
 /// The bytes of an object, verified chunk by chunk.
 pub type ObjectBody = Pin<Box<dyn Stream<Item = Result<Bytes>> + Send>>;
 
-/// How often a GET starts again because the object was replaced before its first byte was read.
+/// Maximum number of restarts of a GET whose object is replaced before its first byte is read.
 pub(crate) const RESTARTS_MAX: usize = 5;
 
 impl Store {
@@ -87,16 +87,16 @@ impl Store {
         };
         let mut restarts = 0;
         loop {
-            // Registered before the record is read, so that its shards are not freed under the reader.
+            // Register the read before reading the record, so that its shards are not freed in the meantime.
             let reading = self.metadata().begin_read();
             let found = self.object_with_body(bucket, key, request.version).await?;
             let Selection { object, range, part } = select(&found, &request)?;
             let keys = self.keys().decrypt_keys(object.encryption.as_ref(), request.customer_key.as_ref()).await?;
             match self.bodies().open(&found.record, keys.as_deref(), range.clone(), reading).await {
                 Ok(body) => return Ok(ObjectReader { object, range, part, body }),
-                // The object may have been replaced and its shards freed; if so, read what is current now (§2.4).
+                // The object may have been replaced and its shards freed. If so, read the current one (§2.4).
                 Err(error) => {
-                    // What other nodes have answered meanwhile may not have come here by itself.
+                    // Get a new read index, because this node may not have applied the latest writes yet.
                     self.metadata().read().await?;
                     let current = self.object_with_body(bucket, key, request.version).await?;
                     if current.record.body == found.record.body || RESTARTS_MAX <= restarts {
@@ -109,7 +109,8 @@ impl Store {
         }
     }
 
-    /// Describes what [`Store::get_object`] would read, without its bytes. HEAD with a range or a part number.
+    /// Returns the metadata and the range that [`Store::get_object`] would read, for HEAD with a range or a part
+    /// number.
     ///
     /// # Errors
     ///
@@ -126,7 +127,7 @@ impl Store {
     }
 }
 
-/// Decides the conditions and which bytes are asked for.
+/// Evaluates the conditions and resolves the requested range.
 fn select(found: &Found, request: &GetRequest) -> Result<Selection> {
     let (object, record) = (Object::of(found)?, &found.record);
     request.conditions.check(&object)?;
@@ -138,7 +139,7 @@ fn select(found: &Found, request: &GetRequest) -> Result<Selection> {
     Ok(Selection { object, range, part })
 }
 
-/// Part `number`, counted from 1, and its bytes. An object without parts is its own first part.
+/// Returns the range and the summary of part `number`, counted from 1. An object without parts is its own first part.
 fn find_part(record: &ObjectRecord, number: u16) -> Result<(Range<u64>, Option<PartSummary>)> {
     if record.parts.is_empty() && number == 1 {
         return Ok((0..record.size, None));
@@ -152,11 +153,11 @@ fn find_part(record: &ObjectRecord, number: u16) -> Result<(Range<u64>, Option<P
 }
 
 impl ByteRange {
-    /// The bytes meant, of an object of `size` bytes.
+    /// Resolves the range for an object of `size` bytes.
     ///
     /// # Errors
     ///
-    /// `InvalidRange` when there are none.
+    /// `InvalidRange` when the range selects no bytes.
     pub fn resolve(self, size: u64) -> Result<Range<u64>> {
         let range = match self {
             Self::Between(first, last) => first..last.saturating_add(1).min(size),

@@ -19,46 +19,46 @@ use erasure::ShardIdentity;
 use lru::LruCache;
 use parking_lot::Mutex;
 
-/// Shards that are noted when they were read: 8 GiB of large objects.
+/// Maximum number of uncached shards whose last read is remembered. This covers 8 GiB of large objects.
 const NOTES_MAX: NonZero<usize> = NonZero::new(16 * 1024).expect("not zero");
 
-/// What keeping some bytes takes beside them: the rest of their pages, and a place in the list.
+/// The memory overhead of an entry, in bytes: the rest of its pages, and its list node.
 const OVERHEAD: usize = 4096;
 
-/// What clients read often of shards.
+/// The cache of frequently read shard data.
 pub(crate) struct ShardCache {
     size_max: usize,
     state: Mutex<State>,
 }
 
 struct State {
-    /// When shards were read that are not kept.
+    /// The time of the last read of shards that are not cached (ghost entries).
     noted: LruCache<ShardIdentity, Turn>,
     kept: LruCache<ShardIdentity, Kept>,
-    /// What `kept` takes, in bytes.
+    /// The size of `kept` in bytes.
     size: usize,
     now: Turn,
 }
 
-/// A time, counted in reads.
+/// A logical time that counts lookups.
 type Turn = u64;
 
-/// Some bytes of a shard.
+/// A cached range of a shard.
 struct Kept {
-    /// Where they begin in it.
+    /// The offset of the range in the shard.
     start: usize,
     bytes: Bytes,
     read_at: Turn,
 }
 
 impl ShardCache {
-    /// Keeps up to `size_max` bytes; none if that is 0.
+    /// Creates a cache of up to `size_max` bytes. A size of 0 disables it.
     pub(crate) fn new(size_max: usize) -> Self {
         let state = State { noted: LruCache::new(NOTES_MAX), kept: LruCache::unbounded(), size: 0, now: 0 };
         Self { size_max, state: Mutex::new(state) }
     }
 
-    /// The bytes `range` of a shard, if all of them are here.
+    /// Returns the bytes `range` of a shard if all of them are cached.
     pub(crate) fn find(&self, shard: &ShardIdentity, range: &Range<usize>) -> Option<Bytes> {
         let mut state = self.state.lock();
         state.now += 1;
@@ -71,11 +71,11 @@ impl ShardCache {
         })
     }
 
-    /// Learns what a client has read of a shard, from byte `start` on.
+    /// Records a client's read of a shard from offset `start`, and caches the bytes if the admission policy allows it.
     pub(crate) fn learn(&self, shard: ShardIdentity, start: usize, bytes: &Bytes) {
         let mut state = self.state.lock();
         let read_at = state.now;
-        // Other bytes of it than those that were asked for now.
+        // An existing entry covers a different range, so it is replaced.
         let replaced = state.remove(&shard);
         let read_before = state.noted.put(shard, read_at);
         let newcomer = Kept { start, bytes: bytes.clone(), read_at };
@@ -88,13 +88,14 @@ impl ShardCache {
             state.kept.put(shard, newcomer);
         }
         drop(state);
-        // Freed after the lock.
+        // Free the evicted entries outside the lock.
         drop(dropped);
     }
 }
 
 impl State {
-    /// Removes what was not read since `read_before` until `size` more bytes fit; whether they do.
+    /// Evicts entries that have not been read since `read_before` until `size` more bytes fit. Returns whether they
+    /// fit.
     fn make_space(&mut self, size_max: usize, size: usize, read_before: Turn, dropped: &mut Vec<Kept>) -> bool {
         while size_max < self.size + size {
             let Some((&oldest, kept)) = self.kept.peek_lru() else { return false };
@@ -106,7 +107,7 @@ impl State {
         true
     }
 
-    /// Keeps no more of a shard than the note of when it was read.
+    /// Evicts a shard, and remembers only the time of its last read.
     fn remove(&mut self, shard: &ShardIdentity) -> Option<Kept> {
         let kept = self.kept.pop(shard)?;
         self.size -= kept.size();
@@ -131,12 +132,12 @@ mod tests {
         ShardIdentity { write_id: 7, stripe: number, index: 1 }
     }
 
-    /// Space for so many shards.
+    /// Returns a cache with room for `shards` shards.
     fn cache(shards: usize) -> ShardCache {
         ShardCache::new(shards * (SIZE + OVERHEAD))
     }
 
-    /// Reads whole shards as a client does; how many came from memory.
+    /// Reads whole shards as a client does, and returns the number of cache hits.
     fn read(cache: &ShardCache, shards: Range<u32>) -> usize {
         let bytes = |number: u32| Bytes::from(vec![number.to_le_bytes()[0]; SIZE]);
         let is_kept = |number: &u32| match cache.find(&shard(*number), &(0..SIZE)) {

@@ -21,12 +21,12 @@ use crate::error::{Error, Result};
 use crate::layout::{ShardRange, StripeRange};
 use crate::shards::{Effort, ShardFault, Shards, Stripe};
 
-/// Decoding less than this is done on the reactor; it takes less than 20 µs.
+/// Up to this size, decoding runs on the reactor, where it takes less than 20 µs.
 const INLINE_DECODE_SIZE_MAX: usize = 64 * 1024;
 
-/// Reads the bytes `range` of `stripe`, in pieces that follow each other.
+/// Reads the bytes `range` of `stripe`, and returns them as consecutive pieces.
 ///
-/// Shards that turn out missing or corrupt are reported for repair.
+/// Missing or corrupt shards are reported for repair.
 ///
 /// # Errors
 ///
@@ -47,13 +47,13 @@ struct StripeRead<'a> {
     shards: &'a Shards,
     stripe: &'a Stripe,
     wanted: Vec<ShardRange>,
-    /// The bytes of a shard that decoding needs, whichever shard is missing.
+    /// The range of each shard that decoding needs, regardless of which shard is missing.
     span: Range<usize>,
     arrived: BTreeMap<u8, (Range<usize>, Bytes)>,
     pending: FuturesUnordered<BoxFuture<'a, ReadShard>>,
     running: BTreeMap<u8, Range<usize>>,
     faults: Vec<(u8, ShardFault)>,
-    /// Shards that were still running when a hedge delay passed: nobody counts on them any more.
+    /// Shards whose reads exceeded a hedge delay. They no longer count toward the `k` shards that are expected.
     slow: BTreeSet<u8>,
     effort: Effort,
 }
@@ -114,7 +114,7 @@ impl<'a> StripeRead<'a> {
                     None => return Err(self.unavailable()),
                 },
                 () = &mut hedge, if !self.spare_indices().is_empty() => {
-                    // Disks that are late together have much to do, and are given more only after another delay.
+                    // If most disks are late, they are probably overloaded, so hedge only after a second delay.
                     let late_together = 1 < self.wanted.len() && self.arrived.len() * 2 < self.wanted.len();
                     hedged |= (!late_together || is_late) && self.hedge();
                     is_late = true;
@@ -125,7 +125,7 @@ impl<'a> StripeRead<'a> {
         }
     }
 
-    /// Gives up counting on what runs, if further reads can be paid for; says whether they can.
+    /// Marks the running reads as slow if the hedge budget allows replacement reads. Returns whether it does.
     fn hedge(&mut self) -> bool {
         let slow_before = std::mem::replace(&mut self.slow, self.running.keys().copied().collect());
         let paid = self.shards.read_hedges().spend(self.lacking());
@@ -170,7 +170,7 @@ impl<'a> StripeRead<'a> {
         self.slow.remove(&index);
         match result {
             Ok(payload) => {
-                // Parity is only read while something is slow or missing, and what it decodes is kept instead.
+                // Parity is not cached. It is read only for reconstruction, whose result is cached instead.
                 if usize::from(index) < self.geometry_data() {
                     self.shards.cache().learn(self.stripe.identity(index), bytes.start, &payload);
                 }
@@ -180,20 +180,20 @@ impl<'a> StripeRead<'a> {
         }
     }
 
-    /// Starts as many further reads as decoding still lacks.
+    /// Starts as many additional reads as decoding needs.
     fn start_spares(&mut self) {
         for index in self.spare_indices().into_iter().take(self.lacking()) {
             self.start(index, self.span.clone());
         }
     }
 
-    /// Shards that decoding lacks beyond those that have arrived, or run in good time.
+    /// Returns how many shards decoding needs beyond those that have arrived or are running on time.
     fn lacking(&self) -> usize {
         let timely = self.running.iter().filter(|(index, bytes)| **bytes == self.span && !self.slow.contains(index));
         self.geometry_data().saturating_sub(self.covering() + timely.count())
     }
 
-    /// Shards that may yet be read: those on this node's disks first, those that the manifest lacks last.
+    /// Returns the shards that can still be tried: local ones first, and those that the manifest marks as missing last.
     fn spare_indices(&self) -> Vec<u8> {
         let failed = |index: &u8| self.faults.iter().any(|(faulty, _)| faulty == index);
         let covers = |index: &u8| self.arrived.get(index).is_some_and(|(bytes, _)| *bytes == self.span);
@@ -205,7 +205,7 @@ impl<'a> StripeRead<'a> {
         indices
     }
 
-    /// Number of shards that arrived over the whole span.
+    /// Returns the number of shards that have arrived with the whole span.
     fn covering(&self) -> usize {
         self.arrived.values().filter(|(bytes, _)| *bytes == self.span).count()
     }
@@ -214,7 +214,7 @@ impl<'a> StripeRead<'a> {
         self.stripe.geometry.data_count()
     }
 
-    /// Cuts the wanted bytes out of what arrived.
+    /// Slices the requested bytes out of the shards that have arrived.
     fn pieces(&self) -> Vec<Bytes> {
         self.wanted
             .iter()
@@ -225,7 +225,7 @@ impl<'a> StripeRead<'a> {
             .collect()
     }
 
-    /// Computes the wanted shards that did not arrive.
+    /// Reconstructs the requested shards that did not arrive, and returns the requested bytes.
     async fn decode(&mut self) -> Result<Vec<Bytes>> {
         let present: Vec<(u8, Bytes)> = self
             .arrived
@@ -265,7 +265,7 @@ impl<'a> StripeRead<'a> {
     }
 }
 
-/// Computes the shards `missing` from `present`, all of `size` bytes.
+/// Reconstructs the shards `missing` from `present`. All shards have `size` bytes.
 pub(crate) fn reconstruct(
     codec: &Codec,
     buffers: &Buffers,

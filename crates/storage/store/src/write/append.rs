@@ -24,26 +24,26 @@ use crate::write::body::Body;
 use crate::write::encrypt::ObjectEncryptor;
 use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, OBJECT_SIZE_MAX, PutRequest, PutResult};
 
-/// Where to append, and how.
+/// The parameters of an append.
 #[derive(Clone, Debug)]
 pub struct Append {
-    /// `x-amz-write-offset-bytes`: the size that the object must have; 0 creates it as well.
+    /// `x-amz-write-offset-bytes`: the size that the object must have. An offset of 0 also creates a missing object.
     pub offset: u64,
-    /// Whether the client has said how the object is encrypted, or the request has what its bucket does by default.
+    /// Whether the client specified the encryption, as opposed to the request carrying the bucket's default.
     pub names_encryption: bool,
 }
 
-/// Why nothing is appended to objects with SSE-C.
+/// The error message for an append to an object with SSE-C.
 const NO_APPENDING_WITH_CUSTOMER_KEYS: &str =
     "Data cannot be appended to objects that are encrypted with customer-provided keys";
 
 impl Store {
-    /// Appends `body` to an object, or creates it. Its metadata stays as it was; of `request` an existing object takes
-    /// the conditions and what the body must be. The result is about the whole object.
+    /// Appends `body` to an object, or creates the object. An existing object keeps its metadata; only the conditions,
+    /// the expected body and the encryption of `request` are checked. The result describes the whole object.
     ///
     /// # Errors
     ///
-    /// `InvalidWriteOffset`, also when others appended first, `TooManyParts`, `EncryptionTypeMismatch`,
+    /// `InvalidWriteOffset` (also when a concurrent append wins), `TooManyParts`, `EncryptionTypeMismatch`,
     /// `ConcurrentChange`, `InvalidRequest` in a bucket that has or had versioning and for objects with SSE-C, and
     /// those of [`Store::put_object`].
     pub async fn append_object(
@@ -88,7 +88,7 @@ impl Store {
         self.append_part(bucket, key, (&record, encryptor.as_ref()), &request, body).await
     }
 
-    /// Creates the object that others may have created meanwhile.
+    /// Creates the object. Fails with `InvalidWriteOffset` if another request has created it in the meantime.
     async fn create_first(
         &self,
         bucket: &Bucket,
@@ -103,7 +103,8 @@ impl Store {
         })
     }
 
-    /// Moves a small body out of the metadata. It is encrypted as before, so that it becomes the same bytes again.
+    /// Moves an inline body into a segment. It is encrypted with the same keys and name, which gives the same
+    /// ciphertext.
     async fn stripe_body(
         &self,
         bucket: BucketId,
@@ -127,7 +128,7 @@ impl Store {
         let intent_epoch = write.intent_epoch();
         let command = StripeBody { bucket, key: key.to_owned(), base: ObjectBase::of(record), body, intent_epoch };
         match self.bodies().commit(write, Command::StripeBody(Box::new(command)), &targets).await {
-            // Another append has moved it, or it is another object by now: what is appended will find out.
+            // Another append has moved the body, or the object was replaced. The commit of the append detects which.
             Ok(_) | Err(ProposeError::Refused(Refusal::BaseChanged { .. })) => Ok(()),
             Err(error) => Err(error.into()),
         }
@@ -175,7 +176,7 @@ impl Store {
     }
 }
 
-/// Whether an object that is encrypted by `method` can be appended to as the client says.
+/// Checks that the encryption that the client specified matches the object's `method`.
 fn check_encryption(method: Option<&Method>, named: Option<&Protection>) -> Result<()> {
     let same = match (method, named) {
         (Some(Method::Customer), _) => return Err(Error::InvalidRequest(NO_APPENDING_WITH_CUSTOMER_KEYS)),
@@ -187,21 +188,21 @@ fn check_encryption(method: Option<&Method>, named: Option<&Protection>) -> Resu
     if same { Ok(()) } else { Err(Error::EncryptionTypeMismatch) }
 }
 
-/// Whether the object has bytes that become its first part.
+/// Returns whether the object has data but no parts, so that its data becomes the first part.
 fn is_whole(record: &ObjectRecord) -> bool {
     let is_empty = matches!(&record.body, RecordBody::Inline(bytes) if bytes.is_empty());
     record.parts.is_empty() && !is_empty
 }
 
-/// The tag of an object with another part: it tells objects apart, and is no digest that a client could compute.
+/// Returns the ETag of an object after an append. It identifies the object, but is not a digest of its content.
 fn appended_etag(record: &ObjectRecord, part: &Etag) -> Etag {
     let part_count = record.parts.len() + usize::from(is_whole(record)) + 1;
     let part_count = u16::try_from(part_count).expect("at most 10,000 parts");
     Etag::Multipart { md5: md5_many::md5(format!("{} {part}", record.etag).as_bytes()), part_count }
 }
 
-/// The checksum of an object with another part: of all its bytes if that follows from the one before, else of its
-/// parts.
+/// Returns the checksum of an object after an append: a full-object checksum if it can be derived from the previous
+/// one, otherwise a composite checksum of the parts.
 fn appended_checksum(record: &ObjectRecord, part: &PartRecord) -> Option<Checksum> {
     let (before, added) = (record.checksum.as_ref()?, part.checksum.as_ref()?);
     let (algorithm, added) = (added.algorithm(), (added.value(), part.size()));

@@ -10,21 +10,21 @@ use futures_util::Stream;
 use crate::checksum::Checksum;
 use crate::error::{Error, Result};
 
-/// The bytes of an upload. The store polls it only when it has space for more, which is the back-pressure.
+/// The bytes of an upload. The store polls it only when it has space for more, which provides backpressure.
 pub trait Body: Send + Unpin {
-    /// The next bytes, `None` after the last. Chunks may have any size.
+    /// Polls for the next chunk, or `None` at the end. Chunks may have any size.
     fn poll_chunk(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Bytes, BodyError>>>;
 
-    /// The checksum that came with the end of the body (an HTTP trailer). Asked once, after the last chunk.
+    /// Returns the checksum from the HTTP trailer, if any. It is called once, after the last chunk.
     fn trailer(&mut self) -> Option<Checksum> {
         None
     }
 }
 
-/// Why a body ended before its time. The store stores nothing and hands it back as [`crate::Error::Body`].
+/// The reason why a body failed. The store stores nothing and returns it as [`crate::Error::Body`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BodyError {
-    /// The client went away or sent fewer bytes than it declared: `IncompleteBody`.
+    /// The client disconnected or sent fewer bytes than it declared: `IncompleteBody`.
     #[error("the body ended early")]
     Incomplete,
     /// The client sent nothing for too long: `RequestTimeout`.
@@ -60,7 +60,7 @@ impl Body for Bytes {
     }
 }
 
-/// Collects the chunks of a body, of whatever size, into buffers of the size asked for.
+/// Reads the arbitrarily sized chunks of a body into buffers of a given size.
 pub(crate) struct BodyReader {
     body: Box<dyn Body>,
     rest: Bytes,
@@ -70,12 +70,12 @@ pub(crate) struct BodyReader {
 }
 
 impl BodyReader {
-    /// Reads `body`, which is refused once it has more than `size_max` bytes.
+    /// Creates a reader that fails once `body` exceeds `size_max` bytes.
     pub(crate) fn new(body: Box<dyn Body>, size_max: u64) -> Self {
         Self { body, rest: Bytes::new(), ended: false, size: 0, size_max }
     }
 
-    /// Fills `buffer` from byte `filled` on until it is full or the body ends, and counts in `filled`. Cancel safe.
+    /// Fills `buffer` from offset `filled` until it is full or the body ends, and advances `filled`. Cancel safe.
     ///
     /// # Errors
     ///
@@ -95,7 +95,7 @@ impl BodyReader {
         Ok(())
     }
 
-    /// The next bytes, at most `size_max` of them; `None` after the last. Cancel safe.
+    /// Returns up to `size_max` further bytes, or `None` at the end. Cancel safe.
     ///
     /// # Errors
     ///
@@ -108,18 +108,18 @@ impl BodyReader {
         Ok((0 < size).then(|| self.rest.split_to(size)))
     }
 
-    /// Bytes received so far; all of them once the body has ended.
+    /// Returns the number of bytes received so far, which is the total once the body has ended.
     pub(crate) fn size(&self) -> u64 {
         self.size
     }
 
-    /// Bytes that went into buffers so far.
+    /// Returns the number of bytes passed to the caller so far.
     pub(crate) fn handed_out(&self) -> u64 {
         self.size - self.rest.len() as u64
     }
 
-    /// Whether the bytes already handed out are all there are, of a body of this size if it is known. Waits for the
-    /// next ones otherwise. Cancel safe.
+    /// Returns whether the caller has consumed the whole body. If `size` is unknown, waits for the next chunk to find
+    /// out. Cancel safe.
     ///
     /// # Errors
     ///
@@ -134,7 +134,7 @@ impl BodyReader {
         Ok(self.rest.is_empty())
     }
 
-    /// Waits for the body's next chunk, once the one before has been handed out.
+    /// Waits for the next chunk. The previous one must have been consumed.
     async fn fetch(&mut self) -> Result<()> {
         match poll_fn(|context| Pin::new(&mut *self.body).poll_chunk(context)).await {
             Some(chunk) => self.rest = chunk?,
@@ -147,7 +147,7 @@ impl BodyReader {
         Ok(())
     }
 
-    /// Makes sure that nothing follows the bytes already handed out.
+    /// Checks that the body has no further bytes, and returns the checksum from its trailer.
     ///
     /// # Errors
     ///

@@ -29,26 +29,26 @@ use crate::write::retarget::WrittenTargets;
 use crate::write::stripe_receiver::{ReceivedStripe, StripePlan, StripeReceiver};
 use crate::write::stripe_writer::{WrittenStripe, write_stripe};
 
-/// Stripes of one body that may be on their way to the disks at once.
+/// Maximum number of stripes of one body that are written concurrently.
 const STRIPES_WRITING_MAX: usize = 3;
 
-/// A body that has been stored and is what the client declared. Nothing names it yet.
+/// A stored body that matches the client's declarations. No record references it yet.
 pub(crate) struct StoredBody {
-    /// Before it was encrypted.
+    /// The size before encryption.
     pub(crate) size: u64,
     pub(crate) digests: Digests,
     pub(crate) content: Content,
 }
 
-/// Where the bytes of a stored body are.
+/// The location of a stored body.
 pub(crate) enum Content {
-    /// Here; they will travel in the metadata.
+    /// The bytes themselves, to be stored inline in the metadata.
     Inline(Bytes),
-    /// On the disks, to these targets.
+    /// A segment, and the disks that held its slots when it was written.
     Striped(Segment, WrittenTargets),
 }
 
-/// What to store of which body.
+/// The parameters for storing a body.
 pub(crate) struct BodyPlan<'a> {
     pub(crate) expected: &'a ExpectedBody,
     /// Checksums to compute.
@@ -57,19 +57,19 @@ pub(crate) struct BodyPlan<'a> {
     pub(crate) inline_size_max: usize,
     /// Larger bodies are refused.
     pub(crate) size_max: u64,
-    /// Encrypts the body; `None` stores it as it is.
+    /// Encrypts the body. `None` stores it unencrypted.
     pub(crate) segment_encryptor: Option<SegmentEncryptor>,
 }
 
 impl StoredBody {
-    /// Its entity tag.
+    /// Returns the ETag of the body.
     pub(crate) fn etag(&self, encryptor: Option<&ObjectEncryptor>) -> Etag {
         let md5 = self.digests.md5;
         encryptor.map_or(Etag::Md5(md5), |encryptor| encryptor.etag(md5))
     }
 }
 
-/// Stores `body` for `write`. On an error, also when dropped, the shards written so far are deleted in the background.
+/// Stores `body` for `write`. On an error or cancellation, the shards written so far are deleted in the background.
 ///
 /// # Errors
 ///
@@ -99,7 +99,7 @@ pub(crate) async fn store_body(
     Ok(StoredBody { size: reader.size(), digests, content })
 }
 
-/// What a background step of a body came to.
+/// The result of one concurrent step: hashing or writing a stripe.
 enum Step {
     Hashed(BodyDigests),
     Written(u32, WrittenStripe),
@@ -109,9 +109,9 @@ struct BodyWriter<'a> {
     store: &'a BodyStore,
     plan: &'a BodyPlan<'a>,
     ticket: WriteTicket,
-    /// Bytes of the body in a data shard of a full stripe.
+    /// Plaintext bytes in a data shard of a full stripe.
     plain_unit: usize,
-    /// Bytes that these take there.
+    /// Stored bytes in such a shard, including the encryption overhead.
     unit: usize,
     md5: EtagStream,
     /// `None` while a stripe is being hashed.
@@ -150,7 +150,7 @@ impl<'a> BodyWriter<'a> {
         }
     }
 
-    /// Reads the body to its end and stores it in stripes; returns the bytes instead if they are few.
+    /// Reads the body to its end and stores it in stripes. Returns the bytes instead if they fit inline.
     async fn write(&mut self, reader: &mut BodyReader) -> Result<Option<Bytes>> {
         let data_count = self.ticket.geometry.data_count();
         let stripe_size = data_count * self.plain_unit;
@@ -179,7 +179,7 @@ impl<'a> BodyWriter<'a> {
             }
             let whole = ended || self.plan.expected.size == Some(size as u64);
             if number == 0 && whole && size <= self.plan.inline_size_max {
-                // It may stay for long, and the buffer is larger.
+                // Copy the bytes, because they may be held for long and the buffer is larger.
                 let bytes = Bytes::copy_from_slice(&buffer.as_ref()[..size]);
                 drop(self.hash(bytes.clone()));
                 self.finish_steps().await?;
@@ -213,7 +213,7 @@ impl<'a> BodyWriter<'a> {
                 break;
             }
         }
-        // Nothing follows, so MD5 must not wait for the disks.
+        // The body is complete, so MD5 must not wait for the disk writes.
         let hashed = self.md5.push(Bytes::new());
         self.meanwhile(hashed).await?;
         self.finish_steps().await?;
@@ -222,12 +222,12 @@ impl<'a> BodyWriter<'a> {
         Ok(empty_inline.then(Bytes::new))
     }
 
-    /// Memory that a stripe with so many bytes of the body takes on its way.
+    /// Returns the memory needed to write a stripe with `size` bytes of the body.
     fn footprint(&self, size: usize) -> usize {
         let geometry = self.ticket.geometry;
         match &self.plan.segment_encryptor {
             None => layout::shard_size(size, geometry.data_count()) * geometry.shard_count(),
-            // The plain bytes stay until they are hashed.
+            // The plaintext stays in memory until it is hashed.
             Some(it) => {
                 size + layout::shard_size(it.encrypted_size(size), geometry.data_count()) * geometry.shard_count()
             }
@@ -261,7 +261,7 @@ impl<'a> BodyWriter<'a> {
         }));
     }
 
-    /// Waits for `future` while the steps go on.
+    /// Awaits `future` while driving the pending steps.
     async fn meanwhile<T>(&mut self, future: impl Future<Output = T>) -> Result<T> {
         let mut future = pin!(future);
         loop {
@@ -300,8 +300,8 @@ impl<'a> BodyWriter<'a> {
         }
     }
 
-    /// The manifest of what was written, of a body of `size` bytes, and to which targets. From here on somebody else
-    /// cares for the shards.
+    /// Returns the manifest of a body of `size` bytes, and the disks that it was written for. The caller becomes
+    /// responsible for the shards.
     fn keep(mut self, size: u64) -> (Segment, WrittenTargets) {
         if let Some(discard) = self.discard.take() {
             discard.cancel();
@@ -334,14 +334,14 @@ impl<'a> BodyWriter<'a> {
     }
 }
 
-/// Hands the shards of an unfinished write to the garbage collection.
+/// A guard that queues the shards of an unfinished write for garbage collection.
 pub(crate) struct DiscardOnDrop<'a> {
     store: &'a BodyStore,
     write_id: WriteId,
 }
 
 impl<'a> DiscardOnDrop<'a> {
-    /// Discards the shards of `write_id` unless cancelled.
+    /// Creates a guard that discards the shards of `write_id` unless it is cancelled.
     pub(crate) fn new(store: &'a BodyStore, write_id: WriteId) -> Self {
         Self { store, write_id }
     }

@@ -10,12 +10,12 @@ use crate::body_store::BodyStore;
 use crate::error::ProposeError;
 use crate::write::retarget::{WrittenTargets, retarget};
 
-/// How often a commit is proposed again because the placement changed meanwhile.
+/// Maximum number of retries of a commit after placement changes.
 const RETARGETS_MAX: usize = 4;
 
 impl BodyStore {
-    /// Commits what a write has stored on `targets`. When the metadata refuses it, its shards are deleted in the
-    /// background; when the outcome is unknown, orphan collection finds out.
+    /// Commits a write that was stored on `targets`. If the commit is rejected, its shards are deleted in the
+    /// background. If the outcome is unknown, they are left to orphan collection.
     pub(crate) async fn commit(
         &self,
         write: ActiveWrite,
@@ -25,19 +25,19 @@ impl BodyStore {
         self.commit_all(vec![write], command, targets).await
     }
 
-    /// Commits what several writes have stored, all of it or nothing.
+    /// Commits several writes atomically.
     pub(crate) async fn commit_all(
         &self,
         writes: Vec<ActiveWrite>,
         command: Command,
         targets: &WrittenTargets,
     ) -> Result<Reply, ProposeError> {
-        // Only what has shards is ever proposed again.
+        // Only a command with shards can need a retry, so others are not cloned.
         let written = (!targets.is_empty()).then(|| command.clone());
         let mut committed = self.metadata.propose(command).await;
         for _ in 0..RETARGETS_MAX {
             let Err(ProposeError::Refused(Refusal::StaleGroup { group, epoch })) = committed else { break };
-            // From what was written, not from an earlier attempt: `targets` know nothing of that one's epochs.
+            // Start from the original command, because `targets` lacks the epochs of earlier retries.
             let Some(mut command) = written.clone() else { break };
             let moved_on = |row: &Group| epoch < row.epoch;
             self.shards.wait_for_topology(|topology| topology.table().group(group).is_some_and(moved_on)).await;
@@ -56,7 +56,7 @@ impl BodyStore {
     }
 }
 
-/// The manifests that a commit names.
+/// Returns the manifests that a command commits.
 fn segments_mut(command: &mut Command) -> Vec<&mut Segment> {
     match command.uncaused_mut() {
         Command::PutObject(put) => segments_of(&mut put.object),

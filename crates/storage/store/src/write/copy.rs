@@ -22,7 +22,7 @@ use crate::version::VersionName;
 use crate::write::body::{Body, BodyError};
 use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, PutRequest, PutResult};
 
-/// Where a copy reads.
+/// The source of a copy.
 #[derive(Clone, Debug)]
 pub struct CopySource {
     /// Bucket of the source.
@@ -33,54 +33,56 @@ pub struct CopySource {
     pub version: Option<VersionName>,
     /// `x-amz-copy-source-if-*`. `NotModified` is reported as `PreconditionFailed` here.
     pub conditions: ReadConditions,
-    /// The key of a source that is encrypted with its customer's.
+    /// The SSE-C key of the source, if any.
     pub customer_key: Option<CustomerKey>,
 }
 
-/// What a copy makes of its source.
+/// The properties of the copy.
 #[derive(Clone, Debug, Default)]
 pub struct CopyRequest {
     /// `x-amz-metadata-directive: REPLACE` with the new standard headers and user metadata; `None` copies both.
     pub replaced_metadata: Option<(BTreeMap<String, String>, BTreeMap<String, String>)>,
-    /// Standard headers that are never those of the source, with what the copy has of them where it copies the others.
+    /// Standard headers that are never copied from the source, with their values for the copy. They apply only if
+    /// `replaced_metadata` is `None`.
     pub own_headers: BTreeMap<&'static str, Option<String>>,
     /// `x-amz-tagging-directive: REPLACE` with the new tags; `None` copies them.
     pub replaced_tags: Option<BTreeMap<String, String>>,
-    /// The tags of which it was asked who may take them along: the copy fails with `ConcurrentChange` where the source
-    /// has others by now. `None` copies any.
+    /// The source tags against which the copy was authorized. The copy fails with `ConcurrentChange` if they have
+    /// changed. `None` accepts any tags.
     pub expected_tags: Option<BTreeMap<String, String>>,
-    /// Access control list of the copy, which is never that of the source.
+    /// Access control list of the copy. The source's is never copied.
     pub acl: Option<String>,
-    /// Lock of the copy, which is never that of the source.
+    /// Object Lock settings of the copy. The source's are never copied.
     pub lock: VersionLock,
     /// Storage class of the copy; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Checksum to compute for the copy; `None` keeps the source's algorithm (CRC64NVME if it had none).
     pub checksum_algorithm: Option<ChecksumAlgorithm>,
-    /// How to encrypt the copy, which gets keys of its own; `None` does not.
+    /// Encryption of the copy, which gets its own keys. `None` stores it unencrypted.
     pub protection: Option<Protection>,
-    /// When to write the copy.
+    /// The precondition on the destination.
     pub condition: Precondition,
     /// Whether the copy gets the annotations of its source.
     pub annotations: AnnotationDirective,
 }
 
-/// What becomes of the annotations of the source.
+/// How a copy treats the annotations of its source.
 #[derive(Clone, Debug, Default)]
 pub enum AnnotationDirective {
-    /// They stay with the source alone.
+    /// The annotations are not copied.
     #[default]
     Exclude,
-    /// There are none, or the copy fails with `ConcurrentChange`: nobody has asked who may take any along.
+    /// The source must have none, because copying them was not authorized. Otherwise the copy fails with
+    /// `ConcurrentChange`.
     Absent,
-    /// The copy gets those that the source has at one moment.
+    /// The copy gets a consistent snapshot of the source's annotations.
     Copy {
-        /// How to encrypt them if the copy is not.
+        /// Their encryption if the copy itself is unencrypted.
         protection: Option<Protection>,
     },
 }
 
-/// What a copy made.
+/// The result of a copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Copied {
     /// The copy.
@@ -92,7 +94,8 @@ pub struct Copied {
 impl Store {
     /// Copies an object. A copy of an object onto itself must change something (the caller checks that).
     ///
-    /// Only the record is copied where that gives the same object (`copy_record`), otherwise the bytes.
+    /// If a metadata-only copy gives the same object, only the record is copied (`copy_record`). Otherwise the data is
+    /// read and written again.
     ///
     /// # Errors
     ///
@@ -158,7 +161,7 @@ impl Store {
             Error::NotModified(_) => Error::PreconditionFailed { condition: "x-amz-copy-source-If-None-Match" },
             error => error,
         })?;
-        // S3 wants the range of a part inside of the source, where a GET would have clamped it.
+        // S3 requires the range of a part to be within the source, whereas a GET clamps it.
         match range {
             Some(ByteRange::Between(_, last)) if reader.object.size <= last => {
                 Err(Error::InvalidRange { size: reader.object.size })
@@ -169,7 +172,7 @@ impl Store {
 }
 
 impl Uploads<'_> {
-    /// Copies an object, or one range of it, into a part of an upload. A range behind the source's end is
+    /// Copies an object, or one range of it, into a part of an upload. A range beyond the end of the source is
     /// `InvalidRange`.
     ///
     /// # Errors
@@ -207,7 +210,7 @@ pub(crate) fn with_own(
     copied
 }
 
-/// What the copy of `reader`'s bytes must be.
+/// Returns the size and checksum that the copy of `reader` must have.
 fn expected(reader: &ObjectReader, algorithm: ChecksumAlgorithm) -> ExpectedBody {
     let unchanged = reader.object.checksum.clone();
     let unchanged = unchanged.filter(|sum| sum.algorithm() == algorithm && sum.kind() == ChecksumKind::FullObject);
@@ -215,15 +218,15 @@ fn expected(reader: &ObjectReader, algorithm: ChecksumAlgorithm) -> ExpectedBody
         size: Some(reader.range.end - reader.range.start),
         md5: None,
         checksum: match unchanged {
-            // Reading wrong bytes back would be noticed here, once more.
+            // Verifying the source's checksum is an end-to-end check of the read.
             Some(checksum) => ChecksumRequest::Expect(checksum),
             None => ChecksumRequest::Compute(algorithm),
         },
     }
 }
 
-/// The bytes of the source, as the body of a write. Why reading failed is kept apart, since a body tells only its own
-/// troubles.
+/// Adapts the source's data to the body of a write. A read error is stored separately, because a `BodyError` cannot
+/// carry it.
 pub(crate) struct SourceBody {
     bytes: ObjectBody,
     failure: Arc<Mutex<Option<Error>>>,

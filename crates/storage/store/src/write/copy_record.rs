@@ -19,8 +19,8 @@ use crate::write::copy::{AnnotationDirective, Copied, CopyRequest, CopySource, w
 use crate::write::put::{CHECKSUM_DEFAULT, OBJECT_SIZE_MAX, PutResult};
 
 impl Store {
-    /// Copies the record of an object. `None`: nothing has happened, and a copy of the bytes has to do it, or to say
-    /// what is wrong with the request.
+    /// Copies only the record of an object. Returns `None`, without any change, if that is not possible. The caller
+    /// then falls back to a data copy, which also reports any error in the request.
     pub(crate) async fn copy_record(
         &self,
         source: &CopySource,
@@ -59,7 +59,7 @@ impl Store {
         }
     }
 
-    /// Whether the disks' indexes list too few shards to read the source of a copy.
+    /// Returns whether the disk indexes list too few shards to read the source of a copy.
     async fn lacks_shards(&self, source: &CopySource, record: &ObjectRecord) -> Result<bool> {
         let version = (source.key.clone(), (source.bucket.id, record.version.into()));
         Ok(self.past().first_without_shards(&[version]).await?.is_some())
@@ -67,7 +67,7 @@ impl Store {
 }
 
 impl Uploads<'_> {
-    /// As [`Store::copy_record`], for a part that is a whole object of one write.
+    /// Copies a part like [`Store::copy_record`], if the part is a whole object that consists of one write.
     pub(crate) async fn copy_part_record(
         self,
         (source, range): (&CopySource, Option<ByteRange>),
@@ -115,17 +115,17 @@ impl Uploads<'_> {
     }
 }
 
-/// Whether this range of an object is all of one plain write, whose MD5 is known.
+/// Returns whether `range` covers exactly one unencrypted write whose MD5 is known.
 fn is_one_write(source: &ObjectRecord, range: Option<ByteRange>) -> bool {
     let is_all = range.is_none_or(|range| range == ByteRange::Between(0, source.size.saturating_sub(1)));
     let is_whole = source.parts.is_empty() && source.segments().len() == 1 && matches!(source.etag, Etag::Md5(_));
     is_all && is_whole && source.encryption.is_none()
 }
 
-/// Whether the copy would have the shards, the entity tag and the checksum of its source, and nothing else to store.
+/// Returns whether the copy can share the shards, ETag and checksum of its source, and needs nothing else stored.
 fn is_stored_alike(source: &ObjectRecord, request: &CopyRequest) -> bool {
     let has_shards = !source.segments().is_empty() && source.size <= OBJECT_SIZE_MAX;
-    // A copy is also the way to go on appending to an object that has as many parts as it may.
+    // A data copy merges the parts, which lets a client keep appending to an object that has reached the part limit.
     let has_room = source.parts.len() < usize::from(PART_NUMBER_MAX);
     let is_plain = source.encryption.is_none() && request.protection.is_none();
     let keeps_checksum = source.checksum.as_ref().is_some_and(|checksum| {

@@ -11,27 +11,27 @@ use crate::object::Governance;
 use crate::store::Store;
 use crate::version::{Deleted, VersionName};
 
-/// Deletions of one request that may wait for the log at once; they share its batches.
+/// Maximum number of concurrent proposals for one request. They share log batches.
 const DELETIONS_AT_ONCE: usize = 128;
 
-/// What to delete.
+/// The parameters of one deletion.
 #[derive(Clone, Debug)]
 pub struct Deletion {
     /// The key.
     pub key: String,
-    /// The version to remove for good. `None` deletes the key: in a versioned bucket its versions stay, below a delete
-    /// marker.
+    /// The version to delete permanently. `None` deletes the key, which in a versioned bucket adds a delete marker and
+    /// keeps the versions.
     pub version: Option<VersionName>,
-    /// What must hold: of the named version, otherwise of the newest one.
+    /// The precondition on the given version, or else on the newest one.
     pub conditions: Precondition,
-    /// Whether a retention in governance mode keeps the version. The caller has asked who may bypass it.
+    /// Whether governance-mode retention applies or is bypassed. The caller authorizes the bypass.
     pub governance: Governance,
-    /// What the delete marker was in the store that it comes from; `None` if it is new.
+    /// The original identity of a delete marker that is copied from another store. `None` for a new one.
     pub replica: Option<Replica>,
 }
 
 impl Store {
-    /// Deletes an object or a version. Deleting what does not exist succeeds, unless a condition asks for it.
+    /// Deletes an object or a version. Deleting a nonexistent one succeeds, unless a condition requires it to exist.
     ///
     /// # Errors
     ///
@@ -40,9 +40,9 @@ impl Store {
         self.delete_in(bucket, deletion).await
     }
 
-    /// Performs each deletion on its own; the answers come in their order.
+    /// Performs each deletion independently, and returns the results in request order.
     pub async fn delete_objects(&self, bucket: &Bucket, deletions: Vec<Deletion>) -> Vec<Result<Deleted>> {
-        // Owned and boxed: futures that borrow from the closure would not be `Send` in the eyes of the compiler.
+        // The futures are owned and boxed, because the compiler cannot prove `Send` if they borrow from the closure.
         let deletions = deletions.into_iter().map(|deletion| {
             let store = self.clone();
             async move { store.delete_in(bucket, deletion).await }.boxed()
@@ -72,7 +72,7 @@ impl Store {
 }
 
 impl Deletion {
-    /// The deletion of a key, whatever it holds.
+    /// Returns an unconditional deletion of `key`.
     pub fn of(key: &str) -> Self {
         let key = key.to_owned();
         Self {

@@ -8,13 +8,13 @@ use crate::error::{Error, Result};
 use crate::write::body::BodyError;
 use crate::write::put::ExpectedBody;
 
-/// Larger chunks are summed off the reactor: SHA-256 takes 100 µs for 128 KiB, a CRC for 2 MiB.
+/// Larger chunks are hashed off the reactor. In 100 µs, SHA-256 processes 128 KiB and a CRC processes 2 MiB.
 const INLINE_SIZE_MAX: usize = 128 * 1024;
 const INLINE_CRC_SIZE_MAX: usize = 2 * 1024 * 1024;
 
-/// Digests in the making.
+/// The running checksums of a body.
 pub(crate) struct BodyDigests {
-    /// All but MD5, which is computed in any case.
+    /// All requested algorithms except MD5, which is always computed separately.
     checksums: Vec<(ChecksumAlgorithm, Hasher)>,
 }
 
@@ -36,7 +36,7 @@ impl BodyDigests {
         Self { checksums }
     }
 
-    /// Adds the body's next bytes, off the reactor if they are many.
+    /// Adds the next bytes of the body. Large chunks are hashed off the reactor.
     pub(crate) async fn update(mut self, env: &Env, bytes: Bytes) -> Self {
         let all_crcs = self.checksums.iter().all(|(_, hasher)| hasher.is_crc());
         let few = bytes.len() <= if all_crcs { INLINE_CRC_SIZE_MAX } else { INLINE_SIZE_MAX };
@@ -49,7 +49,7 @@ impl BodyDigests {
         self
     }
 
-    /// The digests of all bytes added, whose MD5 is `md5`.
+    /// Returns the final digests, together with the separately computed `md5`.
     pub(crate) fn finish(self, md5: [u8; 16]) -> Digests {
         let checksum = |(algorithm, hasher): (ChecksumAlgorithm, Hasher)| {
             Checksum::new(algorithm, ChecksumKind::FullObject, hasher.finish())
@@ -61,7 +61,7 @@ impl BodyDigests {
 }
 
 impl Digests {
-    /// The checksum of `algorithm`, one of those it was started with.
+    /// Returns the checksum of `algorithm`, which must be MD5 or one of the requested algorithms.
     pub(crate) fn checksum(&self, algorithm: ChecksumAlgorithm) -> Checksum {
         if algorithm == ChecksumAlgorithm::Md5 {
             let md5 = Bytes::copy_from_slice(&self.md5);
@@ -71,7 +71,7 @@ impl Digests {
         found.expect("computed from the start").clone()
     }
 
-    /// Compares the digests with what the client declared; `trailer` is what came with the body's end.
+    /// Compares the digests with the values that the client declared. `trailer` is the checksum from the HTTP trailer.
     ///
     /// # Errors
     ///

@@ -11,39 +11,39 @@ use crate::error::Result;
 use crate::etag::Etag;
 use crate::layout;
 
-// The metadata knows sizes by its own constants.
+// The `meta` crate computes encrypted sizes from its own copies of these constants.
 const _: () =
     assert!(EncryptionRecord::CHUNK_SIZE == CHUNK_SIZE as u64 && EncryptionRecord::TAG_SIZE == TAG_SIZE as u64);
 
-/// What new bytes are encrypted with.
+/// The data keys and the envelope for encrypting an object.
 pub(crate) struct ObjectEncryptor {
     keys: DataKeys,
     envelope: Envelope,
 }
 
 impl ObjectEncryptor {
-    /// Encrypts under `keys`, which `envelope` wraps.
+    /// Creates an encryptor for `keys`, which `envelope` wraps.
     pub(crate) fn new(keys: DataKeys, envelope: Envelope) -> Self {
         Self { keys, envelope }
     }
 
-    /// What the record says about it.
+    /// Returns the encryption record to store with the object.
     pub(crate) fn record(&self) -> EncryptionRecord {
         record_of(&self.envelope)
     }
 
-    /// The keys themselves.
+    /// Returns the data keys.
     pub(crate) fn keys(&self) -> &DataKeys {
         &self.keys
     }
 
-    /// What the client asked for.
+    /// Returns the encryption method.
     pub(crate) fn method(&self) -> &Method {
         &self.envelope.method
     }
 
-    /// The entity tag of bytes with this MD5: of bytes whose key is somebody else's it must not tell what they are, as
-    /// on AWS.
+    /// Returns the ETag for a plaintext with this MD5. As on AWS, the ETag does not reveal the MD5 with SSE-KMS,
+    /// DSSE-KMS or SSE-C.
     pub(crate) fn etag(&self, md5: [u8; 16]) -> Etag {
         match self.envelope.method {
             Method::S3 => Etag::Md5(md5),
@@ -51,13 +51,13 @@ impl ObjectEncryptor {
         }
     }
 
-    /// Encrypts the segment `name`.
+    /// Returns an encryptor for the segment `name`.
     pub(crate) fn for_segment(&self, name: SegmentName) -> Result<SegmentEncryptor> {
         Ok(SegmentEncryptor { cipher: Arc::new(SegmentCipher::new(&self.keys, name)?) })
     }
 }
 
-/// What a record says about `envelope`.
+/// Returns the encryption record for `envelope`.
 pub(crate) fn record_of(envelope: &Envelope) -> EncryptionRecord {
     EncryptionRecord { layers: envelope.format().layers(), envelope: envelope.encode().into() }
 }
@@ -69,30 +69,30 @@ pub(crate) struct SegmentEncryptor {
 }
 
 impl SegmentEncryptor {
-    /// Plain bytes in a data shard of a full stripe where shards of plain bodies have `unit`: whole chunks, at least
-    /// one.
+    /// Returns the plaintext bytes in a data shard of a full stripe: the unencrypted shard size `unit`, rounded down to
+    /// whole chunks, but at least one chunk.
     pub(crate) fn plain_unit(unit: usize) -> usize {
         (unit / CHUNK_SIZE).max(1) * CHUNK_SIZE
     }
 
-    /// Bytes that a body of `size` takes.
+    /// Returns the encrypted size of a body of `size` bytes.
     pub(crate) fn stored_size(&self, size: u64) -> u64 {
         self.cipher.format().encrypted_size(size)
     }
 
-    /// Bytes that `plain_size` of them take.
+    /// Returns the encrypted size of `plain_size` bytes in memory.
     pub(crate) fn encrypted_size(&self, plain_size: usize) -> usize {
         usize::try_from(self.stored_size(plain_size as u64)).expect("what becomes of a stripe fits into memory")
     }
 
-    /// Encrypts a whole small body.
+    /// Encrypts a whole inline body.
     pub(crate) fn encrypt_small(&self, plain: &[u8]) -> Bytes {
         let mut encrypted = vec![0; self.encrypted_size(plain.len())];
         self.cipher.encrypt(0, plain, Ending::Final, &mut encrypted);
         encrypted.into()
     }
 
-    /// Encrypts a stripe whose first byte is plain byte `start` of the segment, padded for `data_count` shards.
+    /// Encrypts a stripe that starts at plaintext offset `start` of the segment, and pads it for `data_count` shards.
     pub(crate) fn encrypt_stripe(
         &self,
         buffers: &Buffers,

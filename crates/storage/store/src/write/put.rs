@@ -27,10 +27,10 @@ use crate::write::retarget::WrittenTargets;
 /// Largest body of a PUT, of a part and of a copy.
 pub(crate) const OBJECT_SIZE_MAX: u64 = 5 << 30;
 
-/// What S3 computes since 2024 when the client names no algorithm.
+/// The checksum that S3 has computed since 2024 when the client specifies no algorithm.
 pub(crate) const CHECKSUM_DEFAULT: ChecksumAlgorithm = ChecksumAlgorithm::Crc64Nvme;
 
-/// What goes with the body of a PUT.
+/// The parameters of a PUT, other than its body.
 #[derive(Clone, Debug, Default)]
 pub struct PutRequest {
     /// Standard headers to keep (`content-type`, `cache-control`, ...), names in lower case.
@@ -41,49 +41,49 @@ pub struct PutRequest {
     pub storage_class: Option<String>,
     /// Tags.
     pub tags: BTreeMap<String, String>,
-    /// Access control list, which is kept as it is; `None`: the object is the bucket's owner's alone.
+    /// Access control list, stored verbatim. `None` makes the object private to the bucket's owner.
     pub acl: Option<String>,
-    /// How to encrypt it; `None` does not.
+    /// The encryption to use. `None` stores the object unencrypted.
     pub protection: Option<Protection>,
-    /// What keeps the version from being removed; the bucket's default for what it leaves open.
+    /// The Object Lock settings. The bucket's default applies where they are unset.
     pub lock: VersionLock,
-    /// What must hold of the current version.
+    /// The precondition on the current version.
     pub condition: Precondition,
-    /// What the body must be.
+    /// The declared size and digests of the body.
     pub expected: ExpectedBody,
-    /// What it was in the store that it comes from; `None` if it is new.
+    /// The original identity of a version that is copied from another store. `None` for a new one.
     pub replica: Option<Replica>,
 }
 
-/// What the client declared about a body. A body that differs is not stored.
+/// The properties of a body that the client declared. A body that differs is not stored.
 #[derive(Clone, Debug, Default)]
 pub struct ExpectedBody {
     /// Number of bytes after decoding any transfer or chunk encoding.
     pub size: Option<u64>,
     /// `Content-MD5`.
     pub md5: Option<[u8; 16]>,
-    /// `x-amz-checksum-*` and its relatives.
+    /// `x-amz-checksum-*` and related headers.
     pub checksum: ChecksumRequest,
 }
 
-/// What a PUT, a part, a copy or a completion made.
+/// The result of a PUT, a part upload, a copy or a completion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutResult {
-    /// Entity tag.
+    /// ETag.
     pub etag: Etag,
     /// Stored checksum.
     pub checksum: Option<Checksum>,
-    /// Size.
+    /// Size in bytes.
     pub size: u64,
     /// When it was committed.
     pub modified: UnixMillis,
-    /// How requests name it; `None` for a part, and in a bucket whose objects never had versions.
+    /// The version id. `None` for a part, and in a bucket that has never had versioning.
     pub version: Option<VersionName>,
-    /// How it is encrypted; `None`: it is not.
+    /// The encryption method, or `None` if unencrypted.
     pub encryption: Option<Method>,
 }
 
-/// An object that has been stored and is what the client declared. Nothing names it yet.
+/// An object whose body is stored and verified, but not yet committed.
 pub(crate) struct PreparedPut {
     pub(crate) write: ActiveWrite,
     command: PutObject,
@@ -115,7 +115,7 @@ impl Store {
         self.commit_put(prepared, StoredAnnotations::none(self.bodies())).await
     }
 
-    /// Stores `body`. Nothing names it yet.
+    /// Stores `body` without committing it.
     pub(crate) async fn prepare_put(
         &self,
         bucket: &Bucket,
@@ -165,7 +165,7 @@ impl Store {
         Ok(PreparedPut { write, command, cause: bucket.cause.clone(), replica: request.replica, targets, encryption })
     }
 
-    /// Makes what was stored an object, with these annotations.
+    /// Commits a prepared object together with its annotations.
     pub(crate) async fn commit_put(
         &self,
         prepared: PreparedPut,
@@ -187,7 +187,7 @@ impl Store {
 }
 
 impl PutResult {
-    /// Reads the reply to a put or a completion, which does not tell how the object is encrypted.
+    /// Converts the reply to a put or a completion. The reply lacks the encryption method, so the caller sets it.
     pub(crate) fn of(reply: Reply) -> Result<Self> {
         let Reply::ObjectPut(put) = reply else { return Err(Error::unexpected_reply()) };
         let ObjectPut { modified, etag, checksum, size, version } = put;

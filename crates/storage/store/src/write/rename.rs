@@ -11,22 +11,22 @@ use crate::error::{Error, Result};
 use crate::store::Store;
 use crate::write::put::PutResult;
 
-/// What to rename, and when.
+/// The source and the conditions of a rename.
 #[derive(Clone, Debug, Default)]
 pub struct RenameRequest {
-    /// The key that the object has.
+    /// The current key of the object.
     pub source: String,
-    /// What must hold of the object.
+    /// The precondition on the object.
     pub source_condition: RenameCondition,
-    /// What must hold of the object that it replaces.
+    /// The precondition on the object that it replaces.
     pub target_condition: RenameCondition,
-    /// Names the request, so that it has its effect once however often it is sent.
+    /// An idempotency token: a repeated request with the same token takes effect only once.
     pub token: Option<String>,
 }
 
 impl Store {
-    /// Gives an object the key `target`, in one step. In a bucket with versioning its version becomes one of `target`,
-    /// and a delete marker takes its place.
+    /// Renames an object to `target` atomically. In a versioned bucket, its version moves to `target` and a delete
+    /// marker takes its place.
     ///
     /// # Errors
     ///
@@ -56,12 +56,12 @@ impl Store {
     }
 }
 
-/// Tells a renaming from another one with the same token.
+/// Returns a digest of the parameters, to detect the reuse of a token for a different rename.
 fn fingerprint(bucket: BucketId, source: (&str, &RenameCondition), target: (&str, &RenameCondition)) -> u128 {
     digest_of(&(bucket.0, source, target))
 }
 
-/// The identity that a client's token stands for.
+/// Derives the write id from a client's token.
 fn token_id(bucket: BucketId, token: &str) -> WriteId {
     WriteId(digest_of(&("rename", bucket.0, token)))
 }
@@ -79,7 +79,7 @@ mod tests {
 
     use super::*;
 
-    /// A repeated request is known by these, whichever release served it first.
+    /// These values identify a repeated request, so they must be the same in every release.
     #[test]
     fn golden_identities_of_requests() {
         let tags = Precondition { if_size: Some(300), ..Precondition::absent() };

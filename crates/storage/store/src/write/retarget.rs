@@ -13,8 +13,8 @@ use placement::{DiskId, Epoch, GroupId, StripeId};
 /// The disks of each group's slots when stripes were written to it.
 pub(crate) type WrittenTargets = BTreeMap<(GroupId, Epoch), Vec<Option<DiskId>>>;
 
-/// Lets every stripe of `segment` name the group's row of now, and the disks where its shards really are. A shard whose
-/// disk does not answer any more is missing.
+/// Updates every stripe of `segment` to its group's current epoch, and records where its shards are actually stored. A
+/// shard on an unreachable disk is marked as missing.
 pub(crate) fn retarget(segment: &mut Segment, targets: &WrittenTargets, topology: &Topology) {
     let table = topology.table();
     let write_id = segment.write_id.0;

@@ -6,30 +6,30 @@ use std::sync::Arc;
 use cluster::Topology;
 use placement::{DiskId, Epoch, Group, GroupId, NodeId, StripeId};
 
-/// Where a new stripe goes.
+/// The target disks of a new stripe.
 pub(crate) struct ShardTargets {
     pub(crate) group: GroupId,
     pub(crate) epoch: Epoch,
-    /// The disk of each slot, if it can be written to.
+    /// The disk of each slot, if it is writable.
     targets: Vec<Option<DiskId>>,
     stripe: StripeId,
     topology: Arc<Topology>,
-    /// Looked for when the first is needed.
+    /// The handoff candidates, computed on first use.
     substitutes: Option<Substitutes>,
 }
 
-/// Disks outside of the group that can be written to, and how many shards of the stripe each node was given.
+/// The writable disks outside the group (handoff candidates), and the number of the stripe's shards on each node.
 struct Substitutes {
     candidates: Vec<(DiskId, NodeId)>,
     given: BTreeMap<NodeId, usize>,
-    /// A node with more shards than parity takes data along when it goes.
+    /// The parity count. The failure of a node with more shards than this makes the stripe unreadable.
     given_max: usize,
-    /// Nodes whose disks have failed, or are slow. They are asked last.
+    /// Nodes with a failed or slow disk. They are tried last.
     doubtful: BTreeSet<NodeId>,
 }
 
 impl ShardTargets {
-    /// The targets of `group` for `stripe`.
+    /// Returns the targets of `stripe` in the group `id`, or `None` if there is no such group.
     pub(crate) fn new(topology: Arc<Topology>, id: GroupId, stripe: StripeId) -> Option<Self> {
         let group = topology.table().group(id)?;
         let writable = |disk: &DiskId| topology.is_writable(*disk);
@@ -38,38 +38,38 @@ impl ShardTargets {
         Some(Self { group: id, epoch, targets, stripe, topology, substitutes: None })
     }
 
-    /// Indices of its slots.
+    /// Returns the slot indices.
     pub(crate) fn indices(&self) -> impl Iterator<Item = u8> + use<> {
         (0..self.targets.len()).map(|index| u8::try_from(index).expect("a stripe has at most 256 shards"))
     }
 
-    /// The disk of a slot, if it can be written to.
+    /// Returns the disk of a slot, if it is writable.
     pub(crate) fn write_target(&self, index: u8) -> Option<DiskId> {
         self.targets[usize::from(index)]
     }
 
-    /// The disk of each slot, whether or not it can be written to.
+    /// Returns the disk of each slot, writable or not.
     pub(crate) fn holders(&self) -> Vec<Option<DiskId>> {
         let row = self.topology.table().group(self.group);
         row.into_iter().flat_map(|row| &row.slots).map(|slot| slot.write_target()).collect()
     }
 
-    /// Takes a disk outside of the group, until it is given back, in place of `failed`. One on a node that has fewer
-    /// shards of the stripe than there is parity, and of whose disks none has failed, if there is such a disk.
+    /// Takes a handoff disk to replace `failed`. The disk is not offered again unless it is given back. Prefers nodes
+    /// with fewer shards of the stripe than the parity count, and then nodes without a failed disk.
     pub(crate) fn take_substitute(&mut self, failed: Option<DiskId>) -> Option<DiskId> {
         let Self { topology, group, targets, stripe, .. } = self;
         let substitutes = self.substitutes.get_or_insert_with(|| Substitutes::new(topology, *group, targets, *stripe));
         substitutes.take(failed.and_then(|disk| node_of(&self.topology, disk)))
     }
 
-    /// Notes that a disk has stored its shard after it was taken for failed.
+    /// Records that a disk stored its shard after it had been counted as failed.
     pub(crate) fn note_recovered(&mut self, disk: DiskId) {
         if let (Some(substitutes), Some(node)) = (&mut self.substitutes, node_of(&self.topology, disk)) {
             *substitutes.given.entry(node).or_insert(0) += 1;
         }
     }
 
-    /// Offers a substitute again, whose shard another disk has stored as well.
+    /// Makes a disk available for handoff, because another disk has also stored its shard.
     pub(crate) fn give_back(&mut self, disk: DiskId) {
         if let (Some(substitutes), Some(node)) = (&mut self.substitutes, node_of(&self.topology, disk)) {
             substitutes.given.entry(node).and_modify(|count| *count -= 1);
@@ -81,7 +81,7 @@ impl ShardTargets {
 impl Substitutes {
     fn new(topology: &Topology, group: GroupId, targets: &[Option<DiskId>], stripe: StripeId) -> Self {
         let slots = topology.table().group(group).map_or(&[][..], |row: &Group| &row.slots);
-        // A disk that a slot moves away from has no part in new stripes.
+        // The old disk of a moving slot does not count as a member of the group for new stripes.
         let in_group: BTreeSet<DiskId> = slots.iter().filter_map(|slot| slot.write_target()).collect();
         let outside = topology.members().iter().filter(|(disk, _)| !in_group.contains(disk));
         // A disk without a slot may be removed before the write is committed.
@@ -90,7 +90,7 @@ impl Substitutes {
         if !candidates.is_empty() {
             let turn = stripe.hash() % candidates.len() as u64;
             candidates.rotate_left(usize::try_from(turn).expect("smaller than a length"));
-            // What went to a disk that is being emptied would have to move again.
+            // Draining disks come last, because their shards would have to move again.
             candidates.sort_by_key(|(disk, _)| {
                 topology.members().get(disk).is_some_and(|member| member.state().is_draining())
             });

@@ -17,15 +17,15 @@ use crate::shards::{Stripe, WriteTicket};
 use crate::write::body_writer::DiscardOnDrop;
 use crate::write::stripe_writer::write_stripe;
 
-/// Bytes on the disks that no manifest names. They are deleted when this is dropped, or found by the orphan collection.
+/// Temporary data on the disks that no manifest references. It is deleted on drop, or else by orphan collection.
 pub(crate) struct Spill<'a> {
     store: &'a BodyStore,
     ticket: WriteTicket,
     cipher: Arc<SegmentCipher>,
     pieces: Vec<Piece>,
-    /// Chunks that were encrypted so far: none may have the number of another.
+    /// The number of chunks encrypted so far. Chunk numbers must never repeat.
     chunks: u64,
-    // The shards are only deleted once the write has ended.
+    // Field order matters: the write must end before its shards are discarded.
     _write: ActiveWrite,
     _discard: DiscardOnDrop<'a>,
 }
@@ -38,11 +38,11 @@ struct Piece {
 }
 
 impl<'a> Spill<'a> {
-    /// Space for the bytes of one stripe.
+    /// Creates an empty spill for the bytes of one stripe.
     ///
     /// # Errors
     ///
-    /// None: one key is a cipher.
+    /// None in practice: a single key always forms a valid cipher.
     pub(crate) fn new(store: &'a BodyStore) -> Result<Self> {
         let write = store.begin_write();
         let key = DataKey::generate(store.env().entropy.as_ref());
@@ -57,7 +57,7 @@ impl<'a> Spill<'a> {
         })
     }
 
-    /// Writes `plain` behind what is there, in `memory` that holds twice as much.
+    /// Appends `plain` to the spill. `memory` is the reservation for the write, normally twice the size of `plain`.
     ///
     /// # Errors
     ///
@@ -87,7 +87,7 @@ impl<'a> Spill<'a> {
         Ok(())
     }
 
-    /// Reads everything back into the beginning of `target`; returns how many bytes it has filled.
+    /// Reads all spilled bytes into the start of `target`, and returns their number.
     ///
     /// # Errors
     ///

@@ -14,34 +14,34 @@ use crate::error::Result;
 use crate::write::body::BodyReader;
 use crate::write::spill::Spill;
 
-/// What every upload may hold without asking. Most bodies are smaller, and wait for nobody.
+/// Bytes that each upload can buffer without a reservation. Most bodies are smaller, and never wait for this buffer.
 const FREE_SIZE: usize = 16 * 1024;
 
-/// A client that sends [`FREE_SIZE`] bytes in this time is taken for a fast one.
+/// A client that sends [`FREE_SIZE`] bytes within this time is treated as fast.
 const FIRST_TIME: Duration = Duration::from_millis(20);
 
-/// A fast client must send its share of a stripe in each of these.
+/// A fast client must send its fraction of a stripe in each interval of this length.
 const STEP_TIME: Duration = Duration::from_millis(50);
 
-/// In how many steps a fast client fills a stripe.
+/// The number of intervals in which a fast client must fill a stripe.
 const STEPS: usize = 5;
 
-/// Less than this is not worth a way to the disks.
+/// Minimum number of bytes that are worth spilling.
 const SPILL_SIZE_MIN: usize = 64 * 1024;
 
-/// How long an upload that holds less than that waits for memory to hold more.
+/// How long an upload with less than `SPILL_SIZE_MIN` buffered waits for memory before it spills anyway.
 const HOLD_PATIENCE: Duration = Duration::from_secs(1);
 
-/// What to collect.
+/// The parameters for receiving one stripe.
 #[derive(Clone, Copy)]
 pub(crate) struct StripePlan {
-    /// Bytes of the body, unless it ends before.
+    /// Bytes to receive, unless the body ends earlier.
     pub(crate) size: usize,
-    /// Size of the buffer to put them into.
+    /// Size of the stripe buffer, including padding.
     pub(crate) padded: usize,
-    /// Memory that the stripe takes on its way to the disks.
+    /// Memory needed to write the stripe.
     pub(crate) footprint: usize,
-    /// Whether to wait until it is known if more follows.
+    /// Whether to wait until it is known whether more bytes follow.
     pub(crate) seeks_end: bool,
 }
 
@@ -52,23 +52,23 @@ pub(crate) struct ReceivedStripe {
     pub(crate) reservation: Reservation,
 }
 
-/// Collects stripe after stripe of one body.
+/// Receives the consecutive stripes of one body.
 pub(crate) struct StripeReceiver<'a> {
     store: &'a BodyStore,
     has_begun: bool,
 }
 
 impl<'a> StripeReceiver<'a> {
-    /// Nothing has arrived yet.
+    /// Creates a receiver for a new body.
     pub(crate) fn new(store: &'a BodyStore) -> Self {
         Self { store, has_begun: false }
     }
 
-    /// Waits for the bytes of the next stripe, fewer if the body ends.
+    /// Waits for the bytes of the next stripe, which is shorter if the body ends.
     ///
     /// # Errors
     ///
-    /// `Body`, `EntityTooLarge`, `SlowDown`, and as spilling fails.
+    /// `Body`, `EntityTooLarge`, `SlowDown`, and the errors of spilling.
     pub(crate) async fn next(&mut self, reader: &mut BodyReader, wanted: StripePlan) -> Result<ReceivedStripe> {
         let mut gathered = StripeBuffer::new(self.store);
         let is_fast = gathered.begin(reader, wanted.size).await?;
@@ -95,7 +95,7 @@ impl<'a> StripeReceiver<'a> {
         if has_begun { budget.reserve_more(footprint).await } else { budget.reserve(footprint).await }
     }
 
-    /// Fills `buffer` from byte `size` on; false if the client is too slow to hold it.
+    /// Fills `buffer` from offset `size`. Returns `false` if the client is too slow to keep the buffer.
     async fn fill(
         &self,
         reader: &mut BodyReader,
@@ -125,7 +125,7 @@ impl<'a> StripeReceiver<'a> {
     }
 }
 
-/// The bytes of a slow client, or the first of any.
+/// Buffers the first bytes of every stripe, and the whole stripe of a slow client.
 struct StripeBuffer<'a> {
     store: &'a BodyStore,
     bytes: Vec<u8>,
@@ -142,7 +142,7 @@ impl<'a> StripeBuffer<'a> {
         Self { store, bytes: Vec::new(), held: Vec::new(), spill: None, size: 0, ended: false, stalled: Duration::ZERO }
     }
 
-    /// Gathers what costs nothing; tells whether it came fast.
+    /// Receives the bytes that need no reservation. Returns whether the client is fast.
     async fn begin(&mut self, reader: &mut BodyReader, size_max: usize) -> Result<bool> {
         let clock = &self.store.env().clock;
         let mut begun = None;
@@ -153,7 +153,7 @@ impl<'a> StripeBuffer<'a> {
         Ok(begun.is_none_or(|begun| clock.monotonic() < begun + FIRST_TIME))
     }
 
-    /// Gathers the whole stripe.
+    /// Receives the rest of the stripe.
     async fn finish(&mut self, reader: &mut BodyReader, wanted: StripePlan) -> Result<()> {
         while self.size < wanted.size && !self.ended {
             self.receive(reader, wanted.size).await?;
@@ -190,7 +190,7 @@ impl<'a> StripeBuffer<'a> {
         Ok(())
     }
 
-    /// Makes space for `capacity` bytes, or for a chunk of `chunk_size` behind what goes to the disks.
+    /// Grows the buffer to `capacity`. If memory is short, spills the buffer and makes room for one chunk instead.
     async fn grow(&mut self, capacity: usize, chunk_size: usize) -> Result<()> {
         let more = capacity - self.bytes.capacity();
         if capacity <= FREE_SIZE || self.hold(more).await? {
@@ -205,8 +205,8 @@ impl<'a> StripeBuffer<'a> {
         Ok(())
     }
 
-    /// Takes memory for what has arrived. Whoever has little waits a while for it, but not for ever: others may wait
-    /// for what this one has.
+    /// Reserves `size` bytes of buffer memory, and returns whether that succeeded. An upload with little data buffered
+    /// waits, but with a timeout, because other uploads may be waiting for its memory.
     async fn hold(&mut self, size: usize) -> Result<bool> {
         let budget = &self.store.budget;
         let mut held = budget.try_hold(size);
@@ -222,7 +222,7 @@ impl<'a> StripeBuffer<'a> {
         Ok(is_held)
     }
 
-    /// Writes what is in memory to the disks.
+    /// Spills the buffered bytes to disk.
     async fn flush(&mut self) -> Result<()> {
         let bytes = std::mem::take(&mut self.bytes);
         if !bytes.is_empty() {
@@ -241,8 +241,8 @@ impl<'a> StripeBuffer<'a> {
         }
     }
 
-    /// Takes the first `size` bytes of `buffer` back, of whose client more was expected. Whoever has memory to work
-    /// with never waits for more: if they cannot be held, they are written with what is there.
+    /// Takes back the first `size` bytes of `buffer` after a client has turned out to be slow. If they cannot be
+    /// buffered, they are spilled using `memory`, because the holder of a reservation must not wait for more.
     async fn put_back(&mut self, buffer: Buffer, size: usize, memory: Reservation) -> Result<()> {
         let bytes = buffer.as_ref()[..size].to_vec();
         drop(buffer);
@@ -257,7 +257,7 @@ impl<'a> StripeBuffer<'a> {
         }
     }
 
-    /// Moves everything into the beginning of `target`; returns how many bytes it has filled.
+    /// Moves all received bytes into the start of `target`, and returns their number.
     async fn take(&mut self, target: &mut [u8]) -> Result<usize> {
         let spilled = match self.spill.take() {
             Some(spill) => spill.read(target).await?,

@@ -16,37 +16,38 @@ use crate::error::{Error, Result};
 use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
 use crate::write::shard_targets::ShardTargets;
 
-/// Most attempts to write a stripe. An attempt is repeated when the placement changes, and once as the last resort.
+/// Maximum number of attempts to write a stripe. A write is retried when the placement changes, and once as the last
+/// resort.
 const ATTEMPTS_MAX: usize = 5;
 
-/// How a stripe came to lie.
+/// Where the shards of a stripe were stored.
 #[derive(Clone, Debug)]
 pub(crate) struct WrittenStripe {
     pub(crate) group: GroupId,
     pub(crate) epoch: Epoch,
     /// Shards that were not durable in time.
     pub(crate) missing: BTreeSet<u8>,
-    /// Shards that lie elsewhere than on their slot's disk.
+    /// Shards that were stored on a handoff disk.
     pub(crate) overrides: BTreeMap<u8, DiskId>,
     /// The disk of each slot.
     pub(crate) holders: Vec<Option<DiskId>>,
 }
 
 impl WrittenStripe {
-    /// Whether every shard is where its slot says.
+    /// Returns whether every shard is on its slot's disk.
     pub(crate) fn is_regular(&self) -> bool {
         self.missing.is_empty() && self.overrides.is_empty()
     }
 }
 
-/// Encodes `data` as stripe `number` of a write and stores its shards. `data`, which is asked off the reactor, gives
-/// the stripe's bytes, padded to a multiple of the number of data shards.
+/// Encodes stripe `number` of a write and stores its shards. `data` is called off the reactor, and returns the stripe's
+/// bytes, padded to a multiple of the number of data shards.
 ///
 /// On return at least `k + ⌈m/2⌉` shards are durable on distinct disks (I4).
 ///
 /// # Errors
 ///
-/// `DiskFull` when space is what lacks, else `Unavailable`. Some shards may be stored then.
+/// `DiskFull` if the quorum was missed for lack of space, otherwise `Unavailable`. Some shards may have been stored.
 pub(crate) async fn write_stripe(
     shards: &Shards,
     ticket: &WriteTicket,
@@ -104,15 +105,15 @@ pub(crate) fn frame(
     Ok(framed.collect())
 }
 
-/// One stripe in so many is decoded again before it is written.
+/// One in this many stripes is decoded again as a check before it is written.
 const SAMPLE_PERIOD: u128 = 64;
 
 fn is_sampled(write_id: u128, stripe: u32) -> bool {
     (write_id ^ u128::from(stripe)).is_multiple_of(SAMPLE_PERIOD)
 }
 
-/// Decodes the data from as much parity as possible and compares: a CPU or a kernel that computes wrongly would
-/// otherwise be noticed only when disks have been lost.
+/// Reconstructs the data from as many parity shards as possible, and compares it with the original. A faulty CPU or
+/// SIMD kernel would otherwise be noticed only after a disk is lost.
 fn check_decodes(codec: &Codec, data: &[Bytes], parity: &[&[u8]]) -> Result<()> {
     let replaced = data.len().min(parity.len());
     let data_present = data.iter().zip(0..).skip(replaced).map(|(shard, index)| (index, shard.as_ref()));
@@ -131,21 +132,21 @@ fn check_decodes(codec: &Codec, data: &[Bytes], parity: &[&[u8]]) -> Result<()> 
     }
 }
 
-/// What became of one shard.
+/// The outcome of writing one shard.
 enum ShardOutcome {
     Durable(DiskId),
     Failed(AppendFault),
 }
 
-/// A shard, the disk it was sent to, and what that disk answered.
+/// A shard index, the disk that the shard was sent to, and that disk's response.
 type Appended = (u8, DiskId, Result<(), AppendFault>);
 
-/// What became of an attempt to write a stripe.
+/// The outcome of one attempt to write a stripe.
 enum Attempt {
     Written(WrittenStripe),
-    /// The placement has changed: write the stripe by the table of this version.
+    /// The placement has changed. Retry with the table of this version.
     Stale(Epoch),
-    /// The quorum was missed, and nodes that are not down were unreachable: write the stripe as the last resort.
+    /// The quorum was missed, and some nodes were unreachable without being down. Retry as the last resort.
     Unreachable,
 }
 
@@ -155,14 +156,14 @@ struct StripeWrite<'a> {
     targets: ShardTargets,
     framed: &'a [FramedShard],
     pending: FuturesUnordered<BoxFuture<'a, Appended>>,
-    /// Where each shard is being written: on one disk, or on more when the first was slow.
+    /// The appends in flight, by shard and disk. A hedged shard has more than one.
     running: BTreeSet<(u8, DiskId)>,
-    /// Disks that were slow, and for whose shards another was asked.
+    /// Slow disks whose shards were hedged.
     slow: BTreeSet<DiskId>,
-    /// Shards whose disk is slow or has failed, and for which no other was left.
+    /// Shards whose disk is slow or has failed, and for which no handoff disk was available.
     unplaced: BTreeSet<u8>,
     settled: BTreeMap<u8, ShardOutcome>,
-    /// The newest version of the placement table that a disk refused a shard for.
+    /// The newest placement table version that a disk reported when it rejected a shard.
     stale: Option<Epoch>,
     /// Disks that returned [`AppendFault::Unavailable`].
     unavailable: Vec<DiskId>,
@@ -262,14 +263,15 @@ impl<'a> StripeWrite<'a> {
             Err(AppendFault::Stale(version)) => self.stale = self.stale.max(Some(version)),
             Err(_) if self.is_durable(index) || self.is_running(index) => {}
             Err(fault) => {
-                // A slow one was counted as failed when another was asked.
+                // A slow disk was already counted as failed when its shard was hedged.
                 let failed = (!self.slow.contains(&disk)).then_some(disk);
                 self.substitute(index, failed, fault);
             }
         }
     }
 
-    /// Of two disks that have a shard, its slot's is named. The other has an orphan, and can take another shard.
+    /// Records a durable shard. If two disks have stored it, the slot's disk is preferred. The other copy is garbage,
+    /// and its disk can take another shard.
     fn note_durable(&mut self, index: u8, disk: DiskId) {
         self.unplaced.remove(&index);
         if self.slow.remove(&disk) {
@@ -284,8 +286,8 @@ impl<'a> StripeWrite<'a> {
         self.settled.insert(index, ShardOutcome::Durable(named));
     }
 
-    /// Sends the shards that have not come in good time to other disks as well, as far as there are any and the budget
-    /// allows it: a node that hangs would hold the write up until its calls expire.
+    /// Sends late shards to handoff disks as well, if there are any and the hedge budget allows it. Otherwise a hung
+    /// node would delay the write until its calls time out.
     fn hedge(&mut self) {
         let late = self.running.iter().filter(|(index, disk)| !self.is_durable(*index) && !self.slow.contains(disk));
         let late: Vec<(u8, DiskId)> = late.copied().collect();
@@ -304,7 +306,7 @@ impl<'a> StripeWrite<'a> {
         }
     }
 
-    /// Sends a shard to a disk outside of the group in place of `failed`; if there is none, it stays missing.
+    /// Sends a shard to a handoff disk in place of `failed`. If there is none, the shard stays missing.
     fn substitute(&mut self, index: u8, failed: Option<DiskId>, fault: AppendFault) {
         if self.start_elsewhere(index, failed) {
             Moment::Substituted.note();
@@ -313,15 +315,15 @@ impl<'a> StripeWrite<'a> {
         }
     }
 
-    /// Uses the substitutes that were given back. When all disks are late at once, those go to the first shards, which
-    /// need not be the ones whose disks hang.
+    /// Retries unplaced shards on the handoff disks that were given back. When all disks are late at once, the first
+    /// shards take the handoff disks, and they may not be the shards whose disks hang.
     fn retry_unplaced(&mut self) {
         for index in std::mem::take(&mut self.unplaced) {
             self.start_elsewhere(index, None);
         }
     }
 
-    /// Returns whether there is a substitute.
+    /// Starts an append on a handoff disk. Returns `false` if there is none.
     fn start_elsewhere(&mut self, index: u8, failed: Option<DiskId>) -> bool {
         let Some(disk) = self.targets.take_substitute(failed) else {
             self.unplaced.insert(index);

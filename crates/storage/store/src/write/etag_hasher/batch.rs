@@ -7,25 +7,25 @@ use md5_many::{Md5Many, Md5State};
 
 use super::queue::StreamId;
 
-/// Streams that are hashed at once: the lanes of AVX-512. More interleave no faster.
+/// Streams that are hashed at once: the number of AVX-512 lanes. Interleaving more is no faster.
 pub(super) const LANES_MAX: usize = 16;
 
-/// Lanes are filled up to a multiple of this with copies of the first.
+/// The number of lanes is padded to a multiple of this, with copies of the first lane.
 ///
-/// `md5-many` on one core of an Intel Xeon of the Sapphire Rapids family, GB/s of all streams: 1 stream 0.76, 8 streams
-/// 3.7, 16 streams 8.2; but 4 streams 1.0, 7 streams 0.3 and 15 streams 3.0, for want of a kernel of that width. Filled
-/// up, N streams run at N/8 or N/16 of the full width's speed: 2 streams 0.9, 4 streams 1.7 (`docs/performance.md`).
+/// Total throughput of `md5-many` on one core of an Intel Xeon (Sapphire Rapids), in GB/s: 0.76 with 1 stream, 3.7 with
+/// 8 and 8.2 with 16. Other widths have no kernel: 1.0 with 4 streams, 0.3 with 7 and 3.0 with 15. With padding, N
+/// streams run at N/8 or N/16 of the full width's speed: 0.9 with 2 streams and 1.7 with 4 (`docs/performance.md`).
 pub(super) const LANES_STEP: usize = 8;
 
-/// Bytes of each lane that are hashed before the worker looks who else has come: streams that ride along from then on
-/// cost nearly nothing, streams that wait for the end of a long body would be hashed alone after it. A multiple of a
-/// block; 90 µs of a single lane, against about 2 µs for looking.
+/// Bytes of each lane that are hashed before the worker checks for new streams. A stream that joins a running batch
+/// costs almost nothing, whereas one that waits for the end of a long body is hashed alone. The size is a multiple of
+/// the block size. It takes 90 µs in a single lane, and the check takes about 2 µs.
 pub(super) const SLICE_SIZE: usize = 64 * 1024;
 
-/// Chunks shorter than this are hashed alone: in lockstep, the shortest chunk bounds the step of all lanes.
+/// Shorter chunks are hashed alone, because in lockstep the shortest chunk limits the step of all lanes.
 const ALONE_SIZE_MAX: usize = 512;
 
-/// Bytes of a block of MD5.
+/// The MD5 block size in bytes.
 const BLOCK_SIZE: usize = 64;
 
 /// A stream while its chunks are being hashed.
@@ -34,13 +34,13 @@ pub(super) struct Lane {
     pub(super) state: Md5State,
     /// Chunks not hashed yet, none of them empty.
     pub(super) chunks: VecDeque<Bytes>,
-    /// Whether somebody waits for this lane; others ride along.
+    /// Whether a task is waiting for this lane. Other lanes are hashed opportunistically.
     pub(super) is_urgent: bool,
 }
 
-/// Hashes chunks of urgent lanes, and of the others as long as that keeps lanes busy; at most a slice of each.
+/// Hashes up to one slice of each lane, for as long as an urgent lane has data or enough lanes are busy.
 ///
-/// What the lanes have left is better hashed in a later, fuller batch.
+/// The remaining data is cheaper to hash in a later, fuller batch.
 pub(super) fn hash(engine: Md5Many, lanes: &mut [Lane]) {
     let mut slice_left = SLICE_SIZE;
     loop {
@@ -55,8 +55,8 @@ pub(super) fn hash(engine: Md5Many, lanes: &mut [Lane]) {
     }
 }
 
-/// Hashes as many blocks of each lane as the shortest first chunk has, up to `size_max` bytes, whole blocks; returns
-/// how many bytes. All lanes are aligned, one is not empty.
+/// Hashes the same number of whole blocks in each lane, limited by the shortest first chunk and by `size_max`. Returns
+/// the bytes hashed per lane. All lanes must be aligned, and at least one must have data.
 fn step(engine: Md5Many, lanes: &mut [Lane], size_max: usize) -> usize {
     let mut busy: Vec<(&mut Md5State, &mut VecDeque<Bytes>)> = lanes
         .iter_mut()
@@ -66,7 +66,7 @@ fn step(engine: Md5Many, lanes: &mut [Lane], size_max: usize) -> usize {
     let size = busy.iter().map(|(_, chunks)| chunks[0].len()).min().expect("a lane is busy");
     let size = size.min(size_max) / BLOCK_SIZE * BLOCK_SIZE;
     let width = if busy.len() == 1 { 1 } else { busy.len().next_multiple_of(LANES_STEP) };
-    // Lanes that no stream fills hash the first stream's bytes once more; their states are thrown away.
+    // Padding lanes hash the first stream's bytes again, and their states are discarded.
     let mut states = [*busy[0].0; LANES_MAX];
     let mut inputs = [&busy[0].1[0][..size]; LANES_MAX];
     for (lane, (state, chunks)) in busy.iter().enumerate() {
@@ -82,7 +82,8 @@ fn step(engine: Md5Many, lanes: &mut [Lane], size_max: usize) -> usize {
 }
 
 impl Lane {
-    /// Brings the lane to a block boundary, so that lockstep needs no buffering, and past chunks too short for it.
+    /// Hashes up to a block boundary, so that lockstep needs no buffering. Also hashes chunks that are too short for
+    /// lockstep.
     fn align(&mut self) {
         while let Some(first) = self.chunks.front() {
             let buffered_size = usize::try_from(self.state.bytes_hashed() % BLOCK_SIZE as u64).expect("below 64");
@@ -96,7 +97,7 @@ impl Lane {
         }
     }
 
-    /// Hashes what is left, alone.
+    /// Hashes the remaining chunks without SIMD lanes.
     pub(super) fn hash_alone(&mut self) {
         for chunk in self.chunks.drain(..) {
             self.state.update(&chunk);
@@ -120,14 +121,14 @@ mod tests {
     use super::super::queue::Queue;
     use super::*;
 
-    /// A lane with chunks of the given sizes, its bytes told from those of other seeds.
+    /// Returns a lane with chunks of the given sizes, whose bytes depend on `seed`.
     fn lane(seed: usize, is_urgent: bool, chunk_sizes: &[usize]) -> Lane {
         let mut bytes = (0..251_u8).cycle().skip(seed * 31);
         let chunks = chunk_sizes.iter().map(|&size| bytes.by_ref().take(size).collect()).collect();
         Lane { stream: Queue::default().open(Default::default()), state: Md5State::new(), chunks, is_urgent }
     }
 
-    /// Hashes slices until nothing changes any more, as a worker does that nobody joins.
+    /// Hashes slices until there is no more progress, like a worker that receives no new streams.
     fn hash_slices(lanes: &mut [Lane]) {
         let left = |lanes: &[Lane]| lanes.iter().flat_map(|lane| &lane.chunks).map(Bytes::len).sum::<usize>();
         let mut before = usize::MAX;

@@ -24,13 +24,13 @@ use tokio::sync::Notify;
 use batch::Lane;
 use queue::{Progress, Queue, StreamId};
 
-/// Hashes the bodies of concurrent uploads in workers of its own.
+/// Hashes the bodies of concurrent uploads on dedicated workers.
 pub struct EtagHasher {
     shared: Arc<Shared>,
     workers: Vec<Worker>,
 }
 
-/// What streams and workers share.
+/// The state that streams and workers share.
 struct Shared {
     queue: Mutex<Queue>,
     /// Signalled when there may be a batch to hash, or when the workers may end.
@@ -38,7 +38,8 @@ struct Shared {
 }
 
 impl EtagHasher {
-    /// Starts `worker_count` workers. One hashes 7 GB/s of 16 uploads in step, but 0.7 GB/s of a single one.
+    /// Starts `worker_count` workers. One worker hashes 7 GB/s with 16 uploads in lockstep, but 0.7 GB/s with a single
+    /// one.
     ///
     /// # Panics
     ///
@@ -76,7 +77,7 @@ impl EtagHasher {
 }
 
 impl Drop for EtagHasher {
-    /// Lets the workers end with the last stream.
+    /// Lets the workers exit when the last stream ends.
     fn drop(&mut self) {
         self.shared.queue.lock().close();
         self.shared.work.notify_waiters();
@@ -93,11 +94,11 @@ impl Shared {
         }
     }
 
-    /// Waits for streams to hash; `None` when there will be no more.
+    /// Waits for streams to hash. Returns `None` when the worker should exit.
     async fn next_batch(&self) -> Option<Vec<Lane>> {
         loop {
             let mut work = std::pin::pin!(self.work.notified());
-            // Registered before the look, so that what comes in between is not missed.
+            // Register before checking the queue, to avoid a lost wakeup.
             work.as_mut().enable();
             {
                 let mut queue = self.queue.lock();
@@ -114,7 +115,7 @@ impl Shared {
     }
 }
 
-/// Makes the streams panic when a worker does, instead of waiting for it for ever.
+/// A guard that propagates a worker's panic to the streams, which would otherwise wait forever.
 struct FailureAlarm<'a> {
     shared: &'a Shared,
 }
@@ -127,13 +128,13 @@ impl Drop for FailureAlarm<'_> {
     }
 }
 
-/// The MD5 of one body in the making. Dropped early, it leaves nothing behind.
+/// The running MD5 of one body. Dropping it early releases all its chunks.
 pub struct EtagStream {
     open: Arc<OpenStream>,
     size: u64,
 }
 
-/// A stream's place in the queue.
+/// A stream's registration in the queue.
 struct OpenStream {
     shared: Arc<Shared>,
     id: StreamId,
@@ -141,9 +142,9 @@ struct OpenStream {
 }
 
 impl EtagStream {
-    /// Adds the body's next bytes, of any length. They are hashed when that is cheapest.
+    /// Queues the next bytes of the body, of any length. They are hashed when that is cheapest.
     ///
-    /// The returned future, if it is awaited, has them hashed at once and resolves when they are no longer held.
+    /// Awaiting the returned future forces them to be hashed now. It resolves when the hasher has released them.
     ///
     /// # Panics
     ///
@@ -173,7 +174,7 @@ impl OpenStream {
     /// Waits until at least `position` bytes are hashed.
     async fn reach(&self, position: u64) -> Md5State {
         loop {
-            // Made before the look, so that what comes in between is not missed.
+            // Create the future before checking the queue, to avoid a lost wakeup.
             let changed = self.changed.notified();
             let progress = self.shared.queue.lock().demand(self.id, position);
             match progress {
@@ -197,7 +198,7 @@ impl Drop for OpenStream {
         let removed = queue.remove(self.id);
         let is_done = queue.is_done();
         drop(queue);
-        // The chunks are freed after the lock.
+        // Free the chunks outside the lock.
         drop(removed);
         if is_done {
             self.shared.work.notify_waiters();

@@ -9,11 +9,11 @@ use tokio::sync::Notify;
 
 use super::batch::{LANES_MAX, LANES_STEP, Lane};
 
-/// A stream with no more bytes left is hashed by its own task: 40 µs, no more than waking a worker and being woken
-/// costs in the end.
+/// A stream with at most this many queued bytes is hashed by its own task. That takes 40 µs, which is no more than the
+/// wakeups of a round trip to a worker.
 const SHORT_SIZE: usize = 32 * 1024;
 
-/// Names a stream; never used twice.
+/// Identifies a stream. Ids are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct StreamId(u64);
 
@@ -31,14 +31,14 @@ pub(super) struct Queue {
 pub(super) struct Stream {
     state: Md5State,
     chunks: VecDeque<Bytes>,
-    /// While it is, `state` is that from before.
+    /// Whether the stream is being hashed. Meanwhile `state` is the state from before it was taken.
     is_taken: bool,
     demand: Option<Demand>,
-    /// Told when the demand is met.
+    /// Notified when the demand is met.
     changed: Arc<Notify>,
 }
 
-/// Somebody waits until a stream is hashed up to a position.
+/// A task's request to hash a stream up to a position.
 #[derive(Clone, Copy)]
 struct Demand {
     /// Demands are served in the order of these numbers.
@@ -46,13 +46,13 @@ struct Demand {
     position: u64,
 }
 
-/// The answer to a demand.
+/// The response to a demand.
 pub(super) enum Progress {
-    /// The stream is hashed that far, at least.
+    /// The stream is hashed at least up to the position.
     Reached(Md5State),
-    /// So little is left that the caller hashes it itself, and gives it back.
+    /// The remainder is short, so the caller must hash it and return the lane.
     Short(Lane),
-    /// A worker hashes it; ask again when told of a change.
+    /// A worker will hash the stream. The caller must repeat the demand after the next notification.
     Pending,
 }
 
@@ -65,14 +65,14 @@ impl Queue {
         id
     }
 
-    /// Adds a chunk; says whether a worker should look.
+    /// Adds a chunk. Returns whether a worker should be woken.
     pub(super) fn push(&mut self, id: StreamId, chunk: Bytes) -> bool {
         let stream = self.stream(id);
         stream.chunks.push_back(chunk);
         stream.is_long() && self.are_lanes_full()
     }
 
-    /// Asks for a stream to be hashed up to `position`, which it has.
+    /// Requests that a stream be hashed up to `position`, which must not exceed the bytes pushed.
     pub(super) fn demand(&mut self, id: StreamId, position: u64) -> Progress {
         self.demand_count += 1;
         let turn = self.demand_count;
@@ -88,12 +88,12 @@ impl Queue {
         Progress::Pending
     }
 
-    /// Forgets a stream, ended or not.
+    /// Removes a stream, finished or not.
     pub(super) fn remove(&mut self, id: StreamId) -> Option<Stream> {
         self.streams.remove(&id)
     }
 
-    /// Takes the streams that are worth hashing now, the oldest demand first; none if it is better to wait.
+    /// Takes a batch of streams, oldest demand first. Returns an empty batch if it is better to wait.
     pub(super) fn take_batch(&mut self) -> Vec<Lane> {
         let are_lanes_full = self.are_lanes_full();
         let mut waiting: Vec<_> =
@@ -104,12 +104,12 @@ impl Queue {
             return Vec::new();
         }
         let mut lanes: Vec<Lane> = waiting.into_iter().take(LANES_MAX).map(|(id, stream)| stream.take(*id)).collect();
-        // Without a demand, too, the batch must get on.
+        // The batch must make progress even without a demand.
         lanes[0].is_urgent = true;
         lanes
     }
 
-    /// Takes lanes back. Streams that were dropped meanwhile are forgotten.
+    /// Returns lanes to their streams. Lanes of streams that were dropped in the meantime are discarded.
     pub(super) fn give_back(&mut self, lanes: impl IntoIterator<Item = Lane>) {
         for lane in lanes {
             if let Some(stream) = self.streams.get_mut(&lane.stream) {
@@ -118,23 +118,23 @@ impl Queue {
         }
     }
 
-    /// No stream will be opened any more.
+    /// Records that no more streams will be opened.
     pub(super) fn close(&mut self) {
         self.is_closed = true;
     }
 
-    /// Says whether the workers may end.
+    /// Returns whether the workers can exit.
     pub(super) fn is_done(&self) -> bool {
         self.is_closed && self.streams.is_empty()
     }
 
-    /// A worker has panicked: all streams shall.
+    /// Records a worker's panic, so that all streams panic too.
     pub(super) fn fail(&mut self) {
         self.has_failed = true;
         self.streams.values().for_each(|stream| stream.changed.notify_waiters());
     }
 
-    /// Whether waiting would not make a batch cheaper: it fills a register, or has all streams that there are.
+    /// Returns whether waiting cannot make a batch cheaper, because it fills a register or contains all open streams.
     fn are_lanes_full(&self) -> bool {
         let wanted = LANES_STEP.min(self.streams.len());
         self.streams.values().filter(|stream| !stream.is_taken && stream.is_long()).take(wanted).count() == wanted
@@ -147,12 +147,12 @@ impl Queue {
 }
 
 impl Stream {
-    /// Whether what waits is worth a worker's time.
+    /// Returns whether the queued bytes justify a worker.
     fn is_long(&self) -> bool {
         SHORT_SIZE < self.chunks.iter().map(Bytes::len).sum()
     }
 
-    /// Hands all waiting chunks over.
+    /// Moves all queued chunks into a lane.
     fn take(&mut self, id: StreamId) -> Lane {
         self.is_taken = true;
         Lane {
@@ -163,13 +163,13 @@ impl Stream {
         }
     }
 
-    /// Puts back what is left of `lane`, before what came meanwhile.
+    /// Requeues the unhashed chunks of `lane`, ahead of those that arrived in the meantime.
     fn give_back(&mut self, lane: Lane) {
         (self.state, self.is_taken) = (lane.state, false);
         let newer = std::mem::replace(&mut self.chunks, lane.chunks);
         self.chunks.extend(newer);
-        // Who waits for a later position demands it anew. So does who came while the lane was away and not urgent: no
-        // worker may know of that demand.
+        // A waiter for a later position repeats its demand. So does a waiter that arrived while the lane was taken and
+        // not urgent, because no worker may have seen its demand.
         let is_met = |demand: &mut Demand| demand.position <= lane.state.bytes_hashed() || !lane.is_urgent;
         if self.demand.take_if(is_met).is_some() {
             self.changed.notify_waiters();
@@ -183,7 +183,7 @@ mod tests {
 
     const LONG_SIZE: usize = SHORT_SIZE + 1;
 
-    /// A queue with one stream for each size, which is what it has waiting.
+    /// Returns a queue with one stream for each size, with that many bytes queued.
     fn queue(sizes: &[usize]) -> (Queue, Vec<StreamId>) {
         let mut queue = Queue::default();
         let ids: Vec<StreamId> = sizes.iter().map(|_| queue.open(Arc::default())).collect();

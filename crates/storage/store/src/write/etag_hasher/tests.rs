@@ -18,7 +18,7 @@ fn run<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
 }
 
-/// A body in chunks, its bytes told from those of other seeds.
+/// Returns a body in chunks, whose bytes depend on `seed`.
 fn body(seed: usize, chunk_sizes: &[usize]) -> Vec<Bytes> {
     let mut bytes = (0..=250_u8).cycle().skip(seed * 31);
     chunk_sizes.iter().map(|&size| bytes.by_ref().take(size).collect()).collect()
@@ -28,12 +28,12 @@ fn expected(chunks: &[Bytes]) -> [u8; 16] {
     Md5::digest(chunks.concat()).into()
 }
 
-/// Waits for chunks as a body's writer does: for three at a time, in any order.
+/// Awaits chunks as the body writer does: three at a time, in any order.
 async fn upload(hasher: &EtagHasher, chunks: &[Bytes]) -> [u8; 16] {
     let mut stream = hasher.stream();
     for some in chunks.chunks(3) {
         let hashed: Vec<_> = some.iter().map(|chunk| stream.push(chunk.clone())).collect();
-        // Lets the other uploads of this thread go on, so that chunks of many streams interleave.
+        // Yield to the other uploads on this thread, so that the chunks of many streams interleave.
         tokio::task::yield_now().await;
         join_all(hashed.into_iter().rev()).await;
     }
