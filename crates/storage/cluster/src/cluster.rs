@@ -1,4 +1,4 @@
-//! [`Cluster`]: this node as a whole.
+//! [`Cluster`]: the handle of a running node.
 
 use std::sync::Arc;
 use std::time::Duration;

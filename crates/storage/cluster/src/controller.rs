@@ -1,8 +1,7 @@
-//! The leader's care for the cluster as a whole: who follows and who votes, which disks are declared lost, where groups
-//! lie.
+//! The controller: the leader's task that manages learners and voters, declares disks lost, and updates the placement.
 //!
-//! Every node runs a controller; it works only where the leader is. Whatever it decides goes through the consensus, so
-//! that two of them for a moment do no harm.
+//! Every node runs a controller, but only the leader's is active. All its changes go through Raft, so two controllers
+//! that are briefly active at the same time do no harm.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,33 +24,33 @@ use crate::raft::RaftConsensus;
 use crate::rebuild_priority::early_replacements;
 use crate::tables::TableKeeper;
 
-/// A voter that is silent for this long is replaced.
+/// A voter that is unresponsive for this long is replaced.
 const VOTER_PATIENCE: Duration = Duration::from_secs(20);
 
-/// Pause between looks at all manifests for shards on the disks of a node that leaves.
+/// Interval between scans of all manifests for shards on the disks of a leaving node.
 const NEED_PAUSE: Duration = Duration::from_secs(15);
 
-/// Entries that a learner may be behind when it begins to vote.
+/// Maximum replication lag, in entries, at which a learner can become a voter.
 const LAG_MAX: u64 = 256;
 
-/// Looks after the cluster while this node leads.
+/// Manages the cluster while this node is the leader.
 pub(crate) struct Controller {
     pub(crate) env: Env,
     pub(crate) consensus: Arc<RaftConsensus>,
     pub(crate) tables: Arc<TableKeeper>,
-    /// How long a disk may be absent before others take over what it held.
+    /// How long a disk may be absent before it is declared lost.
     pub(crate) absence_max: Duration,
     pub(crate) period: Duration,
     pub(crate) down: watch::Receiver<BTreeSet<NodeId>>,
-    /// When each absent disk, and each silent node, was seen last, on the monotonic clock.
+    /// Since when each absent disk and each unresponsive node has been unavailable, on the monotonic clock.
     pub(crate) silent_disks: BTreeMap<DiskId, Duration>,
     pub(crate) silent_nodes: BTreeMap<NodeId, Duration>,
-    /// When the manifests were last found to need the disks of a node that leaves, on the monotonic clock.
+    /// When a scan last found handoff shards on each leaving node, on the monotonic clock.
     pub(crate) needed_at: BTreeMap<NodeId, Duration>,
 }
 
 impl Controller {
-    /// Runs until `stopping` says so.
+    /// Runs until `stopping` is set.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         let mut documents = self.consensus.documents();
         loop {
@@ -73,8 +72,8 @@ impl Controller {
         }
     }
 
-    /// The round that a node's start waits for. Another leader may be elected meanwhile, which does not end the start;
-    /// a consensus that has failed ends the node by itself.
+    /// Runs the round that startup waits for. Raft errors are only logged: a leader change must not abort the startup,
+    /// and a Raft failure stops the node anyway.
     pub(crate) async fn work_at_start(&mut self) -> Result<()> {
         match self.work().await {
             Err(Error::Consensus { reason }) => {
@@ -85,11 +84,11 @@ impl Controller {
         }
     }
 
-    /// One round.
+    /// Runs one round.
     ///
     /// # Errors
     ///
-    /// Whatever the metadata refuses.
+    /// The metadata's errors.
     async fn work(&mut self) -> Result<()> {
         let view = self.consensus.read().await?.view;
         let fleet = Fleet::read(view.as_ref())?;
@@ -119,7 +118,7 @@ impl Controller {
         }
     }
 
-    /// Has nodes follow the log that joined, or that moved.
+    /// Adds new nodes as learners, and updates the addresses of nodes that have moved.
     async fn admit(&self, fleet: &Fleet) -> Result<()> {
         let membership = self.consensus.metrics().borrow().membership_config.clone();
         for (&id, node) in &fleet.nodes.members {
@@ -150,7 +149,7 @@ impl Controller {
                 .replication
                 .iter()
                 .flatten()
-                // One that has not answered this leader yet may never do so.
+                // A node that has not yet responded to this leader may never do so.
                 .filter_map(|(id, matched)| Some((NodeId(*id), matched.as_ref()?.index)))
                 .collect();
             let behind = move |node: &NodeId| matched.get(node).is_none_or(|matched| matched + LAG_MAX < last);
@@ -174,7 +173,7 @@ impl Controller {
         self.consensus.set_voters(voters).await
     }
 
-    /// Declares disks lost that stay away, when there are enough others to take over.
+    /// Declares disks lost after the absence timeout, provided that enough working disks remain for a stripe.
     async fn declare_lost(&mut self, fleet: &Fleet) -> Result<()> {
         let now = self.env.clock.monotonic();
         let shards = self.tables.profile().shards();
@@ -205,7 +204,7 @@ impl Controller {
         .await
     }
 
-    /// Lets the planner adapt the table to the disks.
+    /// Runs the planner to adapt the placement table to the disks.
     async fn plan(&self, down: &BTreeSet<NodeId>) -> Result<()> {
         let now = self.env.clock.monotonic();
         let silent = self.silent_disks.iter().map(|(disk, since)| (*disk, now.saturating_sub(*since))).collect();
@@ -213,7 +212,8 @@ impl Controller {
         let input: Arc<(BTreeSet<NodeId>, BTreeMap<DiskId, Duration>)> = Arc::new((down.clone(), silent));
         let planned = move |view: &dyn View, table: &Table| {
             let (down, silent) = input.as_ref();
-            // From the same state as the table: an older list could give slots to a disk that is being removed.
+            // The disks are read from the same state as the table. An older list could assign slots to a disk that is
+            // being removed.
             let specs = &Fleet::read(view)?.specs(down);
             let is_there = |disk| specs.iter().any(|spec| spec.id == disk);
             let leaves = |disk| specs.iter().any(|spec| spec.id == disk && spec.state == DiskState::Draining);
@@ -227,8 +227,8 @@ impl Controller {
         Ok(())
     }
 
-    /// Whether slots or manifests still name disks of `node`. Manifests count as far as its disks answer: what others
-    /// do not tell is lost, and is rebuilt.
+    /// Returns whether slots or manifests still reference disks of `node`. Manifests are checked only for disks that
+    /// respond. Shards on the other disks count as lost, and are rebuilt.
     async fn is_needed(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>, node: NodeId) -> Result<bool> {
         let disks = || fleet.rosters.get(&node).into_iter().flat_map(|roster| &roster.disks);
         if 0 < self.tables.slots_of(&disks().map(|(id, _)| *id).collect()).await? {
@@ -249,10 +249,10 @@ impl Controller {
         Ok(found.is_some())
     }
 
-    /// Lets nodes go that were told to leave, once nothing lies on their disks.
+    /// Removes leaving nodes once nothing references their disks.
     async fn dismiss(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>) -> Result<()> {
         for (&id, _) in fleet.nodes.members.iter().filter(|(_, node)| node.leaving) {
-            // `fleet` is as old as this round, so the removal may have been cancelled.
+            // `fleet` dates from the start of the round, and the removal may have been cancelled since.
             let view = self.consensus.read().await?.view;
             let (version, mut nodes) = documents::read_versioned::<Nodes>(view.as_ref(), NODES)?;
             let current = Fleet::read(view.as_ref())?;
@@ -265,8 +265,8 @@ impl Controller {
                 self.consensus.remove_learner(NodeId(id)).await?;
             }
             self.needed_at.remove(&NodeId(id));
-            // Any change during the checks refuses this, even one that was undone. The next round then checks again, or
-            // adds the learner again.
+            // The compare-and-swap fails after any change during the checks, even one that was undone. The next round
+            // then repeats the checks, or adds the learner again.
             let consensus: Arc<dyn Consensus> = self.consensus.clone();
             if documents::replace(&consensus, NODES, version, &nodes).await?.is_some() {
                 tracing::info!(node = id, "a node has left");
@@ -286,7 +286,7 @@ mod tests {
     use crate::membership::nodes::NodeRecord;
     use crate::{Cluster, ClusterConfig};
 
-    /// The controller of a single node whose own background tasks have stopped.
+    /// Returns a controller for a single node whose own background tasks have stopped.
     async fn controller() -> Controller {
         let files = SimFiles::new(1);
         files.mount(Path::new("/disk"));

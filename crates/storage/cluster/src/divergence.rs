@@ -1,9 +1,8 @@
-//! Whether this node made the same of the same entries as the others (I17): compared now and then. A node that did not
-//! serves nobody any more.
+//! Divergence detection (I17): periodically checks that this node applied the log with the same effects as the others.
+//! A node that has diverged stops serving.
 //!
-//! Nobody knows who is right; what most voters made of the entries counts. A node that a majority of the voters differs
-//! from stops, the leader too. When there is no majority either way, because voters do not answer, a node that differs
-//! from the leader stops.
+//! The majority of the voters is assumed to be correct. A node that differs from a majority stops, even if it is the
+//! leader. If neither side has a majority because voters do not respond, a node that differs from the leader stops.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

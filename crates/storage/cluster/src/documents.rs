@@ -1,4 +1,4 @@
-//! Documents of the metadata that this crate keeps: read as values, changed by compare-and-swap.
+//! Typed access to this crate's metadata documents. Updates use compare-and-swap.
 
 use std::sync::Arc;
 

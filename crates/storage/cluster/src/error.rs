@@ -1,4 +1,4 @@
-//! Why the node cannot start or change its shape.
+//! Errors of startup and of changes to the cluster's nodes and disks.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Follows the metadata: what this node knows of the others' disks, addresses and the placement table.
+//! Keeps this node's view of remote disks, peer addresses and the placement table in sync with the metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Documents and calls of this crate, byte by byte: what other nodes and other releases read.
+//! Golden samples of the documents and calls that other nodes and releases read.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

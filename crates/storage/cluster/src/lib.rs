@@ -1,13 +1,25 @@
-//! Nodes: this node's disks, the metadata's consensus, and the placement table's life.
+//! The cluster layer: the nodes and their disks, Raft consensus on the metadata, and the placement table.
 //!
-//! [`Cluster::open`] looks at the storage directories (`disks`), opens the metadata on them and starts the consensus
-//! (`raft`), compares the disks with those it had before, and lets the planner adapt the placement table (`tables`).
-//! From then on `monitor` watches the disks. Writers and readers take a [`Topology`], an immutable value of table and
-//! disks; everything that changes metadata goes through [`meta::Consensus`].
+//! [`Cluster::open`] inspects the storage directories, opens the metadata on them and starts Raft. It then reconciles
+//! the disks with the node's roster and lets the planner update the placement table (`start`). Readers and writers use
+//! a [`Topology`], an immutable view of the table and the disks. All metadata changes go through [`meta::Consensus`].
 //!
-//! Invariants: metadata is begun anew only where it never existed; a disk joins in the order format, roster, table, so
-//! that a crash in between is continued; a group's fence rises whenever a slot gets another write target; nothing
-//! answered is forgotten while one mirror of the metadata is left. This crate knows nothing of HTTP, XML or objects.
+//! * `membership/`: bootstrap, discovery, joining, the choice of voters, and recovery from a lost quorum.
+//! * `disks/`: the roster, disk states and handles, adding disks, and the monitor that detects failed disks.
+//! * `health/`: failure detection for nodes, the health status, capacity and speed tests.
+//! * `raft/`: the consensus runtime. `timekeeping/` supplies its timestamps.
+//! * `rpc/`, `security/` and `shards/`: calls between nodes, their certificates, and access to remote disks.
+//! * `admin/`: operator queries and commands.
+//! * `controller` and `tables`: the leader's management of voters, lost disks and the placement table.
+//!
+//! Invariants:
+//!
+//! * Metadata is created only where it has never existed.
+//! * A disk joins in the order format, roster, table, so that the next start can resume after a crash.
+//! * A group's fence is raised whenever one of its slots gets a different write target.
+//! * No acknowledged change is lost while one mirror of the metadata survives.
+//!
+//! This crate is independent of the S3 API and does not handle objects.
 
 mod admin;
 mod cluster;

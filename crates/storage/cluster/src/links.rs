@@ -1,4 +1,4 @@
-//! [`Links`]: this node's connections to others, and its certificate's life.
+//! [`Links`]: this node's connections to other nodes, its listener and its current certificate.
 
 use std::net::IpAddr;
 use std::sync::Arc;

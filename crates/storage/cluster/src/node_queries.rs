@@ -1,4 +1,4 @@
-//! Queries to all nodes, about background work or the root secret. The crate that answers defines their meaning.
+//! Queries to all nodes, about background work or the root secret. The crate that handles a query defines its meaning.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What operators have paused on all nodes until they say otherwise: a document that every node follows.
+//! Background work that operators have paused on all nodes. It is stored in a document that every node watches.
 
 use std::sync::Arc;
 

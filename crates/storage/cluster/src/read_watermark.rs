@@ -1,9 +1,9 @@
-//! The read watermark: no reader reads a state older than it. Shards that were retired are freed once the watermarks of
-//! all nodes are above the states that name them.
+//! The read watermark: the oldest metadata state that a reader may still use. Retired shards are deleted only when the
+//! watermarks of all nodes have passed the states that reference them.
 //!
-//! The node that frees asks all others. One that has not been able to tell for [`SILENCE_MAX`] is not waited for any
-//! longer: should it serve a reader nevertheless, cut off from the others, that reader finds shards missing and breaks
-//! off. It never gets wrong bytes, since shards are verified against their write, which is never used again.
+//! The deleting node queries all others. It stops waiting for a node that has not reported for [`SILENCE_MAX`]. If such
+//! a node is partitioned and still serves a read, the read finds shards missing and aborts. It never returns wrong
+//! bytes, because shards are verified against their write ID, which is never reused.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,10 +1,9 @@
-//! Rebuild priority: which groups cannot wait until a silent disk is declared lost: those that can lose little more.
+//! Rebuild priority: groups with little redundancy left are rebuilt before an unresponsive disk is declared lost.
 //!
-//! A group without a spare shard is rebuilt after a thirtieth of the time after which a disk is declared lost, one with
-//! a single spare after a third of it (with the default: 30 seconds and 5 minutes instead of 15: a process that
-//! restarts is no loss). A group that has lost more than it can bear waits for its disks: nothing can be computed
-//! without them. A disk that was told to leave is not waited for longer than the shortest of these times: its operator
-//! does not expect it back.
+//! A group with no spare shard is rebuilt after 1/30 of the timeout for lost disks, and a group with one spare after
+//! 1/3. With the default of 15 minutes, that is 30 seconds and 5 minutes, so a process restart causes no rebuild. A
+//! group that has lost more shards than its parity cannot be rebuilt, and waits for its disks. A draining disk always
+//! gets the shortest delay, because its operator does not expect it to return.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

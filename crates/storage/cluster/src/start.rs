@@ -1,4 +1,4 @@
-//! How a node starts: finds out who it is, opens its disks, then the metadata, then brings both together.
+//! The startup sequence: determines the node's identity, opens its disks and the metadata, and reconciles the two.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! The placement table's life: kept as a document of the metadata, changed by plans, one at a time.
+//! Stores the placement table as a metadata document, and applies plans to it one at a time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! For tests of this crate: nodes with certificates that call each other over loopback, and placement tables.
+//! Test fixtures: nodes with certificates that call each other over loopback, and placement tables.
 
 use std::sync::Arc;
 

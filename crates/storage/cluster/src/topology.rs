@@ -1,4 +1,4 @@
-//! What the write and read paths need to know of the cluster, as one immutable value.
+//! An immutable view of the placement table and the disks, for the read and write paths.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,6 @@
-//! How the level of the data rises once all nodes run a release that reaches a higher one: `docs/operations.md`,
-//! "Upgrade".
+//! Raises the feature level once all nodes run a release that supports a higher one (`docs/operations.md`, "Upgrade").
 //!
-//! An operator orders it at any node, or the leader proposes it by itself when nothing has spoken against it for days.
+//! An operator can request this at any node. The leader also does it automatically after a grace period of three days.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What operators have done with one disk.
+//! Operator commands for one disk: drain, undrain, offline, online and remove.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,46 +15,47 @@ use crate::documents;
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 
-/// How often a command is checked again because the list of disks has changed during its checks.
+/// Maximum attempts of a command when the roster changes during its checks.
 const ATTEMPTS_MAX: usize = 4;
 
-/// What to do with a disk.
+/// An operator command for a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskCommand {
-    /// Move what it holds elsewhere.
+    /// Moves the disk's shards to other disks.
     Drain,
-    /// Give it its share again.
+    /// Cancels a drain, so that the disk gets its share of the data again.
     Undrain,
-    /// Use it no more for now; others take over what it held after a while.
+    /// Takes the disk offline. After a timeout, its shards are rebuilt on other disks.
     Offline,
-    /// Use it again.
+    /// Brings an offline disk back into service.
     Online,
-    /// Use it no more for good. Only for one that is empty, or whose shards others have taken over.
+    /// Removes the disk permanently. The disk must be empty, or its shards must have been rebuilt elsewhere.
     Remove,
 }
 
 impl DiskCommand {
     fn change(self, entry: &mut Entry) {
         entry.state = entry.state.after(self);
-        // The directory of a removed disk is left alone, though it was added once.
+        // Clearing the flag keeps later starts from opening the directory of a removed disk.
         entry.is_added &= self != Self::Remove;
     }
 }
 
 impl Cluster {
-    /// The disk whose identity begins with `digits`, and its node.
+    /// Returns the node and the ID of the disk whose ID starts with `digits`.
     pub(crate) async fn find_disk(&self, digits: &str) -> Result<(NodeId, DiskId)> {
         let view = self.consensus.read().await?.view;
         find(&Fleet::read(view.as_ref())?, digits)
     }
 
-    /// Has `command` done with the disk whose identity begins with `disk`, in hexadecimal. Durable on return; what
-    /// follows from it takes its time. Returns the whole identity.
+    /// Applies `command` to the disk whose hexadecimal ID starts with `disk`, and returns the full ID.
+    ///
+    /// The new state is durable on return. Data moves in the background.
     ///
     /// # Errors
     ///
     /// [`Error::NoSuchDisk`]; [`Error::TooFewLeft`], [`Error::NoRoom`], [`Error::Shortfall`], [`Error::DiskInUse`],
-    /// [`Error::NotDrained`], [`Error::SubstitutesLeft`], [`Error::LastDisk`] for what would lose data;
+    /// [`Error::NotDrained`], [`Error::SubstitutesLeft`] or [`Error::LastDisk`] if the command would lose data;
     /// [`Error::DiskChanged`]; [`Error::Meta`].
     pub async fn command_disk(&self, disk: &str, command: DiskCommand) -> Result<String> {
         let (node, id) = self.find_disk(disk).await?;
@@ -66,7 +67,7 @@ impl Cluster {
             let mut roster = before.clone();
             let entry = roster.disks.get_mut(&id).filter(|_| fleet.rosters.contains_key(&node));
             command.change(entry.ok_or(Error::DiskChanged { disk: id })?);
-            // The earlier attempt may have succeeded although its proposal was taken for lost.
+            // An earlier attempt may have been committed although its proposal appeared to fail.
             let is_done = roster == before;
             if attempt == 0 || !is_done {
                 self.refuse_command(&fleet, node, id, command).await?;
@@ -96,7 +97,7 @@ impl Cluster {
         }
     }
 
-    /// Refuses to remove a disk that something still depends on.
+    /// Refuses to remove a disk that is still in use.
     async fn refuse_removal(&self, fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
         self.refuse_slots(disk).await?;
         refuse_last(fleet, node, disk)?;
@@ -104,10 +105,10 @@ impl Cluster {
             self.refuse_last_prepared(disk).await?;
         }
         if self.topology().disk(disk).is_none() {
-            // What lies on a disk that does not answer is lost, and is rebuilt from the other shards.
+            // The shards on an absent disk count as lost, and are rebuilt from the other shards.
             return Ok(());
         }
-        // Any other disk can get slots at any moment.
+        // A disk that is not draining can be assigned slots at any time.
         if !fleet.rosters[&node].disks[&disk].state.is_draining() {
             return Err(Error::NotDrained { disk });
         }
@@ -138,13 +139,13 @@ impl Cluster {
     }
 }
 
-/// Refuses to take away the last working disk of a node: its metadata would be nowhere.
+/// Refuses to take away the last working disk of a node, which needs a disk for its metadata.
 fn refuse_last(fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
     let mut others = fleet.disks().filter(|(of, id, entry)| *of == node && *id != disk && entry.state.answers());
     if others.next().is_none() { Err(Error::LastDisk { node }) } else { Ok(()) }
 }
 
-/// The one disk whose identity begins so. Removed ones are none any more.
+/// Returns the only disk whose ID starts with `disk`. Removed disks are ignored.
 fn find(fleet: &Fleet, disk: &str) -> Result<(NodeId, DiskId)> {
     let known = fleet.all_disks().filter(|(_, _, entry)| !entry.state.is_removed());
     let mut found = known.filter(|(_, id, _)| !disk.is_empty() && id.to_string().starts_with(disk));

@@ -1,4 +1,4 @@
-//! What operators ask of the cluster, and what they have it do. What would lose data is refused with the reason.
+//! Operator queries and commands. A command that would lose data is refused with the reason.
 
 mod disks;
 mod nodes;

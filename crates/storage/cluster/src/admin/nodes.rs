@@ -1,4 +1,4 @@
-//! What operators have done with one node.
+//! Operator commands for one node: drain, undrain and remove.
 
 use std::sync::Arc;
 
@@ -14,23 +14,24 @@ use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 use crate::membership::nodes::{NODES, Nodes};
 
-/// What to do with a node.
+/// An operator command for a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeCommand {
-    /// Move what its disks hold elsewhere.
+    /// Moves the shards on the node's disks to other nodes.
     Drain,
-    /// Give its disks their share again; it stays, if it was told to leave.
+    /// Cancels a drain or a pending removal, so that the node's disks get their share of the data again.
     Undrain,
-    /// Move what its disks hold elsewhere, then let it go for good.
+    /// Drains the node, then removes it permanently.
     Remove,
 }
 
 impl Cluster {
-    /// Has `command` done with `node`. Durable on return; what follows from it takes its time.
+    /// Applies `command` to `node`. The new state is durable on return. Data moves in the background.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchNode`]; [`Error::TooFewLeft`], [`Error::NoRoom`] for what would lose data; [`Error::Meta`].
+    /// [`Error::NoSuchNode`]; [`Error::TooFewLeft`] or [`Error::NoRoom`] if the command would lose data;
+    /// [`Error::Meta`].
     pub async fn command_node(&self, node: u64, command: NodeCommand) -> Result<()> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         if !fleet.nodes.members.contains_key(&node) {

@@ -1,4 +1,4 @@
-//! The cluster at one moment, on one screen.
+//! A summary of the cluster's current state, for display.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,28 +15,28 @@ use crate::health::verdict::Verdict;
 use crate::membership::fleet::Fleet;
 use crate::topology::Topology;
 
-/// The cluster at one moment.
+/// A summary of the cluster's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overview {
-    /// How it stands.
+    /// The health status.
     pub verdict: Verdict,
-    /// How much it holds, and how much more it takes.
+    /// Used and available capacity.
     pub capacity: Capacity,
-    /// Identity of the cluster, in hexadecimal.
+    /// The cluster ID, in hexadecimal.
     pub cluster: String,
-    /// What data is kept as.
+    /// The erasure coding profile.
     pub profile: String,
-    /// What may be lost next.
+    /// The largest further failure that is tolerated, as a phrase.
     pub survives: &'static str,
-    /// The node that answers.
+    /// The node that produced this overview.
     pub answered_by: u64,
-    /// The node that leads.
+    /// The Raft leader, if one is known.
     pub leader: Option<u64>,
     /// The nodes.
     pub nodes: Vec<NodeOverview>,
     /// The disks.
     pub disks: Vec<DiskOverview>,
-    /// Placement groups.
+    /// The number of placement groups.
     pub groups: usize,
     /// Slots whose shards are being copied to another disk.
     pub slots_moving: usize,
@@ -44,51 +44,51 @@ pub struct Overview {
     pub slots_rebuilding: usize,
     /// Slots that no disk holds.
     pub slots_vacant: usize,
-    /// How much of the time nothing has confirmed yet, for which what is due waits. Nothing while too few nodes say
-    /// what time it is.
+    /// The lag of confirmed time behind the current time, which delays expiry. `None` while too few nodes report their
+    /// clocks.
     pub unproven_seconds: Option<u64>,
 }
 
 /// One node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeOverview {
-    /// Its number.
+    /// The node ID.
     pub id: u64,
-    /// Where other nodes reach it.
+    /// The address at which other nodes reach it.
     pub address: String,
-    /// Its rack.
+    /// The name of its failure domain.
     pub rack: String,
-    /// It votes; others follow.
+    /// Whether it is a Raft voter rather than a learner.
     pub votes: bool,
-    /// `up`, `down` (as the node that answers sees it) or `leaving`.
+    /// `up`, `down` (as seen by the responding node) or `leaving`.
     pub state: &'static str,
-    /// How far its clock is ahead of that of most nodes. Nothing while it does not say, or shares its machine with
-    /// another.
+    /// How far its clock is ahead of the majority's. `None` if it does not respond, or shares its machine with another
+    /// node.
     pub clock_offset_seconds: Option<i64>,
 }
 
 /// One disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DiskOverview {
-    /// Its identity, in hexadecimal.
+    /// The disk ID, in hexadecimal.
     pub id: String,
     /// Its node.
     pub node: u64,
-    /// Its directory there.
+    /// Its storage directory on that node.
     pub path: String,
     /// `in`, `suspect`, `absent`, `offline`, `draining`, `empty` (drained),
     /// `out` (declared lost) or `removed`.
     pub state: &'static str,
-    /// It takes no new shards for want of space.
+    /// Whether it is too full to accept new shards.
     pub full: bool,
-    /// Its share of the data relative to other disks: gibibytes when it joined.
+    /// Its relative share of the data: its size in GiB when it joined.
     pub weight: u64,
-    /// Slots that it holds, or is being given.
+    /// The number of slots that it holds or is receiving.
     pub slots: usize,
 }
 
 impl Cluster {
-    /// How the cluster is, by the newest state; without a majority by what this node knew last.
+    /// Returns an overview of the latest committed state. Without a quorum, it uses this node's last applied state.
     ///
     /// # Errors
     ///
@@ -158,13 +158,13 @@ impl Cluster {
     }
 }
 
-/// How a disk is, by the newest documents and as this node sees it.
+/// Returns the state of a disk, combining the documents with this node's own observations.
 fn disk_state(fleet: &Fleet, topology: &Topology, node: NodeId, id: DiskId, entry: &Entry) -> DiskState {
     let state = fleet.state(node, entry, &BTreeSet::new());
     topology.members().get(&id).map_or(state, |member| state.also_seen(member.state().observed()))
 }
 
-/// The largest thing that may be lost while everything can be read, as a phrase.
+/// Describes the largest failure after which all data is still readable.
 fn survival(losses: Option<Losses>) -> &'static str {
     match losses {
         None => "nothing: data cannot be read now",

@@ -1,4 +1,4 @@
-//! What is refused because data would be lost, or could not be served.
+//! Safety checks that refuse a command if data would be lost or become unavailable.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 
-/// What a command takes away.
+/// The disk or node that a command takes out of service.
 #[derive(Clone, Copy)]
 pub(super) enum Taken {
     Disk(DiskId),
@@ -25,14 +25,15 @@ impl Taken {
 }
 
 impl Cluster {
-    /// Refuses to take away disks without which stripes would not find enough.
+    /// Refuses if fewer disks would remain than a stripe has shards.
     pub(super) fn refuse_too_few(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
         let left = staying(fleet, taken).len();
         let profile = self.topology().table().profile();
         if left < profile.shards() { Err(Error::TooFewLeft { profile, left }) } else { Ok(()) }
     }
 
-    /// Refuses to empty disks whose shards, together with those of others that are being emptied, fit nowhere else.
+    /// Refuses a drain if the remaining disks lack space for the shards of these disks and of all others that are
+    /// leaving.
     pub(super) async fn refuse_no_space(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
         let staying = staying(fleet, taken);
         let leaving: BTreeSet<DiskId> = fleet.disks().map(|(_, id, _)| id).filter(|id| !staying.contains(id)).collect();
@@ -40,7 +41,7 @@ impl Cluster {
         if free < needed { Err(Error::NoRoom { needed, free }) } else { Ok(()) }
     }
 
-    /// Refuses to do at once without disks when objects could then not be read or written.
+    /// Refuses to take disks out of service immediately if reads or writes would then fail.
     pub(super) fn refuse_shortfall(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
         let gone = fleet.disks().filter(|(node, id, _)| taken.includes(*node, *id)).map(|(_, id, _)| id).collect();
         let shortfall = self.evidence().without_disks(gone).shortfall();
@@ -48,7 +49,7 @@ impl Cluster {
     }
 }
 
-/// The disks that work and stay.
+/// Returns the disks that are in service and remain so after the command.
 fn staying(fleet: &Fleet, taken: Taken) -> BTreeSet<DiskId> {
     let specs = fleet.specs(&BTreeSet::new()).into_iter();
     specs

@@ -1,4 +1,4 @@
-//! Whether clients would notice if a node were stopped now.
+//! Checks whether a node can be stopped now without affecting clients.
 
 use std::collections::BTreeSet;
 
@@ -10,19 +10,19 @@ use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 
-/// The answer.
+/// Whether a node can be stopped safely.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Safety {
     /// The node.
     pub node: u64,
-    /// Clients would notice nothing.
+    /// Whether clients would be unaffected.
     pub safe: bool,
     /// Why it would not be safe.
     pub reasons: Vec<String>,
 }
 
 impl Safety {
-    /// Adds a reason against it.
+    /// Marks the stop as unsafe, and adds `reason`.
     pub fn object(&mut self, reason: String) {
         self.safe = false;
         self.reasons.push(reason);
@@ -30,8 +30,10 @@ impl Safety {
 }
 
 impl Cluster {
-    /// Whether everything could be read and written, and metadata be changed, without `node`, and nothing is being
-    /// moved or rebuilt with its disks. As this node sees it.
+    /// Checks whether `node` can be stopped, based on this node's view.
+    ///
+    /// A stop is safe if reads, writes and metadata commits work without the node, and no move or rebuild uses its
+    /// disks.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The placement table, for people who look for one group.
+//! The placement table in a form that operators can inspect.
 
 use placement::Slot;
 use serde::Serialize;
@@ -10,7 +10,7 @@ use crate::cluster::Cluster;
 pub struct TableOverview {
     /// Its version.
     pub version: u32,
-    /// What data is kept as.
+    /// The erasure coding profile.
     pub profile: String,
     /// The groups in order of their numbers.
     pub groups: Vec<GroupOverview>,
@@ -21,7 +21,7 @@ pub struct TableOverview {
 pub struct GroupOverview {
     /// Its number.
     pub group: u32,
-    /// Version of the table at its last change.
+    /// The table version at which the group last changed.
     pub epoch: u32,
     /// Its slots by shard index.
     pub slots: Vec<SlotOverview>,
@@ -32,10 +32,10 @@ pub struct GroupOverview {
 pub struct SlotOverview {
     /// `stable`, `moving`, `rebuilding` or `vacant`.
     pub state: &'static str,
-    /// The disk that takes new shards, in hexadecimal.
+    /// The hexadecimal ID of the disk that receives new shards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<String>,
-    /// While it moves, the disk that has the older shards.
+    /// For a moving slot, the disk that has the older shards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
 }
@@ -53,7 +53,7 @@ impl From<Slot> for SlotOverview {
 }
 
 impl Cluster {
-    /// The placement table as this node knows it.
+    /// Returns this node's copy of the placement table.
     pub fn table_overview(&self) -> TableOverview {
         let topology = self.topology();
         let table = topology.table();

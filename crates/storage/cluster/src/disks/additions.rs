@@ -1,4 +1,4 @@
-//! Adds storage directories to a running node: the node that owns the directory decides, and answers the one that asks.
+//! Adds storage directories to a running node. The node that owns the directory validates and performs the request.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,32 +15,32 @@ use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
 
-/// How long a node may take to make a directory a disk.
+/// Timeout for a remote node to add a disk.
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Additions that may wait for the monitor.
+/// Maximum number of requests queued for the monitor.
 const QUEUE_LENGTH: usize = 16;
 
-/// A directory that an operator wants added, and who waits for the outcome.
+/// A request to add a directory, with the channel for its result.
 pub(crate) struct Addition {
     path: PathBuf,
     outcome: oneshot::Sender<Outcome>,
 }
 
-/// The disk that the directory is now, or why it is none, for people.
+/// The ID of the added disk, or an error message for the operator.
 type Outcome = std::result::Result<DiskId, String>;
 
-/// Hands additions to this node's monitor.
+/// Sends requests to add a directory to this node's monitor.
 pub(crate) struct Additions(mpsc::Sender<Addition>);
 
-/// The head of [`Method::AddDisk`]. Answered with an [`Outcome`].
+/// The head of [`Method::AddDisk`]. The response is an [`Outcome`].
 #[derive(Serialize, Deserialize)]
 struct Request {
     path: PathBuf,
 }
 
 impl Additions {
-    /// A queue that is empty, and its other end, for the monitor.
+    /// Creates the queue. The receiver is for the monitor.
     pub(crate) fn queue() -> (Self, mpsc::Receiver<Addition>) {
         let (sender, receiver) = mpsc::channel(QUEUE_LENGTH);
         (Self(sender), receiver)
@@ -64,11 +64,11 @@ impl Handler for Additions {
 }
 
 impl Monitor {
-    /// Adds a directory, and tells who asked for it.
+    /// Adds a directory and sends the result to the requester.
     pub(crate) async fn answer_addition(&mut self, addition: Addition) {
         let Addition { path, outcome } = addition;
         let added = self.add(path).await.map_err(|error| reason(&error));
-        // Whoever asked may have given up; the disk is there nevertheless.
+        // The requester may have timed out. An added disk stays added.
         drop(outcome.send(added));
     }
 
@@ -77,7 +77,7 @@ impl Monitor {
             return Err(Error::RelativePath { path });
         }
         let view = self.consensus.read().await?.view;
-        // What was removed a moment ago is let go of first.
+        // A monitor round first releases any disk that was just removed.
         self.look().await?;
         let (env, named, start) = (self.env.clone(), path.clone(), self.disks.start());
         let looked = self.env.blocking(move || look(&env, &resolve(&env, &named), start));
@@ -93,7 +93,7 @@ impl Monitor {
         Ok(disk)
     }
 
-    /// Refuses a directory that cannot be added, with the reason. Returns which disk is there already.
+    /// Checks that a directory can be added. Returns the ID of the disk in it, if it is already formatted.
     fn refuse(&self, fleet: &Fleet, site: &Site) -> Result<Option<DiskId>> {
         let path = site.path.clone();
         let topology = self.publisher.current();
@@ -130,21 +130,22 @@ impl Monitor {
     }
 }
 
-/// An error and what caused it, in one sentence.
+/// Formats an error and its chain of causes on one line.
 fn reason(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(error.source(), |cause| cause.source());
     causes.fold(error.to_string(), |said, cause| format!("{said}: {cause}"))
 }
 
-/// Whether one of the directories lies in the other.
+/// Returns whether one directory contains the other.
 fn nests(one: &Path, other: &Path) -> bool {
     one.starts_with(other) || other.starts_with(one)
 }
 
 impl Cluster {
-    /// Makes the directory at `path` of `node` one of its disks: a blank or missing one, or a disk of this cluster that
-    /// was removed or is missing. Used at once and after every restart, whether or not the node's settings name it.
-    /// Durable on return.
+    /// Adds the directory `path` on `node` as a disk, and returns the disk's ID. Durable on return.
+    ///
+    /// The directory may be blank or missing, or contain a removed or absent disk of this cluster. The disk is used
+    /// immediately and after every restart, even if the node's settings do not list it.
     ///
     /// # Errors
     ///

@@ -1,8 +1,8 @@
-//! The byte of the roster in which a disk's state is kept (`docs/formats/node-document.md`).
+//! The flags byte that stores a disk's state in the roster (`docs/formats/node-document.md`).
 //!
-//! Its bits can say what [`DiskState`] cannot. Such a byte becomes the state that every release has taken it for:
+//! Some combinations of bits have no equivalent [`DiskState`]. They are decoded as every release has interpreted them:
 //!
-//! | bits | become |
+//! | bits | decoded as |
 //! |---|---|
 //! | removed, and any others | removed |
 //! | lost, and absent or full | lost |
@@ -20,7 +20,7 @@ const FULL: u8 = 32;
 const REMOVED: u8 = 64;
 const ADDED: u8 = 128;
 
-/// The byte of `entry`.
+/// Returns the flags byte of `entry`.
 pub(super) fn encode(entry: &Entry) -> u8 {
     let desired = match entry.state.desired() {
         DesiredState::InService => 0,
@@ -32,7 +32,7 @@ pub(super) fn encode(entry: &Entry) -> u8 {
     let observed = match entry.state.observed() {
         ObservedState::Lost => LOST,
         ObservedState::Absent => ABSENT,
-        // Doubts are those of the moment, and of one node.
+        // The suspect and unreachable states are transient and local to one node, so they are not stored.
         ObservedState::InService { .. } | ObservedState::Suspect { .. } | ObservedState::Unreachable { .. } => {
             if entry.state.is_full() { FULL } else { 0 }
         }
@@ -41,7 +41,7 @@ pub(super) fn encode(entry: &Entry) -> u8 {
     place.into_iter().filter(|(is_set, _)| *is_set).fold(desired | observed, |flags, (_, flag)| flags | flag)
 }
 
-/// Sets in `entry` what `flags` say.
+/// Returns `entry` with the state and attributes that `flags` encodes.
 pub(super) fn decode(flags: u8, entry: Entry) -> Entry {
     let has = |flag| flags & flag != 0;
     let desired = match (has(REMOVED), has(OFFLINE), has(DRAINING)) {
@@ -64,14 +64,14 @@ pub(super) fn decode(flags: u8, entry: Entry) -> Entry {
 mod tests {
     use super::*;
 
-    /// What releases have shown that kept the bits as they are: the first that is set says it.
+    /// Returns the label shown by releases that used the bits directly. The first bit that is set determines it.
     fn shown_by_bits(flags: u8) -> &'static str {
         let order =
             [(REMOVED, "removed"), (LOST, "out"), (OFFLINE, "offline"), (ABSENT, "absent"), (DRAINING, "draining")];
         order.into_iter().find(|(flag, _)| flags & flag != 0).map_or("in", |(_, shown)| shown)
     }
 
-    /// The bits that still say something beside the others.
+    /// Normalizes `flags` by clearing the bits that other bits override.
     fn meant(flags: u8) -> u8 {
         let without = |ignored: u8| flags & !ignored;
         match () {

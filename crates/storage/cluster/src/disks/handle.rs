@@ -1,4 +1,4 @@
-//! [`DiskHandle`]: a disk of the cluster, wherever it is.
+//! [`DiskHandle`]: shard operations on a local or remote disk.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -10,28 +10,28 @@ use serde::{Deserialize, Serialize};
 
 use crate::shards::RemoteDisk;
 
-/// Why a disk does not do what it was asked.
+/// The error of a shard operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum ShardError {
-    /// The disk answers and does not hold the shard: take others.
+    /// The disk does not hold the shard. Read other shards instead.
     #[error("the disk does not hold the shard")]
     NotFound,
-    /// Take others, and write this one again.
+    /// The shard is corrupt. Read other shards instead, and repair this one.
     #[error("the shard is damaged")]
     Corrupt,
-    /// Write elsewhere.
+    /// The disk is full. Write to another disk.
     #[error("the disk is full")]
     Full,
-    /// The disk has lost the shard's slot: learn the newer placement table, and write where it says.
+    /// The disk no longer holds the shard's slot. Write to the target in the newer placement table.
     #[error("the disk holds its slot no longer since epoch {}", epoch.0)]
     StaleEpoch {
-        /// Epoch of the group's row that the disk's node knows.
+        /// The group's epoch on the disk's node.
         epoch: placement::Epoch,
     },
-    /// The disk or its node does not work, or not now. Whether a write happened is unknown.
+    /// The disk or its node is unavailable. A write may or may not have been stored.
     #[error("the disk does not answer: {reason}")]
     Unavailable {
-        /// What failed.
+        /// The cause.
         reason: String,
     },
 }
@@ -52,21 +52,21 @@ impl From<disk::Error> for ShardError {
 pub enum Destination {
     /// The disk is the write target of the shard's slot at the epoch that the shard carries.
     Slot,
-    /// The disk stands in for one that does not work; the manifest will say so.
+    /// The disk is a handoff target for an unavailable disk. The manifest records the substitution.
     Substitute,
 }
 
-/// A disk of the cluster. Clones are the same disk.
+/// A handle of a local or remote disk. Clones refer to the same disk.
 #[derive(Clone)]
 pub enum DiskHandle {
-    /// A disk of this node: no call leaves the process.
+    /// A disk of this node, which is accessed without RPC.
     Local(Arc<Disk>),
     /// A disk of another node.
     Remote(RemoteDisk),
 }
 
 impl DiskHandle {
-    /// The disk itself, when it is one of this node's: for what only its owner does.
+    /// Returns the underlying disk if it is local, for operations that only its owner performs.
     pub fn local(&self) -> Option<&Arc<Disk>> {
         match self {
             Self::Local(disk) => Some(disk),
@@ -74,9 +74,9 @@ impl DiskHandle {
         }
     }
 
-    /// Stores `shard`, in place of an earlier one of the same identity. Durable on return.
+    /// Stores `shard`, replacing any shard with the same identity. Durable on return.
     ///
-    /// Dropped before it resolves, the shard may or may not be stored.
+    /// If the future is dropped, the shard may or may not be stored.
     ///
     /// # Errors
     ///
@@ -100,7 +100,7 @@ impl DiskHandle {
         }
     }
 
-    /// What the disk's index knows of each of `shards`, in their order.
+    /// Returns the index entry of each of `shards`, in the same order.
     ///
     /// # Errors
     ///
@@ -112,11 +112,11 @@ impl DiskHandle {
         }
     }
 
-    /// Deletes every shard of these writes that the disk holds. Durable on return. Returns how many there were.
+    /// Deletes all shards of `writes` from the disk, and returns their number. Durable on return.
     ///
     /// # Errors
     ///
-    /// `Full` (when not even the reserve is left), `Unavailable`. Some may be deleted then.
+    /// `Full` (when even the reserve is exhausted), `Unavailable`. Some shards may have been deleted.
     pub async fn delete_writes(&self, writes: &[u128]) -> Result<u64, ShardError> {
         match self {
             Self::Local(disk) => delete_writes(disk, writes).await,

@@ -1,10 +1,10 @@
-//! The file that says of a disk: the metadata of its cluster exists, and when it took part last.
+//! The marker file on each disk. It records that the cluster's metadata exists, and the last start that used the disk.
 //!
-//! A start that finds no metadata may begin the cluster only if no disk says that there was some: otherwise disks with
-//! the metadata are missing, and beginning anew would lose everything.
+//! A node that finds no metadata may create new metadata only if no disk has a marker. Otherwise the disks with the
+//! metadata are missing, and new metadata would lose everything.
 //!
-//! Starts are numbered, so that a copy which somebody left where a disk used to be mounted is told from the disk: the
-//! others know of later starts (`docs/formats/node-document.md`).
+//! Starts are numbered in order to detect a stale copy of a disk under its mount point. The other disks then record a
+//! later start than the copy does (`docs/formats/node-document.md`).
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,11 +15,11 @@ use crate::error::{Error, Result};
 
 const NAME: &str = "joined";
 
-/// A start raises the number twice, on all disks before it does so again: one that is interrupted leaves them one
-/// apart, and disks that have missed a whole start are two behind.
+/// Each start increments the number twice, and finishes the first increment on all disks before the second. An
+/// interrupted start leaves disks one apart, whereas a disk that missed a whole start is two behind.
 const STEPS: u64 = 2;
 
-/// Whether the metadata is known to exist. Blocks.
+/// Returns whether the disk has a marker, which shows that the metadata exists. Blocks.
 ///
 /// # Errors
 ///
@@ -29,18 +29,17 @@ pub(crate) fn is_marked(env: &Env, disk: &Path) -> Result<bool> {
     env.files.exists(&path).map_err(|source| Error::Io { operation: "look for", path, source })
 }
 
-/// The newest start that any of `disks` knows; 0 if none does. Blocks.
+/// Returns the highest start number on any of `disks`, or 0 if there is none. Blocks.
 pub(crate) fn newest_start(env: &Env, disks: &[PathBuf]) -> u64 {
     disks.iter().filter_map(|disk| last_start(env, disk)).max().unwrap_or(0)
 }
 
-/// Whether the disk has certainly missed a start, the number of the newest one being `newest`. Blocks.
+/// Returns whether the disk has certainly missed a start. `newest` is the latest start number. Blocks.
 pub(crate) fn has_missed_start(env: &Env, disk: &Path, newest: u64) -> bool {
     last_start(env, disk).is_some_and(|last| last + STEPS <= newest)
 }
 
-/// Notes on all `disks` that the metadata exists, and that a start after `newest` is under way, whose number it
-/// returns. Durable on return. Blocks.
+/// Writes the marker for the start after `newest` to all `disks`, and returns its number. Durable on return. Blocks.
 ///
 /// # Errors
 ///
@@ -52,7 +51,7 @@ pub(crate) fn begin_start(env: &Env, disks: &[PathBuf], newest: u64) -> Result<u
     Ok(newest + STEPS)
 }
 
-/// Notes that the metadata exists and that the disk takes part in start number `start`. Durable on return. Blocks.
+/// Writes the marker with the start number `start` to the disk. Durable on return. Blocks.
 ///
 /// # Errors
 ///
@@ -67,7 +66,7 @@ pub(crate) fn mark(env: &Env, disk: &Path, start: u64) -> Result<()> {
     made.map_err(|source| Error::Io { operation: "create", path, source })
 }
 
-/// The newest start that the disk knows: 0 if it was never told of any, `None` if that cannot be read.
+/// Returns the start number in the disk's marker: 0 if it has none, `None` if the marker is unreadable.
 fn last_start(env: &Env, disk: &Path) -> Option<u64> {
     let file = match env.files.open(&disk.join(NAME), OpenMode::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Some(0),

@@ -1,4 +1,4 @@
-//! [`Member`]: a disk of the cluster as this node knows it.
+//! [`Member`]: this node's view of one disk of the cluster.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,66 +22,66 @@ pub struct Member {
 }
 
 impl Member {
-    /// A disk of this node, `node`, that was just opened.
+    /// Creates the member for a local disk that was just opened. `node` is this node.
     pub(crate) fn open(node: NodeId, disk: Arc<Disk>) -> Self {
         let path = disk.path().to_path_buf();
         let disk = Some(DiskHandle::Local(disk));
         Self { node, path, state: DiskState::default(), reason: String::new(), disk }
     }
 
-    /// A disk of this node that is not there.
+    /// Creates the member for a local disk that is absent.
     pub(crate) fn absent(node: NodeId, path: PathBuf, reason: String) -> Self {
         let state = DiskState::default().seen(ObservedState::Absent);
         Self { node, path, state, reason, disk: None }
     }
 
-    /// A disk of another node; `disk` is how to ask it, if that makes sense.
+    /// Creates the member for a disk of another node. `disk` is `None` if the disk is out of service.
     pub(crate) fn remote(node: NodeId, path: PathBuf, state: DiskState, disk: Option<DiskHandle>) -> Self {
         Self { node, path, state, reason: String::new(), disk }
     }
 
-    /// How it is.
+    /// Returns the disk's state.
     pub fn state(&self) -> DiskState {
         self.state
     }
 
-    /// Why this node doubts a disk of its own, or does not use it; empty otherwise.
+    /// Returns the reason why a local disk is suspect or out of service, or an empty string.
     pub fn reason(&self) -> &str {
         &self.reason
     }
 
-    /// The disk, unless it is out of service.
+    /// Returns the disk's handle, unless it is out of service.
     pub fn disk(&self) -> Option<&DiskHandle> {
         self.disk.as_ref()
     }
 
-    /// The open disk, when it is one of this node's.
+    /// Returns the open disk if it is local.
     pub fn local(&self) -> Option<&Arc<Disk>> {
         self.disk.as_ref()?.local()
     }
 
-    /// Whether the disk, and its node, work as far as is known.
+    /// Returns whether the disk and its node are believed to be working.
     pub fn answers(&self) -> bool {
         self.state.answers()
     }
 
-    /// Notes what operators want of it.
+    /// Sets the desired state.
     pub(crate) fn want(&mut self, desired: DesiredState) {
         self.state = self.state.wanted(desired);
     }
 
-    /// Notes what this node sees of it, and why if that is a doubt.
+    /// Sets the observed state, and the reason if the disk is suspect or absent.
     pub(crate) fn see(&mut self, observed: ObservedState, reason: String) {
         (self.state, self.reason) = (self.state.seen(observed), reason);
     }
 
-    /// Lets go of a disk that is out of service.
+    /// Marks the disk as absent and drops its handle.
     pub(crate) fn take_out(&mut self, reason: String) {
         self.see(ObservedState::Absent, reason);
         self.disk = None;
     }
 
-    /// Whether `other` says the same of the same disk.
+    /// Returns whether `other` has the same node, path, state and availability.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         self.node == other.node
             && self.path == other.path

@@ -1,8 +1,8 @@
-//! This node's disks: which directory is which disk, who joins, who is missing.
+//! Disk management: discovery, admission, states and monitoring.
 //!
-//! [`survey`] looks at the directories without touching them; the roster, a document in the metadata, says which
-//! disks the node had; [`reconcile`] compares the two, and the [`DiskSet`] does what follows. The same steps serve the
-//! start of the node and, later, the monitor.
+//! [`survey`] inspects the storage directories without changing them. The roster, a metadata document, lists the disks
+//! that the node is known to have. [`reconcile`] compares the two, and the [`DiskSet`] performs the resulting steps.
+//! The same steps run at startup and in the monitor.
 
 pub(crate) mod additions;
 mod flags;

@@ -1,5 +1,7 @@
-//! Looks at the disks now and then: takes failed ones out of service, brings returned ones back, admits empty
-//! directories in place of lost disks, marks those absent that stay away, and keeps the metadata mirrored.
+//! The disk monitor, a periodic task on every node.
+//!
+//! It takes failed disks out of service, reopens disks that return, admits empty directories as replacements, and marks
+//! missing disks as absent. It also keeps the metadata mirrored and scrubs it.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,19 +27,19 @@ use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::topology::Publisher;
 
-/// Longest pause between attempts to take a disk, or a mirror, back into service.
+/// Maximum backoff between attempts to return a disk or a mirror to service.
 const PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// All packs of the metadata are reread within this span, if that takes no more than one each shortest pause.
+/// Period in which all metadata packs are scrubbed, unless the minimum interval between packs prevents it.
 const SCRUB_PERIOD: Duration = Duration::from_secs(14 * 24 * 3600);
-/// Shortest and longest pause between two packs.
+/// Minimum and maximum interval between the scrubs of two packs.
 pub(crate) const SCRUB_PAUSE_MIN: Duration = Duration::from_secs(60);
 const SCRUB_PAUSE_MAX: Duration = Duration::from_secs(6 * 3600);
 
-/// A disk that takes longer to say how it is, or to close, hangs.
+/// Timeout for a disk to respond to a check or to close. A slower disk is considered hung.
 const ANSWER_DEADLINE: Duration = Duration::from_secs(30);
 
-/// Space beyond the reserve with which a disk that refused shards is given some again; it grows in such steps.
+/// Free space above the reserve that a full disk needs to accept shards again. Its usage grows in steps of this size.
 const SPACE_MIN: u64 = 16 << 20;
 
 /// Prepares the directory of a disk that enters service.
@@ -48,25 +50,25 @@ pub(crate) struct Monitor {
     pub(crate) env: Env,
     pub(crate) config: ClusterConfig,
     pub(crate) cluster_id: u128,
-    /// The storage directories that were named or added, resolved.
+    /// The resolved paths of the storage directories, both configured and added.
     pub(crate) directories: Vec<PathBuf>,
-    /// Directories that operators want added.
+    /// Operators' requests to add directories.
     pub(crate) additions: mpsc::Receiver<Addition>,
     pub(crate) disk_hook: Arc<Mutex<Option<DiskHook>>>,
     pub(crate) disks: DiskSet,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) consensus: Arc<RaftConsensus>,
-    /// When the next pack of the metadata is to be reread, on the monotonic clock.
+    /// When the next metadata pack is scrubbed, on the monotonic clock.
     pub(crate) scrub_at: Duration,
-    /// The same for its log.
+    /// When the metadata log is next scrubbed, on the monotonic clock.
     pub(crate) reread_at: Duration,
-    /// Asks directories whose disks may hang.
+    /// Runs probes on directories whose disks may hang.
     pub(crate) probes: DiskProbes,
-    /// Attempts that failed, by directory.
+    /// The backoff of each directory with a failed attempt.
     pub(crate) pauses: BTreeMap<PathBuf, Pause>,
 }
 
-/// How long to wait before the next attempt.
+/// The backoff before the next attempt.
 #[derive(Clone, Copy)]
 pub(crate) struct Pause {
     until: Duration,
@@ -74,7 +76,7 @@ pub(crate) struct Pause {
 }
 
 impl Monitor {
-    /// Runs until `stopping` says so.
+    /// Runs until `stopping` is set.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         loop {
             if let Err(error) = self.look().await {
@@ -90,7 +92,7 @@ impl Monitor {
         }
     }
 
-    /// One round.
+    /// Runs one monitoring round.
     pub(crate) async fn look(&mut self) -> Result<()> {
         let view = self.consensus.engine().view();
         self.disks.refresh(view.as_ref())?;
@@ -112,7 +114,7 @@ impl Monitor {
         Ok(())
     }
 
-    /// Rereads a pack of the metadata when one is due: all have their turn within the period.
+    /// Scrubs the next metadata pack if it is due. The scrubs are spread over the scrub period.
     async fn scrub_metadata(&mut self) {
         let now = self.env.clock.monotonic();
         if now < self.scrub_at {
@@ -136,7 +138,7 @@ impl Monitor {
         self.scrub_at = now + pause;
     }
 
-    /// Rereads the log of the metadata when that is due: what rots in one copy is repaired before another is lost.
+    /// Scrubs the metadata log if it is due, so that a corrupt copy is repaired before another copy is lost.
     async fn reread_log(&mut self) {
         let now = self.env.clock.monotonic();
         if now < self.reread_at {
@@ -151,7 +153,7 @@ impl Monitor {
         }
     }
 
-    /// Publishes the state of an open disk; takes it out of service when it has failed.
+    /// Checks an open disk and publishes its state. Takes it out of service if it has failed.
     async fn check(&mut self, id: DiskId, member: &Member, disk: &Arc<Disk>) {
         let Some(checked) = answer(&self.env, disk.check()).await else {
             return self.take_out(id, member, disk, "it does not answer".to_owned()).await;
@@ -162,11 +164,11 @@ impl Monitor {
             disk::DiskState::Failed { reason } => return self.take_out(id, member, disk, reason).await,
             disk::DiskState::Closed => return,
         };
-        // A disk that cannot say how full it is will be found failed by its next check.
+        // If the disk cannot report its usage, the next check detects the failure.
         let full = answer(&self.env, disk.usage()).await.is_some_and(|usage| usage.is_ok_and(is_full));
         if full {
-            // Asked, the metadata gives back what deletions have left of it: while the disk takes no shards there may
-            // be no commands that ask.
+            // This call makes the metadata engine reclaim the space of deleted records. While the disk is full, no
+            // command may arrive to trigger that.
             self.consensus.engine().has_space();
         }
         let observed = match doubt {
@@ -208,7 +210,7 @@ impl Monitor {
         }
     }
 
-    /// Publishes what operators want of the disks.
+    /// Publishes the desired states of the local disks.
     fn note_desired_states(&self, nodes: &Nodes) {
         let topology = self.publisher.current();
         let own = topology.members().iter().filter(|(_, member)| member.node == self.disks.node());
@@ -227,7 +229,7 @@ impl Monitor {
         });
     }
 
-    /// Forgets disks that were removed. What they have of the metadata grows old from now on.
+    /// Drops removed disks from the topology. Their copies of the metadata become stale.
     fn forget_removed(&self) {
         let topology = self.publisher.current();
         let own = topology.members().iter().filter(|(_, member)| member.node == self.disks.node());
@@ -238,7 +240,7 @@ impl Monitor {
         }
     }
 
-    /// Takes back disks that returned, and in those that replace lost ones.
+    /// Reopens disks that have returned, and admits replacements for lost disks.
     async fn welcome(&mut self) -> Result<()> {
         let members = self.publisher.current().members().clone();
         let mut sites = Vec::new();
@@ -266,7 +268,8 @@ impl Monitor {
             if self.is_paused(&path) {
                 continue;
             }
-            // A disk that was declared lost while this node was cut off is open, and joins anew as it is.
+            // A disk that was declared lost while this node was partitioned is still open. It rejoins without being
+            // reopened.
             let mut open = match &step {
                 Step::Admit { formatted: Some(disk), .. } => {
                     let local = members.get(disk).and_then(Member::local);
@@ -364,7 +367,7 @@ impl Monitor {
         });
     }
 
-    /// Makes another disk a mirror of the metadata while too few are.
+    /// Adds metadata mirrors on other disks while there are too few.
     pub(crate) async fn mirror(&mut self) {
         let mirrors = self.consensus.engine().mirrors();
         let serving: Vec<PathBuf> =
@@ -390,7 +393,7 @@ impl Monitor {
         self.pauses.get(path).is_some_and(|pause| self.env.clock.monotonic() < pause.until)
     }
 
-    /// Waits longer after every failure; a directory that was healthy for long starts over.
+    /// Doubles the backoff of `path`. The backoff is reset if the directory has not failed for a long time.
     fn pause(&mut self, path: &PathBuf) {
         let now = self.env.clock.monotonic();
         let recent = self.pauses.get(path).filter(|pause| now < pause.until + PAUSE_MAX);
@@ -399,19 +402,19 @@ impl Monitor {
     }
 }
 
-/// Lets go of the disks of `node` that the roster no longer has because others took their places. Looking at the roster
-/// also finds those whose replacement took effect after its proposer had given up waiting.
+/// Drops the disks of `node` that are no longer in the roster because they were replaced. Using the roster also covers
+/// replacements that were committed after their proposer had timed out.
 fn leave_replaced(members: &mut BTreeMap<DiskId, Member>, roster: &Roster, node: NodeId) {
     members.retain(|disk, member| member.node != node || roster.disks.contains_key(disk));
 }
 
-/// Whether new shards should go elsewhere. A disk that refused one says so until it is given another, so space that has
-/// returned counts for more.
+/// Returns whether the disk should get no new shards. The disk's own `full` flag stays set until its next write, so
+/// free space takes precedence over it.
 fn is_full(usage: disk::Usage) -> bool {
     usage.full && usage.available < usage.reserve + SPACE_MIN
 }
 
-/// What `asked` answers, or `None` when the disk hangs.
+/// Awaits `asked` with the disk timeout. Returns `None` if the disk hangs.
 pub(crate) async fn answer<T>(env: &Env, asked: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;

@@ -1,4 +1,4 @@
-//! Confirmation before a start spreads a store without parity over more disks.
+//! Asks for confirmation at startup before a store without parity is spread over more disks.
 
 use env::Env;
 use placement::Profile;
@@ -7,14 +7,15 @@ use super::reconcile::Step;
 use crate::config::ClusterConfig;
 use crate::error::{Error, Result};
 
-/// What an operator is told before a store without parity takes another disk.
+/// The warning that is shown before a disk is added to a store without parity.
 pub const NO_PARITY_WARNING: &str = "This store has no parity, and another disk does not add any. Objects are spread \
                                      over all disks, so the loss of any one disk loses objects.";
 
-/// Warns if `steps` add a disk to a store of `profile` without parity, and asks unless the start names that profile.
+/// Warns if `steps` add a disk to a store whose `profile` has no parity. Also asks for confirmation, unless the profile
+/// was given explicitly.
 ///
-/// A replacement of a lost disk adds none. A node that joins is not asked: it is a member already, and the operator
-/// has confirmed when the token was made.
+/// Replacing a lost disk does not count as adding one. A joining node does not ask: it is already a member, and the
+/// operator confirmed when creating the token.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Opens disks, and makes directories disks.
+//! Opens disks and formats new ones.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use placement::DiskId;
 
 use crate::error::Result;
 
-/// Bytes in the unit of weights: fine enough to tell disks apart, coarse enough to call equal disks equal.
+/// The unit of disk weights, in bytes. It is coarse enough to give disks of the same nominal size the same weight.
 const WEIGHT_UNIT: u64 = 1 << 30;
 
-/// Where a disk keeps its copy of the metadata, if it has one.
+/// Returns the directory for a disk's mirror of the metadata.
 pub(crate) fn meta_directory(disk: &Path) -> PathBuf {
     disk.join("meta")
 }
@@ -31,7 +31,7 @@ pub(crate) fn open_known(env: &Env, path: &Path, config: &DiskConfig) -> disk::R
     Ok(Arc::new(disk))
 }
 
-/// Makes the blank directory at `path` a disk of a cluster, creating it if it is missing. Blocks.
+/// Formats the blank directory `path` as a disk of the cluster, creating it if necessary. Blocks.
 ///
 /// # Errors
 ///
@@ -40,7 +40,7 @@ pub(crate) fn format(env: &Env, path: &Path, cluster_id: u128) -> Result<()> {
     Ok(Disk::format(env, path, DiskIdentity { cluster_id, disk_id: env.random_u128() })?)
 }
 
-/// Makes the directory at `path` a disk unless it is one, and opens it. Blocks.
+/// Formats the directory `path` unless it is already a disk, and opens it. Blocks.
 ///
 /// # Errors
 ///
@@ -52,7 +52,7 @@ pub(crate) fn admit(env: &Env, path: &Path, formatted: Option<DiskId>, config: &
     Ok(open_known(env, path, config)?)
 }
 
-/// The share of the data that a disk should hold, relative to others.
+/// Returns the disk's relative share of the data: its size in GiB, at least 1.
 pub(crate) async fn weight(disk: &Disk) -> Result<u64> {
     Ok((disk.usage().await?.total / WEIGHT_UNIT).max(1))
 }

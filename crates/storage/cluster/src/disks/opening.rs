@@ -1,4 +1,4 @@
-//! Opens what lies in the storage directories: disks side by side, then the metadata on them.
+//! Opens the storage directories at startup: first all disks concurrently, then the metadata on them.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,17 +17,17 @@ use crate::error::{Error, Result};
 /// Disks that are open.
 pub(crate) type OpenDisks = BTreeMap<DiskId, Arc<Disk>>;
 
-/// Looks at all storage directories without changing them.
+/// Inspects all storage directories without changing them.
 ///
 /// # Errors
 ///
-/// What no start can go on with.
+/// Conditions that prevent the node from starting.
 pub(crate) async fn survey_all(env: &Env, config: &ClusterConfig) -> Result<Vec<Site>> {
     let (look_env, paths) = (env.clone(), config.disks.clone());
     env.blocking(move || survey(&look_env, &paths, &[])).await
 }
 
-/// Opens every disk there is, side by side. One that cannot be read counts as absent from then on.
+/// Opens all disks concurrently. A disk that cannot be opened is treated as absent, unless its error is fatal.
 pub(crate) async fn open_disks(env: &Env, sites: &mut [Site], config: &DiskConfig) -> Result<OpenDisks> {
     let mut pending = Vec::new();
     for site in sites.iter() {
@@ -38,7 +38,7 @@ pub(crate) async fn open_disks(env: &Env, sites: &mut [Site], config: &DiskConfi
         let (sender, receiver) = oneshot::channel();
         let (open_env, path, config) = (env.clone(), site.path.clone(), config.clone());
         env.spawn.blocking(Box::new(move || {
-            // Nobody waits any more when another disk has stopped the start.
+            // The receiver is gone if the startup was cancelled.
             let _ = sender.send(open_known(&open_env, &path, &config));
         }));
         pending.push(Some(receiver));
@@ -65,12 +65,12 @@ pub(crate) async fn open_disks(env: &Env, sites: &mut [Site], config: &DiskConfi
     }
 }
 
-/// Whether a disk's error stops the start rather than leaving the disk out: the operator named the wrong directory.
+/// Returns whether `error` aborts the startup. Such errors mean that the operator gave the wrong directory.
 fn is_fatal(error: &disk::Error) -> bool {
     matches!(error, disk::Error::AnotherCluster { .. } | disk::Error::InUse { .. } | disk::Error::UnknownVersion { .. })
 }
 
-/// Opens the metadata on the disks that are there; begins it only when it never existed.
+/// Opens the metadata on the open disks. Creates it only if it has never existed.
 pub(crate) async fn open_metadata(
     env: &Env,
     config: &ClusterConfig,
@@ -85,7 +85,7 @@ pub(crate) async fn open_metadata(
     Ok(MetaEngine::open(env, &candidates, config.meta).await?)
 }
 
-/// Where the metadata is, or will be when it never existed. Blocks.
+/// Returns the directories that may hold the metadata. Fails if the metadata once existed and is missing. Blocks.
 fn metadata_directories(env: &Env, here: &[PathBuf], missing: Vec<PathBuf>) -> Result<Vec<PathBuf>> {
     let candidates: Vec<PathBuf> = here.iter().map(|path| meta_directory(path)).collect();
     let exists = candidates.iter().any(|candidate| meta_engine::may_be_mirror(env, candidate));

@@ -1,4 +1,4 @@
-//! Blocking probes of disks, of which some hang.
+//! Runs blocking probes on disks that may hang.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -9,14 +9,13 @@ use parking_lot::Mutex;
 
 use crate::disks::monitor::answer;
 
-/// Probes disks, one probe at a time for each place: a disk that hangs holds one thread for as long as it does, not one
-/// more at every probe, until there is none left for anybody.
+/// Runs at most one probe per path at a time. A hung disk thus occupies one thread, and cannot exhaust the pool.
 pub(crate) struct DiskProbes {
     env: Env,
     under_way: Arc<Mutex<BTreeSet<PathBuf>>>,
 }
 
-/// A probe that has not come back.
+/// Marks a probe as running until it is dropped.
 struct UnderWay {
     place: PathBuf,
     all: Arc<Mutex<BTreeSet<PathBuf>>>,
@@ -33,7 +32,7 @@ impl DiskProbes {
         Self { env, under_way: Arc::default() }
     }
 
-    /// What `probe`, which may block, finds at `place`; `None` when it hangs, or an earlier one still does.
+    /// Runs the blocking `probe` for `place`. Returns `None` if it times out, or if an earlier probe is still running.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         place: &Path,
@@ -61,7 +60,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_disk_that_hangs_holds_one_thread() {
-        // Its timers are over at once.
+        // Timers of this clock expire immediately.
         let env = Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..Env::real() };
         let probes = DiskProbes::new(env);
         let (begun, (answer, hangs)) = (Arc::new(AtomicUsize::new(0)), std::sync::mpsc::sync_channel::<()>(0));

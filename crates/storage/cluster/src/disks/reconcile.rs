@@ -1,4 +1,4 @@
-//! Compares the directories with the roster: pure decisions.
+//! Compares the storage directories with the roster and returns the steps that reconcile them. Performs no I/O.
 
 use std::path::PathBuf;
 
@@ -8,35 +8,35 @@ use super::roster::{Entry, Roster};
 use super::survey::{Found, Site};
 use crate::error::{Error, Result};
 
-/// What to do about one directory or one disk.
+/// The action for one directory or one disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// The disk is where `path` says; go on with it.
+    /// A known disk was found at `path` and stays in use.
     Keep {
         /// The disk.
         disk: DiskId,
-        /// Where it is, perhaps no longer where it was.
+        /// Its current directory, which may have changed.
         path: PathBuf,
     },
-    /// A disk joins: formatted already when it has an identity.
+    /// A disk joins the node.
     Admit {
-        /// Where.
+        /// Its directory.
         path: PathBuf,
-        /// Who it is, if it was formatted before.
+        /// Its ID, if it is already formatted.
         formatted: Option<DiskId>,
-        /// The disk that was there and is nowhere now: what it held is to be rebuilt.
+        /// The missing disk that was last seen in this directory. Its shards must be rebuilt.
         replaces: Option<DiskId>,
     },
-    /// A disk of the roster is nowhere.
+    /// A disk in the roster was not found.
     Miss {
         /// The disk.
         disk: DiskId,
-        /// Why.
+        /// The reason, for the operator.
         reason: String,
     },
 }
 
-/// Refuses what a start must not go on with, although it could.
+/// Refuses to start with an unreadable directory that is not in the roster.
 ///
 /// # Errors
 ///
@@ -50,8 +50,7 @@ pub(crate) fn refuse(roster: &Roster, sites: &[Site]) -> Result<()> {
     Ok(())
 }
 
-/// Decides what to do about every site and every disk of the roster. Disks that were removed are left alone, and so are
-/// the directories where they were.
+/// Returns the steps for all sites and all disks in the roster. Removed disks and their directories are ignored.
 pub(crate) fn reconcile(roster: &Roster, sites: &[Site]) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut gone = Vec::new();
@@ -95,13 +94,13 @@ pub(crate) fn reconcile(roster: &Roster, sites: &[Site]) -> Vec<Step> {
     steps
 }
 
-/// The disk that was at `site` and is nowhere now.
+/// Returns the disk that was last seen at `site`, if it is now in none of `sites`.
 fn lost_at<'a>(roster: &'a Roster, sites: &[Site], site: &Site) -> Option<(DiskId, &'a Entry)> {
     roster.at(&site.path).filter(|(disk, _)| !is_present(sites, *disk))
 }
 
-/// Whether operators want the directory at `site` to be left alone: they have removed its disk, or the one that was
-/// there before it became empty, or have taken it offline so long ago that it would join anew.
+/// Returns whether the directory at `site` must be ignored. That applies if its disk was removed, even if the directory
+/// is now empty. It also applies if the disk is offline and was declared lost, because it would otherwise rejoin.
 fn is_left_alone(roster: &Roster, site: &Site) -> bool {
     match identity(site) {
         Some(disk) => roster.disks.get(&disk).is_some_and(|entry| entry.state.is_lost() && !entry.state.is_wanted()),

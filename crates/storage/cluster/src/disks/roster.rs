@@ -1,4 +1,4 @@
-//! The roster: which disks this node has, as a document in the metadata (`docs/formats/node-document.md`).
+//! The roster: a metadata document that lists the disks of one node (`docs/formats/node-document.md`).
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -20,15 +20,15 @@ const FORMAT_VERSION: u8 = 1;
 /// One disk of the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Entry {
-    /// Where it was seen last.
+    /// The directory in which it was last seen.
     pub(crate) path: PathBuf,
-    /// It was the root of a file system: an empty directory in its place is not a new disk.
+    /// Whether the directory was a mount point. If so, an empty unmounted directory there is not a new disk.
     pub(crate) is_mount_point: bool,
-    /// The operator has added it to the running node: its directory counts as named.
+    /// Whether an operator added it at run time. Its directory is then treated as configured.
     pub(crate) is_added: bool,
-    /// Its share of the data relative to other disks: gibibytes when it joined.
+    /// Its relative share of the data: its size in GiB when it joined.
     pub(crate) weight: u64,
-    /// What operators want of it, and what its node and the controller see.
+    /// The desired state, and the state observed by its node and the controller.
     pub(crate) state: DiskState,
 }
 
@@ -39,13 +39,13 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    /// The disk that was seen last at `path`. Of several the one that is not lost.
+    /// Returns the disk that was last seen at `path`. Prefers a disk that is not lost.
     pub(crate) fn at(&self, path: &Path) -> Option<(DiskId, &Entry)> {
         let here = self.disks.iter().filter(|(_, entry)| entry.path == path);
         here.min_by_key(|(_, entry)| entry.state.is_lost()).map(|(id, entry)| (*id, entry))
     }
 
-    /// The directories of disks that were added to the running node.
+    /// Returns the directories of the disks that were added at run time.
     pub(crate) fn added(&self) -> Vec<PathBuf> {
         let added = self.disks.values().filter(|entry| entry.is_added && !entry.state.is_removed());
         added.map(|entry| entry.path.clone()).collect()
@@ -99,22 +99,22 @@ fn damaged(reason: &'static str) -> Error {
     Error::Damaged { what: Roster::WHAT, reason }
 }
 
-/// Name of the document with the roster of `node`.
+/// Returns the name of the roster document of `node`.
 pub(crate) fn roster_name(node: NodeId) -> String {
     format!("node/{}/disks", node.0)
 }
 
-/// Keeps the roster of this node. Others change it too: they declare disks lost, or have them drained.
+/// Caches and updates this node's roster. Other nodes also change the roster, to drain disks or declare them lost.
 pub(crate) struct RosterKeeper {
     consensus: Arc<dyn Consensus>,
     name: String,
     roster: Roster,
-    /// The version of the document that `roster` was in.
+    /// The document version of `roster`.
     version: u64,
 }
 
 impl RosterKeeper {
-    /// Reads the roster of `node`; an empty one when there is none yet.
+    /// Reads the roster of `node`. The roster is empty if it does not exist yet.
     ///
     /// # Errors
     ///
@@ -125,8 +125,10 @@ impl RosterKeeper {
         Ok(Self { consensus, name, roster, version })
     }
 
-    /// Takes over what others have changed, as far as `view` knows. This node may not have applied yet what it has
-    /// changed itself: an older roster would have a disk that has just joined join once more, as another one.
+    /// Reloads the roster from `view` if that version is newer.
+    ///
+    /// This node may not have applied its own latest change yet. With an older roster, a disk that has just joined
+    /// would join a second time.
     ///
     /// # Errors
     ///
@@ -143,7 +145,7 @@ impl RosterKeeper {
         &self.roster
     }
 
-    /// Makes `change` and keeps it; nothing is proposed when it changes nothing. Durable on return.
+    /// Applies `change` and commits the result, unless nothing changed. Durable on return.
     ///
     /// # Errors
     ///
@@ -222,7 +224,7 @@ mod tests {
         assert!(roster().at(Path::new("/srv/c")).is_none());
     }
 
-    /// Decides at once.
+    /// A consensus that commits every command immediately.
     struct Decided(Mutex<MemoryView>);
 
     impl Consensus for Decided {

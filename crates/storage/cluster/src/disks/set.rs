@@ -1,4 +1,4 @@
-//! [`DiskSet`]: performs what [`reconcile`] decides, one directory at a time.
+//! [`DiskSet`]: performs the steps that [`reconcile`] returns, one directory at a time.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,25 +17,25 @@ use crate::disks::member::Member;
 use crate::disks::state::{DesiredState, DiskState, ObservedState};
 use crate::error::Result;
 
-/// Why a disk does not take part that the operator has taken offline.
+/// The reason that is reported for an offline disk.
 pub(crate) const OFFLINE: &str = "the operator has taken it offline";
 
-/// Who named the directory of a disk that joins.
+/// How the directory of a joining disk was specified.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
-    /// The node's settings.
+    /// In the node's settings.
     Named,
-    /// The operator, while the node ran.
+    /// By an operator, at run time.
     Added,
 }
 
-/// The disks of this node, by the roster, and how they are opened.
+/// This node's roster of disks, and the settings for opening them.
 pub(crate) struct DiskSet {
     env: Env,
     config: DiskConfig,
     node: NodeId,
     keeper: RosterKeeper,
-    /// Number of this start of the node.
+    /// The number of the node's current start.
     start: u64,
 }
 
@@ -52,12 +52,12 @@ impl DiskSet {
         self.node
     }
 
-    /// Performs `step`; `open` are disks that are open already. Returns the member that the disk is now. Kept in the
-    /// roster on return.
+    /// Performs `step` and returns the resulting member. `open` holds the disks that are already open. The roster is
+    /// committed on return.
     ///
     /// # Errors
     ///
-    /// [`Error::Disk`](crate::Error::Disk) when the directory cannot be used; what the metadata says otherwise.
+    /// [`Error::Disk`](crate::Error::Disk) when the directory cannot be used; otherwise the metadata's errors.
     pub(crate) async fn perform(
         &mut self,
         step: Step,
@@ -89,8 +89,7 @@ impl DiskSet {
         }
     }
 
-    /// Makes the directory at `path` a disk that the operator adds to the running node, in place of `replaces`. Kept in
-    /// the roster on return.
+    /// Adds the directory `path` as a disk at run time, replacing `replaces`. The roster is committed on return.
     ///
     /// # Errors
     ///
@@ -107,7 +106,7 @@ impl DiskSet {
         Ok((disk, Member::open(self.node, handle)))
     }
 
-    /// Why an open disk is not to be used, if so.
+    /// Returns the reason why an open disk must be taken out of service, if there is one.
     pub(crate) fn reason_to_leave(&self, disk: DiskId) -> Option<&'static str> {
         match self.desired_state(disk) {
             DesiredState::Removed => Some("the operator has removed it"),
@@ -116,12 +115,12 @@ impl DiskSet {
         }
     }
 
-    /// What operators want of the disk.
+    /// Returns the disk's desired state.
     pub(crate) fn desired_state(&self, disk: DiskId) -> DesiredState {
         self.roster().disks.get(&disk).map(|entry| entry.state.desired()).unwrap_or_default()
     }
 
-    /// Takes over what others have changed in the roster, as far as `view` knows.
+    /// Reloads the roster from `view` if that version is newer.
     ///
     /// # Errors
     ///
@@ -130,11 +129,11 @@ impl DiskSet {
         self.keeper.refresh(view)
     }
 
-    /// Lets all nodes know which of this node's disks work, and which are full.
+    /// Records in the roster which local disks are in service and which are full, so that all nodes see it.
     ///
     /// # Errors
     ///
-    /// What the metadata says.
+    /// The metadata's errors.
     pub(crate) async fn note_states(&mut self, members: &BTreeMap<DiskId, Member>) -> Result<()> {
         let own = members.iter().filter(|(_, member)| member.node == self.node);
         let observed = |member: &Member| match member.disk() {
@@ -152,12 +151,12 @@ impl DiskSet {
         self.keeper.change(change).await
     }
 
-    /// The number of this start of the node, once it has one.
+    /// Returns the number of the current start, or 0 before it is assigned.
     pub(crate) fn start(&self) -> u64 {
         self.start
     }
 
-    /// Notes on the disks at `paths` that the metadata exists, and gives this start its number.
+    /// Assigns the number of this start, and writes the marker file to the disks at `paths`.
     ///
     /// # Errors
     ///
@@ -169,7 +168,7 @@ impl DiskSet {
         Ok(())
     }
 
-    /// Notes on the disk at `path` that the metadata exists, and that it takes part from now on.
+    /// Writes the marker file with the current start number to the disk at `path`.
     ///
     /// # Errors
     ///
@@ -211,7 +210,7 @@ impl DiskSet {
             if let Some(old) = replaces {
                 roster.disks.remove(&old);
             }
-            // What was ordered before it was lost still holds, unless the operator adds it.
+            // A lost disk that rejoins keeps its desired state, unless the operator adds it explicitly.
             let ordered = roster.disks.get(&disk).filter(|_| origin == Origin::Named);
             let desired = ordered.map(|entry| entry.state.desired()).unwrap_or_default();
             roster.disks.insert(disk, Entry { state: DiskState::default().wanted(desired), ..entry.clone() });

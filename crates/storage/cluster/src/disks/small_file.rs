@@ -1,18 +1,18 @@
-//! Small files that a node keeps beside the data of its disks, each replaced whole.
+//! Small files in a disk's directory that are replaced atomically.
 
 use std::io;
 use std::path::Path;
 
 use env::{Env, OpenMode};
 
-/// Far more than a file of this kind takes.
+/// Read limit, far above the size of any such file.
 const SIZE_MAX: u64 = 1 << 20;
 
-/// What the file `name` of the disk at `disk` holds; `None` when there is none. Blocks.
+/// Returns the content of the file `name` on the disk at `disk`, or `None` if it does not exist. Blocks.
 ///
 /// # Errors
 ///
-/// What the system says.
+/// The file system's errors.
 pub(crate) fn read(env: &Env, disk: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
     let path = disk.join(name);
     if !env.files.exists(&path)? {
@@ -25,11 +25,11 @@ pub(crate) fn read(env: &Env, disk: &Path, name: &str) -> io::Result<Option<Vec<
     Ok(Some(bytes))
 }
 
-/// Puts `bytes` in place of what the file held, readable by its owner alone. Durable on return. Blocks.
+/// Atomically replaces the file's content with `bytes`. Only its owner can read it. Durable on return. Blocks.
 ///
 /// # Errors
 ///
-/// What the system says; the file is as before then.
+/// The file system's errors. The file then has either its old or its new content.
 pub(crate) fn replace(env: &Env, disk: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = disk.join(format!("{name}.new"));
     let files = env.files.as_ref();

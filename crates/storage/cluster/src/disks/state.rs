@@ -1,40 +1,40 @@
-//! How a disk is: what operators want of it, what is seen of it, and what follows from the two.
+//! The state of a disk: a desired state, which operators set, and an observed state.
 //!
-//! Neither changes the other: a draining disk may go absent, and still drains when it returns. [`DiskState::shown`]
-//! makes the one word of them that people read:
+//! The two are independent. For example, a draining disk can become absent, and it resumes draining when it returns.
+//! [`DiskState::shown`] combines them into the label that operators see:
 //!
-//! | wanted ↓, seen → | in service | suspect, unreachable | absent | lost |
+//! | desired ↓, observed → | in service | suspect, unreachable | absent | lost |
 //! |---|---|---|---|---|
 //! | in service | `in` | `suspect` | `absent` | `out` |
 //! | draining | `draining` | `draining` | `absent` | `out` |
-//! | offline, draining too or not | `offline` | `offline` | `offline` | `out` |
+//! | offline, draining or not | `offline` | `offline` | `offline` | `out` |
 //! | removed | | | | `removed` |
 //!
-//! `draining` becomes `empty` with the last slot. A lost disk that returns joins anew, and what is wanted of it still
-//! holds.
+//! `draining` becomes `empty` when the disk has no slot left. A lost disk that returns joins again and keeps its
+//! desired state.
 //!
-//! The other methods of [`DiskState`] say what else depends on it: what is read from, written to and planned with.
+//! The other methods of [`DiskState`] determine whether the disk is used for reads, writes and placement.
 
 use crate::admin::DiskCommand;
 
-/// What operators want of a disk.
+/// The state that operators have requested for a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DesiredState {
-    /// It takes part.
+    /// The disk is in use.
     #[default]
     InService,
-    /// It takes part until it is empty: what it holds moves elsewhere.
+    /// The disk stays in use while its shards move to other disks.
     Draining,
-    /// It is not used for a while.
+    /// The disk is temporarily unused.
     Offline,
-    /// It is not used for a while, and what it held is wanted elsewhere.
+    /// The disk is temporarily unused, and its slots are to move to other disks.
     OfflineDraining,
-    /// It is not used any more, until it is added again.
+    /// The disk is unused until it is added again.
     Removed,
 }
 
 impl DesiredState {
-    /// What is wanted after `command`.
+    /// Returns the desired state after `command`.
     pub(crate) fn after(self, command: DiskCommand) -> Self {
         match (command, self) {
             (DiskCommand::Remove, _) | (_, Self::Removed) => Self::Removed,
@@ -49,13 +49,13 @@ impl DesiredState {
         }
     }
 
-    /// Whether it is not to be used for a while.
+    /// Returns whether the disk is offline, whether or not it is also draining.
     pub(crate) fn is_offline(self) -> bool {
         matches!(self, Self::Offline | Self::OfflineDraining)
     }
 }
 
-/// What is seen of a disk, from best to worst.
+/// The observed state of a disk, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ObservedState {
     /// Reads and writes work.
@@ -63,23 +63,23 @@ pub enum ObservedState {
         /// New shards do not fit.
         full: bool,
     },
-    /// The last write failed; the disk is still used. Only its own node knows.
+    /// The last write failed, but the disk is still used. Only its own node sees this state.
     Suspect {
         /// New shards do not fit.
         full: bool,
     },
-    /// Its node does not answer.
+    /// Its node does not respond.
     Unreachable {
-        /// New shards did not fit when it did.
+        /// New shards did not fit when the node last reported.
         full: bool,
     },
-    /// It does not work: out of service until it comes back or is replaced.
+    /// The disk is out of service until it returns or is replaced.
     Absent,
-    /// It was declared lost: others have taken over what it held. It joins anew when it comes back.
+    /// The disk was declared lost, and its slots are reassigned. It joins again if it returns.
     Lost,
 }
 
-/// How a disk is. Only `DiskState::new` makes one, so a removed disk is never one in service.
+/// The desired and observed state of a disk. `DiskState::new` ensures that a removed disk is never in service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskState {
     desired: DesiredState,
@@ -93,43 +93,43 @@ impl Default for DiskState {
 }
 
 impl DiskState {
-    /// A removed disk counts as lost, whatever is still seen of it: others had to take over what it held before.
+    /// Creates a state. A removed disk always counts as lost, because its slots were reassigned before the removal.
     pub(crate) fn new(desired: DesiredState, observed: ObservedState) -> Self {
         let observed = if desired == DesiredState::Removed { ObservedState::Lost } else { observed };
         Self { desired, observed }
     }
 
-    /// The state after `command`.
+    /// Returns the state after `command`.
     pub(crate) fn after(self, command: DiskCommand) -> Self {
         self.wanted(self.desired.after(command))
     }
 
-    /// The state when `desired` is wanted of it.
+    /// Returns the state with the desired state `desired`.
     pub(crate) fn wanted(self, desired: DesiredState) -> Self {
         Self::new(desired, self.observed)
     }
 
-    /// The state when the disk is seen as `observed`. What was declared lost stays so until it joins anew.
+    /// Returns the state with the observed state `observed`. A lost disk stays lost until it joins again.
     pub(crate) fn seen(self, observed: ObservedState) -> Self {
         if self.is_lost() { self } else { Self::new(self.desired, observed) }
     }
 
-    /// The state when somebody else sees the disk as `observed`: whoever sees more wrong is right.
+    /// Merges a second observation into the state. The worse observation takes precedence.
     pub(crate) fn also_seen(self, observed: ObservedState) -> Self {
         self.seen(self.observed.max(observed))
     }
 
-    /// What operators want of it.
+    /// Returns the desired state.
     pub fn desired(self) -> DesiredState {
         self.desired
     }
 
-    /// What is seen of it.
+    /// Returns the observed state.
     pub fn observed(self) -> ObservedState {
         self.observed
     }
 
-    /// The word for people, of a disk that has `slots`. See the module's table.
+    /// Returns the label for a disk that holds `slots` slots. See the table in the module documentation.
     pub(crate) fn shown(self, slots: usize) -> &'static str {
         match (self.desired, self.observed) {
             (DesiredState::Removed, _) => "removed",
@@ -143,7 +143,7 @@ impl DiskState {
         }
     }
 
-    /// What the planner makes of it: what is absent keeps its slots until it is declared lost.
+    /// Returns the state for the placement planner. An absent disk keeps its slots until it is declared lost.
     pub(crate) fn planned(self) -> placement::DiskState {
         match (self.desired, self.observed) {
             (DesiredState::Removed, _) | (_, ObservedState::Lost) => placement::DiskState::Out,
@@ -153,27 +153,27 @@ impl DiskState {
         }
     }
 
-    /// Whether it does all that is asked of it.
+    /// Returns whether the disk is enabled and healthy. It may be full or draining.
     pub fn is_in_service(self) -> bool {
         self.is_wanted() && matches!(self.observed, ObservedState::InService { .. })
     }
 
-    /// Whether it can be read from.
+    /// Returns whether the disk can serve reads.
     pub fn answers(self) -> bool {
         self.is_wanted() && matches!(self.observed, ObservedState::InService { .. } | ObservedState::Suspect { .. })
     }
 
-    /// Whether it can be written to.
+    /// Returns whether the disk accepts new shards.
     pub fn takes_shards(self) -> bool {
         self.answers() && !self.is_full()
     }
 
-    /// Whether it is worth asking: it may answer again at any moment.
+    /// Returns whether calls to the disk are worth trying. This includes a disk whose node is unreachable.
     pub(crate) fn is_open(self) -> bool {
         self.is_wanted() && self.observed < ObservedState::Absent
     }
 
-    /// Whether new shards do not fit.
+    /// Returns whether the disk has no space for new shards.
     pub fn is_full(self) -> bool {
         match self.observed {
             ObservedState::InService { full }
@@ -183,22 +183,22 @@ impl DiskState {
         }
     }
 
-    /// Whether it is to be emptied: new shards had better go elsewhere.
+    /// Returns whether the disk is being drained. New shards should preferably go elsewhere.
     pub fn is_draining(self) -> bool {
         matches!(self.desired, DesiredState::Draining | DesiredState::OfflineDraining)
     }
 
-    /// Whether others have taken over what it held.
+    /// Returns whether the disk was declared lost or removed.
     pub(crate) fn is_lost(self) -> bool {
         self.observed == ObservedState::Lost
     }
 
-    /// Whether the operator has removed it.
+    /// Returns whether the operator has removed the disk.
     pub(crate) fn is_removed(self) -> bool {
         self.desired == DesiredState::Removed
     }
 
-    /// Whether operators want it to be used.
+    /// Returns whether the disk is enabled, that is, neither offline nor removed.
     pub(crate) fn is_wanted(self) -> bool {
         matches!(self.desired, DesiredState::InService | DesiredState::Draining)
     }

@@ -1,4 +1,7 @@
-//! Shards that lie on disks in place of others: the placement table knows nothing of them, the manifests do.
+//! Checks whether disks are still referenced before they are removed.
+//!
+//! A substitute (handoff) shard is stored on a disk other than the holder of its slot. Only manifests record such
+//! shards, so the placement table alone cannot show that a disk is unused.
 
 use std::collections::BTreeSet;
 
@@ -15,14 +18,14 @@ const PAGE_SIZE: usize = 1024;
 /// A remaining use of some disks, which prevents their removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Use {
-    /// So many slots name them.
+    /// The number of slots that reference the disks.
     Slots(usize),
-    /// So many shards lie there in place of others.
+    /// The number of handoff shards on the disks.
     Substitutes(usize),
 }
 
-/// Returns what depends on `disks`, which are draining. After `None` no commit can name them for as long as they stay
-/// draining (decision 0039).
+/// Returns a remaining use of `disks`, which must be draining. After `None`, no commit can reference them for as long
+/// as they stay draining (decision 0039).
 ///
 /// # Errors
 ///
@@ -33,7 +36,8 @@ pub(crate) async fn find_use(
     tables: &TableKeeper,
     disks: &BTreeSet<DiskId>,
 ) -> Result<Option<Use>> {
-    // A fence makes running rebuilds count again, so it is raised only when the removal is likely to succeed.
+    // A fence makes running rebuilds repeat their shard audit, so it is raised only if the removal is likely to
+    // succeed.
     if let Some(found) = current_use(env, consensus, tables, disks).await? {
         return Ok(Some(found));
     }
@@ -56,8 +60,7 @@ async fn current_use(
     Ok((0 < shards).then_some(Use::Substitutes(shards)))
 }
 
-/// How many shards the manifests expect on `disks` in place of others. Walks over all manifests: blocks, and not
-/// briefly.
+/// Counts the handoff shards that manifests reference on `disks`. Scans all manifests, so it can block for long.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Looks at storage directories without changing them.
+//! Inspects storage directories without changing them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,24 +9,24 @@ use env::Env;
 use super::marker::{has_missed_start, newest_start};
 use crate::error::{Error, Result};
 
-/// What is under the mount point of a disk that is not mounted, or was copied too early.
+/// The message for a stale copy of a disk, such as one under the mount point of an unmounted disk.
 const OLD_COPY: &str =
     "it is an older copy of a disk that was mounted, and the other disks have gone on since: mount the disk";
 
-/// What is at a storage directory.
+/// The content of a storage directory.
 #[derive(Clone, Debug)]
 pub(crate) enum Found {
     /// A disk of some cluster.
     Disk(DiskIdentity),
     /// A directory that was never formatted, or has been emptied.
     Blank,
-    /// Nothing.
+    /// The directory does not exist.
     Nothing,
-    /// Something that cannot be read: the disk counts as absent.
+    /// The directory cannot be read. Its disk is treated as absent.
     Unreadable(disk::Error),
 }
 
-/// A storage directory and what is there.
+/// A storage directory and its content.
 #[derive(Clone, Debug)]
 pub(crate) struct Site {
     /// The directory, absolute and without symbolic links as far as it exists.
@@ -36,12 +36,11 @@ pub(crate) struct Site {
     pub(crate) is_mount_point: bool,
 }
 
-/// Looks at all `paths`. They and the `others` tell how old each is. Blocks.
+/// Inspects all `paths`. Stale copies are detected with the start numbers in `paths` and `others`. Blocks.
 ///
 /// # Errors
 ///
-/// What no start can go on with: a directory or a disk named twice, disks of two clusters, a disk of an unknown
-/// version.
+/// Conditions that prevent a start: a duplicate directory or disk, disks of two clusters, or an unknown disk format.
 pub(crate) fn survey(env: &Env, paths: &[PathBuf], others: &[PathBuf]) -> Result<Vec<Site>> {
     let newest = newest_start(env, paths).max(newest_start(env, others));
     let mut sites: Vec<Site> = Vec::with_capacity(paths.len());
@@ -67,14 +66,13 @@ pub(crate) fn survey(env: &Env, paths: &[PathBuf], others: &[PathBuf]) -> Result
     Ok(sites)
 }
 
-/// Looks at one directory, whose path is resolved already, `newest` being the newest start of the node that is known.
-/// Blocks.
+/// Inspects the directory at the resolved `path`. `newest` is the node's latest known start number. Blocks.
 ///
 /// # Errors
 ///
-/// A disk of an unknown version.
+/// The disk has an unknown format version.
 pub(crate) fn look(env: &Env, path: &Path, newest: u64) -> Result<Site> {
-    // A directory that is not there, or cannot be asked, is no mount point.
+    // A missing or inaccessible directory does not count as a mount point.
     let is_mount_point = env.files.directory_id(path).is_ok_and(|id| id.is_mount_point);
     let found = match Disk::inspect(env, path) {
         Ok(superblock) if superblock.is_mount_point && !is_mount_point && has_missed_start(env, path, newest) => {
@@ -89,7 +87,7 @@ pub(crate) fn look(env: &Env, path: &Path, newest: u64) -> Result<Site> {
     Ok(Site { path: path.to_path_buf(), found, is_mount_point })
 }
 
-/// `path` in the form in which the roster keeps paths. Its last name need not exist.
+/// Returns the canonical form of `path`, as stored in the roster. Its last component need not exist.
 pub(crate) fn resolve(env: &Env, path: &Path) -> PathBuf {
     if let Ok(canonical) = env.files.canonical(path) {
         return canonical;

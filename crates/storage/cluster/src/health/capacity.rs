@@ -1,4 +1,4 @@
-//! How much the disks hold and how much more they take: asked before disks are emptied, and by who plans with it.
+//! Used and free space of the disks, for capacity reports and for the check before a drain.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

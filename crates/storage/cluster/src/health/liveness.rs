@@ -1,7 +1,7 @@
-//! Who answers: hints by SWIM (Das et al., DSN 2002), by the `foca` library, over the calls between nodes.
+//! Failure detection with SWIM (Das et al., DSN 2002), using the `foca` library over the RPC layer.
 //!
-//! A node that is down here gets no new shards while it is; nothing else follows. Only entries of the consensus change
-//! placement or voters, and the controller makes them after longer silences.
+//! The result is only a hint: a node that is considered down receives no new shards. Placement and voters change only
+//! through Raft entries, which the controller proposes after longer outages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU8, NonZeroUsize};

@@ -1,5 +1,4 @@
-//! [`Sightings`]: what this node has noted of the others and of all disks besides the topology: since when they do not
-//! answer, and which directories share a file system.
+//! [`Sightings`]: tracks since when nodes and disks have been unavailable, and which directories share a file system.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! How fast one disk is, or the link from one node to another: measured by the node itself, when an operator asks.
+//! Speed tests for one disk, or for the network link between two nodes. A node runs them at an operator's request.
 
 use std::io;
 use std::path::Path;

@@ -1,17 +1,19 @@
-//! Where the nodes are, told by themselves before anything can be decided: a node that has moved must be found first.
+//! Address announcements, which are gossiped without consensus. A node that has moved must be found before a quorum can
+//! form.
 //!
-//! 1. An address is a hint. Whoever answers there proves by certificate which node it is: a wrong one costs time, never
-//!    data.
-//! 2. Only a node itself says where it is: its word is signed with the key of its certificate, and anybody may pass it
-//!    on.
-//! 3. Of two words of a node the one with the higher number counts, in whatever order they come.
-//! 4. A start numbers its word by the clock. Who hears that a higher one of its own is about raises it above that one:
-//!    a clock that was set back, or an earlier life, has the last word for one round at most.
-//! 5. A node tells all that it has heard to every address it knows, `--join` included, and is answered in kind. So
-//!    those who know one common address find each other.
-//! 6. The announced address is dialled first, and the one in the list of nodes when that fails, in turn.
-//! 7. Words are kept in memory only and change neither the list of nodes nor who votes: the node itself enters its
-//!    address into the list as soon as it takes part.
+//! 1. An address is only a hint. The node there authenticates with its certificate, so a wrong address costs time but
+//!    never data.
+//! 2. Only a node itself announces its address. It signs the announcement with its certificate's key, and any node may
+//!    relay it.
+//! 3. Of two announcements of a node, the one with the higher sequence number applies, regardless of arrival order.
+//! 4. The initial sequence number is the wall clock at startup. A node that receives its own announcement with a higher
+//!    number issues a new one above it. An announcement from an earlier run therefore prevails for at most one round,
+//!    even if the clock was set back.
+//! 5. A node sends all announcements that it knows to every known address, including `--join`, and receives the peer's
+//!    in response. Nodes that know one common address therefore find each other.
+//! 6. The announced address is dialled first. After a failure, it alternates with the address in the list of nodes.
+//! 7. Announcements are kept only in memory, and change neither the list of nodes nor the voters. A node updates its
+//!    own address in the list once it has rejoined.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

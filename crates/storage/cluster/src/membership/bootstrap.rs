@@ -1,4 +1,4 @@
-//! Which node this is: from the files on its disks, or because it begins a cluster, or joins one.
+//! Determines this node's identity: reads it from the disks, or obtains one by creating or joining a cluster.
 
 use disk::Disk;
 use env::Env;

@@ -1,4 +1,4 @@
-//! This node's certificate: signed at every start, and again long before it ends.
+//! Renews this node's certificate at every start, and periodically long before it expires.
 
 use std::path::PathBuf;
 use std::sync::Arc;

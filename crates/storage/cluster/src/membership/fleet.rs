@@ -1,4 +1,4 @@
-//! [`Fleet`]: the nodes and disks of the cluster, as its documents say.
+//! [`Fleet`]: the nodes and disks of the cluster, as recorded in the metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,14 +1,14 @@
-//! How machines with a common secret and a common list of addresses become a cluster, all started by the same command.
+//! Cluster discovery: machines that are started with the same secret and the same list of addresses form a cluster.
 //!
-//! 1. A machine is blank while none of its directories belongs to a cluster. Only blank ones gather.
-//! 2. It asks every listed address who is there. An answer counts if it proves the secret.
-//! 3. If a member of a cluster answers, the machine joins that cluster.
-//! 4. Whoever answers at the first address is the first: it alone may begin a cluster, and does so once every listed
-//!    address has answered twice in a row that the same blank machine is there, which takes it for the first.
-//! 5. Otherwise it asks again, for as long as it takes.
+//! 1. A machine is blank while none of its directories belongs to a cluster. Only blank machines run discovery.
+//! 2. The machine queries every listed address. A response is accepted only if it proves knowledge of the secret.
+//! 3. If a member of a cluster responds, the machine joins that cluster.
+//! 4. Only the machine at the first address may create a cluster. It does so once every listed address has reported the
+//!    same blank machine in two consecutive rounds, and all those machines agree that it is the first.
+//! 5. Otherwise the machine retries indefinitely.
 //!
-//! A machine chooses its number when it starts, and does not become blank again while it runs. So between the two
-//! rounds there was a moment when all were blank: there is no other cluster, and nobody else can begin one. A first
+//! A machine chooses a random ID at startup and never becomes blank again while it runs. All machines were therefore
+//! blank at one instant between the two rounds: no other cluster exists, and no other machine can create one. A first
 //! machine that has lost its disks joins the others, and waits for them while they are down.
 
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! How a node becomes a member: it presents a token at any member's door, and receives a number and a certificate.
+//! The join protocol: a new node presents a token to any member, and receives a node ID and a certificate.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The nodes of the cluster, and what else they agree on from its bootstrap: documents
+//! The metadata documents for the list of nodes, the join tokens, the certificate authority and other shared values
 //! (`docs/formats/cluster-documents.md`).
 
 use std::collections::BTreeMap;

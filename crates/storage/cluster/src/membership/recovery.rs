@@ -1,9 +1,11 @@
-//! When a majority of the voters is lost for good: one node that is left is made the only voter.
+//! Recovery from a permanent loss of quorum: makes one surviving node the only voter.
 //!
-//! Works on the directories of a stopped node. What that node's log has becomes the truth, also what was never decided;
-//! what only the lost nodes had is gone. Its term jumps by [`TERMS`], which no elections ever make up for: a lost voter
-//! that comes back after all can neither depose it nor win against it, and follows it, or ends because it has decided
-//! something else meanwhile.
+//! Recovery works on the directories of a stopped node. That node's log becomes authoritative, including its
+//! uncommitted entries. Entries that only the lost nodes had are lost.
+//!
+//! The node's term increases by [`TERMS`], more than elections can ever add. A lost voter that returns can therefore
+//! neither depose the node nor win an election against it. It becomes a follower, or exits if it has committed
+//! conflicting entries in the meantime.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Which nodes vote: a pure decision.
+//! Chooses the Raft voters. Performs no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,9 +1,9 @@
-//! [`Appends`]: entries on their way to one follower, for longer than openraft waits for them.
+//! [`Appends`]: keeps an AppendEntries call to one follower running after openraft's timeout.
 //!
-//! openraft 0.9 drops every append after one heartbeat interval, whatever deadline the network sets
-//! (`replication::send_log_entries`), and asks for the same entries again. A follower whose disk takes longer would get
-//! them over and over, and never be heard. So the call goes on when its future is dropped, and the next attempt takes
-//! its answer.
+//! openraft 0.9 cancels every append after one heartbeat interval, regardless of the network's timeout
+//! (`replication::send_log_entries`), and then resends the same entries. A follower with a slower disk would receive
+//! them repeatedly, and its response would never arrive. The call therefore continues when its future is dropped, and
+//! the next attempt takes its response.
 
 use std::time::Duration;
 

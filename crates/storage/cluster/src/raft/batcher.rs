@@ -1,5 +1,5 @@
-//! Makes one log entry of everything that queued up while the entry before was being decided (group commit), here or at
-//! the leader's.
+//! Group commit: combines the commands that queued up while the previous entry was being committed into one log entry.
+//! The batch is proposed locally or forwarded to the leader.
 
 use std::sync::Arc;
 use std::time::Duration;

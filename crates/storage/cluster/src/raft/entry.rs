@@ -1,4 +1,4 @@
-//! What openraft's log entries carry, and their bytes: `docs/formats/raft-entries.md`.
+//! The payloads of Raft log entries and their encoding (`docs/formats/raft-entries.md`).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

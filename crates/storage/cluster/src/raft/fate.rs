@@ -1,18 +1,18 @@
-//! What is known of the fate of a command, and what its proposer is told. Whatever is not proven is unknown:
+//! Determines the outcome of a proposal that is reported to its proposer. An outcome is unknown unless it is certain.
 //!
-//! 1. An attempt ends with an answer, proven to have no effect, or unknown. Only an answer comes from the state
-//!    machine.
-//! 2. It had no effect if it was not sent, if it was refused before it was looked at, or if no log was given it.
-//! 3. An entry that a leader lost to another leader's may live on in a third log, and be decided under a later leader
-//!    (Ongaro's thesis, §3.6.2). So openraft's `ForwardToLeader` proves nothing about an entry that was given to the
-//!    log.
-//! 4. After an unknown attempt a command may be applied at any time: before, between and after the attempts that
-//!    follow.
-//! 5. Only a command whose repetition changes nothing ([`Command::is_replayable`]) is proposed again then.
-//! 6. Of its later answers two are final: success, which the state remembers, and a refusal that no later state lifts.
-//! 7. Any other one, 'full' and 'no majority' too, speaks for its own attempt alone: the proposer is told 'undecided'.
-//! 8. The shards of a write are deleted at once only after a final refusal. Otherwise they are kept until its intent
-//!    epoch has passed, after which it cannot be committed.
+//! 1. An attempt ends with a result, with certainly no effect, or with an unknown outcome. Only results come from the
+//!    state machine.
+//! 2. An attempt had no effect if it was not sent, was refused before processing, or was never appended to a log.
+//! 3. An entry that a new leader overwrote may survive in a third log and be committed by a later leader (Ongaro's
+//!    thesis, §3.6.2). So openraft's `ForwardToLeader` proves nothing about an entry that was appended.
+//! 4. After an unknown outcome, the command may be applied at any time: before, between or after later attempts.
+//! 5. Only an idempotent command ([`Command::is_replayable`]) is then proposed again.
+//! 6. Two results of a later attempt are final: success, which the state records, and a refusal that no later state can
+//!    lift.
+//! 7. Any other result, including 'full' and 'no quorum', applies only to its own attempt. The proposer gets
+//!    `Undecided`.
+//! 8. The shards of a write are deleted immediately only after a final refusal. Otherwise they are kept until the
+//!    write's intent epoch has passed, after which it cannot be committed.
 
 use env::{Bug, Moment};
 #[cfg(doc)]

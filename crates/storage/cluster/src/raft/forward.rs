@@ -1,4 +1,4 @@
-//! What other nodes ask of this one's consensus: Raft's own calls, commands to decide, and what to read.
+//! Handles consensus calls from other nodes: Raft RPCs, forwarded proposals and ReadIndex requests.
 
 use std::sync::Arc;
 

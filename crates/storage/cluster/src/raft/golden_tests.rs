@@ -1,4 +1,4 @@
-//! What nodes say to each other about the log, byte by byte, and how entries lie in it.
+//! Golden samples of the Raft calls and the stored log entries.
 
 use env::UnixMillis;
 use golden::{Samples, variants};

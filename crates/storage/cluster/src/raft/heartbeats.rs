@@ -1,10 +1,12 @@
-//! Heartbeats beside those of openraft: who was silent, and who was only not heard.
+//! Extra heartbeats and an election guard, which prevent needless leader changes.
 //!
-//! Two things make openraft 0.9 depose a healthy leader. Its loop waits for the log's disk (`RaftCore::append_to_log`),
-//! and each stream of entries for its follower: no heartbeats go out meanwhile. And a node that was itself asleep (a
-//! frozen machine, a processor that others keep busy) takes its own absence for the leader's, and stands for election
-//! before it has looked at what came in. So a leader sends heartbeats beside the loop, and a node elects only after a
-//! silence that it was awake for.
+//! openraft 0.9 deposes a healthy leader in two cases. First, no heartbeats are sent while its main loop waits for the
+//! log's disk (`RaftCore::append_to_log`), or while a replication stream waits for its follower. Second, a node that
+//! was stalled (a frozen machine, CPU starvation) mistakes its own stall for the leader's silence. It starts an
+//! election before it has read its pending messages.
+//!
+//! The leader therefore sends heartbeats outside the main loop, and a node starts an election only after a silence
+//! during which it was running.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

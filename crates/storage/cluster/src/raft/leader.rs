@@ -1,4 +1,4 @@
-//! Who leads.
+//! Tracks and logs the current Raft leader.
 
 use std::pin::Pin;
 use std::sync::Arc;

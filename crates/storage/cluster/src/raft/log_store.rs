@@ -1,4 +1,4 @@
-//! openraft's log storage on the metadata's log.
+//! Implements openraft's log storage on the metadata log.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

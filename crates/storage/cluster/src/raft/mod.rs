@@ -1,11 +1,13 @@
-//! The Raft runtime: [`meta::Consensus`] by openraft, on the metadata's own log and state machine.
+//! The Raft runtime: implements [`meta::Consensus`] with openraft, on the metadata's own log and state machine.
 //!
-//! A command is encoded by its caller and queued; `batcher` makes one log entry of everything that queued up while the
-//! entry before was being synced, and `proposer` proposes it with the time that it is; `log_store` gives the entry to
-//! the log; once it is durable and committed, `state_machine` applies it and the answers go back; `fate` says what is
-//! known of a command that got none. `purge` lets go of log entries whose effects are durable in the trees. `append`
-//! and `heartbeats` keep a leader in office whose disks, or whose followers' disks, are slow. A single node is a group
-//! of one voter on the same path.
+//! The caller encodes a command and queues it. `batcher` combines the queued commands into one log entry (group
+//! commit), and `proposer` timestamps and proposes it. `log_store` appends the entry to the log. Once it is durable and
+//! committed, `state_machine` applies it and the results are returned. `fate` determines the outcome of a command that
+//! got no result.
+//!
+//! `purge` deletes log entries whose effects are durable in the trees. `append` and `heartbeats` keep the leadership
+//! stable when the disks of the leader or its followers are slow. A single node runs the same code as a group with one
+//! voter.
 
 mod append;
 mod batcher;

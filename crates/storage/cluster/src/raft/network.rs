@@ -1,4 +1,4 @@
-//! openraft's network over the calls between nodes.
+//! Implements openraft's network interface with the RPC layer.
 
 use std::future::Future;
 use std::io;

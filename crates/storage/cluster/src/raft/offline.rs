@@ -1,4 +1,4 @@
-//! The consensus's part of the metadata while no consensus runs on it.
+//! Reads and changes the Raft log and vote while Raft is not running.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! A node whose metadata is damaged in every copy takes it from another node before it takes part again.
+//! Restores metadata that is damaged in every local copy from a peer, before the node rejoins Raft.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! Has the consensus of this node decide commands, with the time that it is.
+//! Timestamps batches of commands and proposes them to the local Raft instance.
 //!
-//! From level 2 on an entry says what has certainly passed, and nothing ends or is unlocked before. At level 1 the
-//! log's clock decides, as in release 0.1, and it may be ahead: there the leader holds back what it would let happen
-//! too early.
+//! From feature level 2 on, each entry carries the confirmed time, and nothing expires or is unlocked before it. Level
+//! 1 uses the log's clock, as release 0.1 does, and that clock may be ahead. At level 1 the leader therefore refuses
+//! commands that the log's clock would allow too early.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Lets go of log entries whose effects are durable in the trees.
+//! Log compaction: purges entries whose effects are durable in the trees.
 
 use meta_engine::Durable;
 use openraft::Raft;

@@ -1,7 +1,7 @@
-//! Reads that see everything answered before them (ReadIndex; Ongaro's thesis, §6.4), many in one round.
+//! Batched linearizable reads (ReadIndex; Ongaro's thesis, §6.4).
 //!
-//! A read joins the round that begins next: the leader confirms with a majority that it still leads and says up to
-//! which entry a read must see; then the read waits until this node has applied that entry.
+//! A read joins the next round. The leader confirms its leadership with a quorum and returns the log index that the
+//! read must see. The read then waits until this node has applied that entry.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

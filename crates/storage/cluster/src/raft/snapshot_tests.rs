@@ -1,4 +1,4 @@
-//! A snapshot from one node's state machine to another's, as openraft moves it.
+//! Tests the transfer of a snapshot between two state machines, in the order that openraft uses.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

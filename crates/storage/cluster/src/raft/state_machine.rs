@@ -1,4 +1,4 @@
-//! openraft's state machine on the metadata's engine.
+//! Implements openraft's state machine on the metadata engine.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! How a node that has fallen behind the log gets the state: the leader announces a snapshot, the node fetches what it
-//! lacks.
+//! Snapshot transfer to a node that is behind the start of the log. The leader announces a snapshot, and the node
+//! fetches the pages that it lacks.
 
 use std::sync::Arc;
 use std::time::Duration;

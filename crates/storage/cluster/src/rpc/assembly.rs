@@ -1,7 +1,7 @@
-//! [`Assembly`]: makes one piece of the frames of a message.
+//! [`Assembly`]: joins the frames of a message into one buffer.
 //!
-//! Each frame is copied as it arrives and dropped, so that the connection reads the next one into the same memory,
-//! which the processor still has in its cache.
+//! Each frame is copied and dropped as it arrives. The connection then reads the next frame into the same memory, which
+//! is still in the CPU cache.
 
 use std::ops::RangeInclusive;
 

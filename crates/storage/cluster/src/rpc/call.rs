@@ -1,4 +1,4 @@
-//! What a call consists of.
+//! The types of an RPC: methods, requests, responses, errors and handlers.
 
 use std::pin::Pin;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What nodes tell each other of their levels with every call and every answer.
+//! The feature levels that nodes exchange with every request and response.
 
 use std::sync::{Arc, OnceLock};
 

@@ -1,15 +1,14 @@
-//! Calls between nodes: HTTP/1.1 over mutual TLS, on a listener of their own.
+//! RPC between nodes: HTTP/1.1 over mutual TLS, on a separate listener.
 //!
-//! [`Peers`] calls, a [`Server`] answers with the [`Handler`] of the called [`Method`]. A call and an answer each have
-//! a head (a small postcard value of the method) and a body (bytes of shards or pages, with a checksum of their own).
-//! Connections are pooled by peer and by [`Class`], so that a gigabyte of shards never waits in front of a heartbeat.
+//! [`Peers`] sends calls. A [`Server`] dispatches each to the [`Handler`] of its [`Method`]. Requests and responses
+//! have a head (a small postcard value) and a body (shard or page bytes, which have their own checksum). Connections
+//! are pooled by peer and by [`Class`], so that a heartbeat never waits behind shard transfers.
 //!
-//! Each also says which levels the sender has and reaches ([`Levels`]); whoever would not understand the other is
-//! refused.
+//! Messages carry the sender's feature levels ([`Levels`]). A call between incompatible nodes is refused.
 //!
-//! Invariants: every call has a deadline, which travels with it; nobody without a certificate of the cluster is
-//! answered anything but who is there and the request to join; what is held in memory for calls is bounded. What
-//! methods mean is their handlers'.
+//! Invariants: Every call has a timeout, which is sent with it. A caller without a certificate of the cluster can use
+//! only discovery and the join request. The memory held for calls is bounded. The handlers define what the methods
+//! mean.
 
 mod assembly;
 mod call;

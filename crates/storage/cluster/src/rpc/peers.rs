@@ -1,4 +1,4 @@
-//! [`Peers`]: calls other nodes.
+//! [`Peers`]: the RPC client.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

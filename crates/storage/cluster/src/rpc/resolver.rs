@@ -1,7 +1,7 @@
-//! [`Resolver`]: connects to nodes by name, also while DNS fails.
+//! [`Resolver`]: connects to nodes by host name, even during a DNS outage.
 //!
-//! Names are looked up for each connection, so that a node that has moved is found at once. Without an answer the last
-//! one is used. That is safe: the certificate tells who is there.
+//! Names are resolved for each connection, so that a node that has moved is found immediately. If a lookup fails, the
+//! last result is used. That is safe, because the certificate authenticates the peer.
 
 use std::collections::BTreeMap;
 use std::io;

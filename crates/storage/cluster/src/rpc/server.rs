@@ -1,4 +1,4 @@
-//! [`Server`]: answers other nodes.
+//! [`Server`]: the RPC server.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

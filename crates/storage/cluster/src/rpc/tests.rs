@@ -1,4 +1,4 @@
-//! Two nodes that call each other over loopback.
+//! Tests RPC between two nodes over loopback.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,9 @@
-//! Certificates count whatever the clocks say.
+//! Certificate verifiers that ignore the validity period.
 //!
-//! Every member keeps the key of the authority on its disks (`docs/decisions/0005`), so the end of a certificate
-//! protects nobody: whoever has a disk can make another one. What keeps a former node out is its number. But a cluster
-//! that was off for longer than certificates last could never form again, and one wrong clock would keep a node out.
+//! Every member stores the key of the certificate authority on its disks (`docs/decisions/0005`). Expiry therefore adds
+//! no protection: anyone with a disk can issue a new certificate. A removed node is rejected by its node ID instead. If
+//! expiry were enforced, a cluster that was off for longer than the certificate lifetime could never form again, and a
+//! wrong clock would lock a node out.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Mutual TLS (1.3 only, RFC 8446): who is at the other end of a connection.
+//! Mutual TLS (1.3 only, RFC 8446), which authenticates both ends of a connection.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,8 +1,9 @@
-//! A call as an HTTP/1.1 request, an answer as its response: `docs/formats/node-calls.md`.
+//! The HTTP/1.1 encoding of calls and responses (`docs/formats/node-calls.md`).
 //!
-//! `POST` to the method's path. `x-head` is the length of the head, with which the body begins; `x-deadline` the
-//! milliseconds that the caller waits. The answer is 200 with `x-head`, 400 for a call that makes no sense, 403 for a
-//! caller that may not ask, 503 for one call too many. Both say in `x-highest-level` which level the sender reaches.
+//! A call is a `POST` to the method's path. `x-head` is the length of the head, which starts the HTTP body.
+//! `x-deadline` is the caller's timeout in milliseconds. The response is 200 with `x-head`, 400 for a malformed call,
+//! 403 for an unauthorized caller, or 503 for overload. In both directions, `x-highest-level` is the highest feature
+//! level that the sender supports.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

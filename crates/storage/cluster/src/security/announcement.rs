@@ -1,5 +1,4 @@
-//! What a node says of its own address, so that others can pass it on: numbered, and signed with the key of its
-//! certificate.
+//! Address announcements. Each has a sequence number and is signed with the node's key, so that others can relay it.
 
 use env::Env;
 use placement::NodeId;

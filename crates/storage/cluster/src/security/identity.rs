@@ -1,4 +1,4 @@
-//! A node's key, and the certificate that says which node of which cluster has it.
+//! A node's private key, and the certificate that binds it to a node ID and a cluster.
 
 use env::Env;
 use placement::NodeId;

@@ -1,13 +1,13 @@
-//! Who may take part: the cluster's own certificate authority, the nodes' certificates, and the tokens to join with.
+//! Node authentication: the cluster's certificate authority (CA), node certificates and join tokens.
 //!
-//! The cluster begins with an [`Authority`], whose key is a document of the replicated metadata: every member can renew
-//! its own certificate, and no machine is the only one that can admit another. A certificate names cluster and node in
-//! its subject alternative name; both ends of a connection check it. A [`JoinToken`] carries the fingerprint of the
-//! authority, so that a node that joins knows whom it talks to before it tells the token's secret.
+//! Each cluster has its own [`Authority`], whose key is stored in the replicated metadata. Every member can therefore
+//! renew its own certificate and admit new nodes. A certificate has the cluster and node IDs in its subject alternative
+//! name, which both ends of a connection verify. A [`JoinToken`] contains the CA's fingerprint, so that a joining node
+//! authenticates the cluster before it sends the token's secret.
 //!
-//! Machines that share a [`ClusterSecret`] need no token: it admits them, and nothing else.
+//! Machines that share a [`ClusterSecret`] need no token. That secret is used only for admission.
 //!
-//! Invariants: there is no secret that two clusters share, and none by default; a secret never formats.
+//! Invariants: Clusters share no secret, and there is no default secret. Debug output never contains a secret.
 
 mod announcement;
 mod authority;

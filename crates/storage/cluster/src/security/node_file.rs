@@ -1,4 +1,4 @@
-//! The file on each disk that says which node it belongs to, with the node's key: `docs/formats/node-file.md`.
+//! The node file on each disk, which stores the identity and key of its node (`docs/formats/node-file.md`).
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The secret of machines that are to become one cluster, in place of a token that somebody copies.
+//! The pre-shared secret with which machines form a cluster without join tokens.
 
 use std::fmt;
 use std::num::NonZero;

@@ -1,4 +1,4 @@
-//! Tokens to join with.
+//! Join tokens.
 
 use std::fmt;
 use std::str::FromStr;

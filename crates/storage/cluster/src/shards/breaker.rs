@@ -1,8 +1,8 @@
-//! Whether to call a node at all: calls to one that is known not to answer fail at once.
+//! A circuit breaker for each node: calls to an unresponsive node fail immediately.
 //!
-//! A node is taken for dead after a few failures in a row, or when calls are under way and none was answered for a
-//! while: a machine that vanished refuses nothing. After a pause one call may try it; the pauses grow until one
-//! succeeds.
+//! The breaker opens after several consecutive failures. It also opens when pending calls get no response for a while,
+//! because a machine that has vanished does not refuse connections. After a backoff, one call probes the node. The
+//! backoff grows until a probe succeeds.
 //!
 //! A node that is only slow opens the breaker too. A request that would fail without the node therefore bypasses the
 //! breaker ([`Breaker::force`]), unless a call has failed since the node's last response.

@@ -1,4 +1,4 @@
-//! How many calls may be repeated: one in ten, so that a node in trouble is not asked twice as much.
+//! A retry budget of one retry per ten successful calls, so that retries cannot double the load on a failing node.
 
 /// Tokens that a repetition costs; a success earns one.
 const PRICE: u32 = 10;

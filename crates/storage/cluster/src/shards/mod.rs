@@ -1,10 +1,11 @@
-//! Shards on disks of other nodes: [`RemoteDisk`] asks, [`ShardService`] answers on the node that owns the disk.
+//! Access to shards on other nodes. [`RemoteDisk`] is the client, and [`ShardService`] runs on the disk's node.
 //!
-//! A shard is verified where it arrives: its blocks against their checksums and its identity before it is stored, the
-//! bytes of a read against a checksum over them, after the owner has verified their blocks. A write to a disk that has
-//! lost the shard's slot is refused early; that no such write is ever committed is the metadata's care. A node that
-//! does not answer is not asked for a while (`breaker`), so that it costs a request little; a disk that hangs absorbs
-//! only its own calls.
+//! The receiver verifies all data. Before a shard is stored, its blocks are checked against their checksums and its
+//! identity. For a read, the owner verifies the blocks, and the client verifies a checksum over the returned bytes.
+//!
+//! A write to a disk that has lost the shard's slot is refused early, but it is the metadata that guarantees that such
+//! a write never commits. A circuit breaker (`breaker`) limits the delay that an unresponsive node causes. A disk that
+//! hangs blocks only its own calls.
 
 mod breaker;
 mod budget;

@@ -1,4 +1,4 @@
-//! [`RemoteDisk`]: asks the node that owns a disk.
+//! [`RemoteDisk`]: the client for a disk of another node.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

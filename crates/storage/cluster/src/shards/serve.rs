@@ -1,4 +1,4 @@
-//! [`ShardService`]: answers other nodes' calls about the shards on this node's disks.
+//! [`ShardService`]: serves other nodes' calls for the shards on this node's disks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A disk of one node, used from another over loopback.
+//! Tests access to a remote disk over loopback.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The file `clock` on each disk: `docs/formats/clock-file.md`.
+//! Reads and writes the `clock` file on each disk (`docs/formats/clock-file.md`).
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,8 +15,8 @@ const VERSION: u8 = 1;
 const CONTEXT: &str = "stonecrop 2026 clock file v1";
 const HASH_SIZE: usize = 32;
 
-/// The newest reading on the disks at `disks`, and its number. A file that is damaged, or of a later version, counts as
-/// missing. Blocks.
+/// Returns the latest reading on `disks` with its sequence number. Corrupt files and unknown versions are ignored.
+/// Blocks.
 pub(super) fn read(env: &Env, disks: &[PathBuf]) -> Option<(u64, Reading)> {
     let found = disks.iter().filter_map(|disk| match small_file::read(env, disk, NAME) {
         Ok(bytes) => decode(&bytes?),
@@ -28,9 +28,9 @@ pub(super) fn read(env: &Env, disks: &[PathBuf]) -> Option<(u64, Reading)> {
     found.max_by_key(|(number, _)| *number)
 }
 
-/// Keeps a reading on every disk that is there. Durable on return. Blocks.
+/// Writes a reading to every disk that is present. Durable on return. Blocks.
 pub(super) fn write(env: &Env, disks: &[PathBuf], content: (u64, Reading)) {
-    // An empty directory with a file in it would be no place for a disk.
+    // A blank directory is skipped, because it could not be formatted with a file in it.
     for disk in disks.iter().filter(|disk| Disk::inspect(env, disk).is_ok()) {
         if let Err(error) = write_one(env, disk, content) {
             tracing::warn!(disk = %disk.display(), %error, "the reading of the clock is not kept");

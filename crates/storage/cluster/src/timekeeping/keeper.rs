@@ -1,4 +1,4 @@
-//! Keeps on the disks what was proven, for the next start.
+//! Persists the confirmed time on the disks for the next start.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,25 +11,24 @@ use super::{Reading, Timekeeper, file};
 use crate::disks::monitor::answer;
 use crate::topology::Publisher;
 
-/// How often a reading is kept at least: after a power cut what came later is not proven by it.
+/// Maximum interval between saved readings. After a power failure, only the time up to the last one is confirmed.
 const PERIOD: Duration = Duration::from_secs(3600);
 
-/// How often it is looked whether somebody has set the clock, or confirmed it: the next boot must not take the old
-/// reading's word.
+/// Interval between checks for a clock that was set or confirmed. The next boot must not rely on an outdated reading.
 const LOOK_PERIOD: Duration = Duration::from_secs(60);
 
-/// Reads the clock for the next start.
+/// Saves clock readings for the next start.
 pub(crate) struct Keeper {
     env: Env,
     timekeeper: Arc<Timekeeper>,
-    /// The last reading that was kept, and its number.
+    /// The last saved reading, and its sequence number.
     kept: Option<Reading>,
     number: u64,
 }
 
 impl Keeper {
-    /// Has `timekeeper` begin with what the disks at `disks` say, and with the log's clock, `log`. To be called before
-    /// this start of the process has anything decided: a clock that is ahead moves the log's.
+    /// Initializes `timekeeper` from the readings on `disks` and from the log's clock, `log`. Must be called before
+    /// this process commits anything, because a clock that is ahead advances the log's clock.
     pub(crate) async fn begin(
         env: &Env,
         timekeeper: Arc<Timekeeper>,
@@ -45,7 +44,7 @@ impl Keeper {
         keeper
     }
 
-    /// Keeps a reading now and then, and at the end.
+    /// Saves a reading periodically and at shutdown.
     pub(crate) async fn run(mut self, publisher: Arc<Publisher>, mut stopping: watch::Receiver<bool>) {
         loop {
             let is_over = tokio::select! {
@@ -64,7 +63,7 @@ impl Keeper {
         }
     }
 
-    /// Whether the last reading that was kept says enough.
+    /// Returns whether the last saved reading is recent and consistent with the clock.
     fn is_kept(&self) -> bool {
         self.timekeeper.read().zip(self.kept).is_some_and(|(now, kept)| now.follows(&kept, PERIOD))
     }
@@ -74,7 +73,7 @@ impl Keeper {
         self.number += 1;
         self.kept = Some(reading);
         let (env, content) = (self.env.clone(), (self.number, reading));
-        // A disk that hangs keeps nobody from stopping.
+        // The timeout keeps a hung disk from blocking the shutdown.
         answer(&self.env, self.env.blocking(move || file::write(&env, &disks, content))).await;
     }
 }

@@ -1,19 +1,20 @@
-//! What time it is. A clock that is wrong, or was once, must destroy nothing, nor keep anything for ever.
+//! Timekeeping. A clock that is or was wrong must not delete data early, or retain it forever.
 //!
-//! 1. `date` is the present: it is shown, and begins periods. `proven` has certainly passed: what ends or unlocks data
-//!    waits for it.
-//! 2. The log's clock, which never goes back, orders versions. Nothing else asks it.
-//! 3. The clock of this machine dates, and proves nothing alone: it may be ahead. Whatever is proven, it has reached.
-//! 4. The kernel is a witness while it says that a time service keeps the clock right: then the clock's time is proven.
-//! 5. The boot before is a witness for the last time that it read, if the clock has reached that again. Another start
-//!    of the process is no boot.
-//! 6. Without a witness, what is proven advances while the machine runs or sleeps.
-//! 7. A node without a file `clock` takes the earlier one of its clock and the log's: so a new store takes its clock's
-//!    word.
-//! 8. Where several machines vote, `proven` is the latest time that the clocks of most have reached, `date` the
-//!    earliest that those of most have not passed. If too few answer, or none was asked yet, nothing is proven, and no
-//!    clock is too late. A machine that votes alone has another node's clock as a witness.
-//! 9. Neither time remembers a maximum: once the clock is right, both are.
+//! 1. `date` is the current time. It is displayed, and periods start at it. `proven` is the confirmed time, which has
+//!    certainly passed. Operations that expire or unlock data wait for it.
+//! 2. The log's clock never goes backwards. It is used only to order versions.
+//! 3. The local clock supplies timestamps, but confirms nothing alone, because it may be ahead. A machine never
+//!    confirms a time that its own clock has not reached.
+//! 4. The kernel confirms the local clock while it reports that a time service keeps the clock synchronized.
+//! 5. The previous boot confirms its last clock reading, once the clock has reached that time again. A restart of the
+//!    process is not a boot.
+//! 6. Without such a witness, confirmed time advances only while the machine runs or is suspended.
+//! 7. A node without a `clock` file starts from the earlier of its own clock and the log's. A new store therefore
+//!    trusts its clock.
+//! 8. With several voting machines, `proven` is the latest time that a majority of clocks has reached. `date` is the
+//!    earliest time that a majority has not passed. If too few respond, or none was queried yet, no time is confirmed
+//!    and no clock counts as ahead. A sole voter uses another node's clock as a witness.
+//! 9. Neither time keeps a high-water mark. Both are correct as soon as the clock is.
 
 mod file;
 mod keeper;
@@ -33,59 +34,59 @@ pub(crate) use keeper::Keeper;
 pub(crate) use moved::MovedClock;
 pub(crate) use others::{ClockHandler, ClockReader};
 
-/// All promises about time hold to this, in milliseconds.
+/// The tolerance of all time guarantees, in milliseconds.
 pub(crate) const ERROR_MILLIS: u64 = 60_000;
 
-/// From this level on entries of the log say what has certainly passed, and nodes ask for each other's clocks.
+/// The feature level from which log entries carry the confirmed time and nodes query each other's clocks.
 pub(crate) const PROVEN_FROM: Level = 2;
 
-/// The two times of an entry of the log.
+/// The two timestamps of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Times {
-    /// What has certainly passed; 0 while nothing is known.
+    /// The confirmed time, which has certainly passed. 0 while it is unknown.
     pub(crate) proven: UnixMillis,
-    /// The present.
+    /// The current time.
     pub(crate) date: UnixMillis,
 }
 
 impl Times {
-    /// The time nearest to what a clock says that most clocks allow.
+    /// Clamps `clock` to the range that the majority of clocks allows.
     pub(crate) fn nearest(self, clock: UnixMillis) -> UnixMillis {
         clock.min(self.date).max(self.proven)
     }
 
-    /// How far a clock that says `clock` is ahead of that, in milliseconds.
+    /// Returns how far `clock` is ahead of that range, in milliseconds. The result is negative if it is behind.
     pub(crate) fn offset(self, clock: UnixMillis) -> i64 {
         let offset = i128::from(clock.0) - i128::from(self.nearest(clock).0);
         i64::try_from(offset).unwrap_or(i64::MAX)
     }
 }
 
-/// Tells what time it is.
+/// Computes the current and the confirmed time.
 pub(crate) struct Timekeeper {
     clock: Arc<dyn Clock>,
-    /// `None` until it is known what earlier starts have read.
+    /// `None` until the readings of earlier starts have been loaded.
     reading: Mutex<Option<Reading>>,
-    /// `None` until they were asked.
+    /// `None` until the other nodes have been polled.
     others: Mutex<Option<Others>>,
 }
 
 /// The clocks of other machines.
 #[derive(Clone, Debug)]
 struct Others {
-    /// Whether no other node voted.
+    /// Whether this node was the only voter.
     is_alone: bool,
-    /// How many machines vote, whether they answer or not.
+    /// The number of voting machines, including unresponsive ones.
     machines: usize,
-    /// Whether this one does.
+    /// Whether this machine votes.
     votes: bool,
-    /// Of the others that vote, those that answered.
+    /// The clocks of the other voters that responded.
     voting: Vec<Shown>,
-    /// Of those that do not vote.
+    /// The clocks of the learners that responded.
     following: Vec<Shown>,
 }
 
-/// What the clock of `node` showed, and how long this machine had been on then. In milliseconds.
+/// A sample of the clock of `node`, with this machine's uptime when it was taken. Both are in milliseconds.
 #[derive(Clone, Copy, Debug)]
 struct Shown {
     node: u64,
@@ -94,23 +95,22 @@ struct Shown {
 }
 
 impl Shown {
-    /// What it shows now.
+    /// Extrapolates the sample to the uptime `boot_millis`.
     fn at(self, boot_millis: u64) -> u64 {
         self.clock.saturating_add(boot_millis.saturating_sub(self.boot_millis))
     }
 }
 
-/// What was proven when the clock was read last, as the file `clock` keeps it. The order of the fields is part of the
-/// format.
+/// A clock reading with its confirmed time, as stored in the `clock` file. The field order is part of the format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Reading {
-    /// Which start of the machine that was; `None` where nobody knows.
+    /// The machine's boot ID, if it is available.
     boot: Option<u128>,
-    /// How long the machine had been on, in milliseconds.
+    /// The machine's uptime, in milliseconds.
     boot_millis: u64,
-    /// What was proven, in milliseconds since 1970.
+    /// The confirmed time, in milliseconds since 1970.
     proven: u64,
-    /// What the clock said, in milliseconds since 1970.
+    /// The wall clock, in milliseconds since 1970.
     clock: u64,
 }
 
@@ -119,8 +119,8 @@ impl Timekeeper {
         Self { clock, reading: Mutex::new(None), others: Mutex::new(None) }
     }
 
-    /// Begins with what an earlier start of the process has `kept`, or with the log's clock, which is `None` in a new
-    /// store.
+    /// Initializes from `kept`, the reading of an earlier process, or else from the log's clock (`None` in a new
+    /// store).
     fn begin(&self, kept: Option<Reading>, log: Option<UnixMillis>) {
         let reading = match kept {
             Some(kept) => kept.resumed(self.clock.as_ref()),
@@ -129,8 +129,8 @@ impl Timekeeper {
         *self.reading.lock() = Some(reading);
     }
 
-    /// What time it is now, by this machine alone if it `is_alone`: if no other node votes, or others cannot tell their
-    /// clocks.
+    /// Returns the current and the confirmed time. With `is_alone`, only this machine's clock is used: either no other
+    /// node votes, or the others cannot report their clocks.
     pub(crate) fn times(&self, is_alone: bool) -> Times {
         let Some(reading) = self.read() else { return Times { proven: UnixMillis(0), date: self.clock.now() } };
         let own = Times { proven: UnixMillis(reading.proven), date: UnixMillis(reading.clock) };
@@ -138,7 +138,7 @@ impl Timekeeper {
             _ if Bug::OwnClockProven.is_planted() => Times { proven: own.date, ..own },
             _ if is_alone => own,
             None | Some(Others { is_alone: true, .. }) => Times { proven: UnixMillis(0), ..own },
-            // Containers of one machine.
+            // All voters run on this machine, for example in containers.
             Some(Others { machines: 1, votes: true, .. }) => own,
             Some(others) => {
                 let clocks = others.voting.iter().map(|shown| shown.at(reading.boot_millis));
@@ -147,7 +147,7 @@ impl Timekeeper {
         }
     }
 
-    /// Takes note of the other machines' clocks.
+    /// Records the other machines' clocks.
     fn hear(&self, others: Others) {
         let boot_millis = millis(self.clock.boot_time());
         let witness = others.voting.iter().chain(&others.following).map(|shown| shown.at(boot_millis)).max();
@@ -158,7 +158,7 @@ impl Timekeeper {
         *self.others.lock() = Some(others);
     }
 
-    /// How far the clock of each other machine that answered is ahead of what `times` allow, in milliseconds.
+    /// Returns the offset from `times` of each other machine's clock that responded, in milliseconds.
     pub(crate) fn offsets(&self, times: Times) -> BTreeMap<u64, i64> {
         let boot_millis = millis(self.clock.boot_time());
         let others = self.others.lock();
@@ -166,7 +166,7 @@ impl Timekeeper {
         shown.map(|shown| (shown.node, times.offset(UnixMillis(shown.at(boot_millis))))).collect()
     }
 
-    /// Whether all that vote have answered.
+    /// Returns whether all voting machines have responded.
     fn hears_all(&self) -> bool {
         let others = self.others.lock();
         others.as_ref().is_some_and(|others| others.machines == usize::from(others.votes) + others.voting.len())
@@ -181,7 +181,8 @@ impl Timekeeper {
     }
 }
 
-/// The times by those `clocks` that answered, of so many `machines` that vote. The `own` one may not vote.
+/// Computes the majority times from the `clocks` that responded, out of `machines` voters. `own` is the local clock,
+/// which need not be a voter's.
 fn of_most(machines: usize, own: u64, mut clocks: Vec<u64>) -> Times {
     clocks.sort_unstable();
     let most = machines / 2 + 1;
@@ -195,14 +196,14 @@ fn of_most(machines: usize, own: u64, mut clocks: Vec<u64>) -> Times {
 impl Reading {
     fn first(clock: &dyn Clock, log: Option<UnixMillis>) -> Self {
         let boot = clock.boot_id();
-        // Before the clock, or what is proven would stay behind it by the time between the two.
+        // The uptime is read first. Otherwise confirmed time would lag the clock by the delay between the two reads.
         let boot_millis = millis(clock.boot_time());
         let now = clock.now();
         let proven = log.map_or(now, |log| log.min(now));
         Self { boot, boot_millis, proven: proven.0, clock: now.0 }
     }
 
-    /// As it is at another start of the process.
+    /// Carries the reading over to a new start of the process.
     fn resumed(mut self, clock: &dyn Clock) -> Self {
         let boot = clock.boot_id();
         let was_started = self.boot.is_some() && boot.is_some();
@@ -211,7 +212,7 @@ impl Reading {
             self.proven = self.proven.max(self.clock.min(clock.now().0));
         }
         if !(was_started && is_same) {
-            // Nobody knows how long it was off.
+            // The downtime is unknown, so it does not advance the confirmed time.
             self.boot_millis = millis(clock.boot_time());
         }
         self.boot = boot;
@@ -219,7 +220,8 @@ impl Reading {
         self
     }
 
-    /// Whether nothing but time has passed since `earlier`, and less than `span`.
+    /// Returns whether less than `span` has elapsed since `earlier`, and neither the clock nor the confirmed time
+    /// jumped.
     fn follows(&self, earlier: &Self, span: Duration) -> bool {
         let elapsed = self.boot_millis.saturating_sub(earlier.boot_millis);
         let is_steady = |now: u64, then: u64| now.abs_diff(then.saturating_add(elapsed)) < ERROR_MILLIS;

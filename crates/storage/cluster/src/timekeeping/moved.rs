@@ -1,4 +1,4 @@
-//! The clock that a node shows to its clients.
+//! The corrected clock that a node uses for client requests.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -10,13 +10,13 @@ use parking_lot::Mutex;
 
 use crate::raft::RaftConsensus;
 
-/// The clock of this machine, moved to where those of most nodes allow it to be: whether a signature, a key or a
-/// session is valid must not depend on which node is asked.
+/// The local clock, clamped to the range that the majority of nodes allows. The validity of a signature, key or session
+/// must not depend on which node checks it.
 pub(crate) struct MovedClock {
     clock: Arc<dyn Clock>,
     consensus: Arc<RaftConsensus>,
-    /// The last millisecond of `clock` that was moved, and where to. Moving takes a system call under a lock, and a
-    /// request asks for the time several times.
+    /// Caches the last value of `clock` and its corrected value. A correction makes a system call under a lock, and
+    /// each request reads the time several times.
     last: Mutex<Option<(UnixMillis, UnixMillis)>>,
 }
 

@@ -1,5 +1,4 @@
-//! The clocks of the other nodes, asked every ten seconds: where several machines vote, the time is that of most of
-//! them.
+//! Polls the clocks of the other nodes every ten seconds. With several voting machines, the majority sets the time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,30 +14,30 @@ use super::{ERROR_MILLIS, Others, PROVEN_FROM, Shown, Times, millis};
 use crate::raft::RaftConsensus;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
 
-/// How often the others are asked.
+/// The polling interval.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// How often, until it is known what has certainly passed.
+/// The polling interval while no time is confirmed.
 const PERIOD_AT_FIRST: Duration = Duration::from_secs(1);
 
-/// How long one may take to answer: so far its clock may seem to be behind.
+/// Timeout for reading a remote clock. The clock may appear to be behind by up to this much.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// How often it is said again that a clock is wrong.
+/// Interval between repeated warnings about a wrong clock.
 const REMINDER: Duration = Duration::from_secs(24 * 3600);
 
-/// How long a node with a wrong clock that was elected again leads before it hands over once more: each time nobody
-/// leads for a second or two, and its entries carry the right time anyway.
+/// Minimum interval between leadership handovers by a node with a wrong clock. Each handover leaves the cluster without
+/// a leader for a second or two, and the node's entries carry the correct time anyway.
 const HANDOVER_PAUSE: Duration = Duration::from_secs(3600);
 
-/// What a node answers: its clock, and which start of the machine this is.
+/// The response to a clock query: the node's clock and its machine's boot ID.
 #[derive(Serialize, Deserialize)]
 struct ClockRead {
     clock: u64,
     boot: Option<u128>,
 }
 
-/// Shows this node's clock to the others.
+/// Reports this node's clock to other nodes.
 pub(crate) struct ClockHandler {
     clock: Arc<dyn Clock>,
     boot: Option<u128>,
@@ -57,15 +56,14 @@ impl Handler for ClockHandler {
     }
 }
 
-/// Asks the others, and says if a clock is wrong.
+/// Polls the other nodes' clocks, and warns if the local clock is wrong.
 pub(crate) struct ClockReader {
     env: Env,
     node: NodeId,
     consensus: Arc<RaftConsensus>,
     peers: Arc<Peers>,
     boot: Option<u128>,
-    /// When it was last said that something is wrong, and when leadership was last handed over for it, on the monotonic
-    /// clock.
+    /// The times of the last warning and of the last leadership handover, on the monotonic clock.
     warned_at: Option<Duration>,
     handed_over_at: Option<Duration>,
 }
@@ -76,7 +74,7 @@ impl ClockReader {
         Self { env, node, consensus, peers, boot, warned_at: None, handed_over_at: None }
     }
 
-    /// Asks until `stopping` says so.
+    /// Polls until `stopping` is set.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         loop {
             tokio::select! {
@@ -97,7 +95,7 @@ impl ClockReader {
     }
 
     async fn ask(&self) {
-        // Release 0.1 does not know the call.
+        // Release 0.1 does not support the call.
         if self.consensus.engine().view().level() < PROVEN_FROM {
             return;
         }
@@ -116,7 +114,7 @@ impl ClockReader {
         for (other, answer) in answers {
             let is_voter = voters.contains(&other);
             match answer {
-                // Containers of one machine have one clock.
+                // Nodes on the same machine share one clock, which counts once.
                 Some((boot, _)) if boot.is_some() && !machines.insert(boot) => votes |= is_voter && boot == self.boot,
                 Some((_, shown)) if is_voter => voting.push(shown),
                 Some((_, shown)) => following.push(shown),
@@ -134,12 +132,12 @@ impl ClockReader {
         Some((boot, Shown { node, clock, boot_millis: millis(self.env.clock.boot_time()) }))
     }
 
-    /// Says if something is wrong, at once and then daily.
+    /// Updates the clock metrics. Warns about a wrong or unconfirmed clock, immediately and then daily.
     fn report(&mut self, times: Times, offset: i64) {
         let unproven = times.date.0.saturating_sub(times.proven.0);
         metrics::gauge!("stonecrop_clock_offset_seconds").set(seconds(offset));
         metrics::gauge!("stonecrop_clock_unproven_seconds").set(seconds(unproven.try_into().unwrap_or(i64::MAX)));
-        // That too few answer is said elsewhere.
+        // A missing quorum is reported elsewhere.
         let is_confirmed = times.proven.0 == 0 || unproven <= ERROR_MILLIS;
         if offset.unsigned_abs() <= ERROR_MILLIS && is_confirmed {
             self.warned_at = None;
@@ -156,7 +154,7 @@ impl ClockReader {
         }
     }
 
-    /// Has another node lead if this one's clock is wrong and all that vote are there.
+    /// Gives up leadership if the local clock is wrong and all voters respond.
     async fn hand_over(&mut self, offset: i64) {
         let now = self.env.clock.monotonic();
         let is_wrong = ERROR_MILLIS < offset.unsigned_abs() && self.consensus.timekeeper().hears_all();
@@ -173,7 +171,7 @@ fn seconds(millis: i64) -> f64 {
     millis as f64 / 1000.0
 }
 
-/// Whether a leader with a wrong clock hands over that did so `before`, if ever.
+/// Returns whether enough time has passed since the previous handover, `before`.
 fn may_hand_over(before: Option<Duration>, now: Duration) -> bool {
     before.is_none_or(|before| before + HANDOVER_PAUSE <= now)
 }

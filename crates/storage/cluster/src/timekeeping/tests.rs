@@ -1,4 +1,4 @@
-//! The rule on one machine whose clock, boots and kernel the test decides.
+//! Tests the timekeeping rules with a simulated clock, boots and kernel.
 
 use std::future::Future;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! Nodes of different releases: each plays the one whose highest level it is given.
+//! Tests nodes of different releases. A release is emulated by setting the highest feature level that a node supports.
 
 use std::time::Duration;
 

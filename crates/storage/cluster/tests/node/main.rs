@@ -1,4 +1,4 @@
-//! A whole node on simulated files: starting, stopping, crashing, and disks that go and come.
+//! Tests a whole node on simulated files: startup, shutdown, crashes, and disks that fail and return.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

@@ -1,4 +1,4 @@
-//! A machine for the tests: simulated files, and a clock whose ticks the test gives out.
+//! A simulated machine for tests, with simulated files and a manually advanced clock.
 
 use std::future::Future;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! [`Evidence`]: what a verdict is based on.
+//! [`Evidence`]: the observations from which the health status is computed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
-//! [`Verdict`]: how the cluster stands at this moment, in one sentence.
+//! [`Verdict`]: the health status of the cluster, and its summary in one sentence.
 //!
-//! What may still be lost is computed in one place, [`FaultTolerance`], from the placement table and from what answers
-//! now. Whoever wants to know it asks here: people, health checks, metrics, and commands that take something away.
+//! [`FaultTolerance`] computes how many more failures are tolerated, from the placement table and the disks and nodes
+//! that respond. Status output, health checks, metrics and the safety checks of commands all use that one result.
 
 mod evidence;
 mod unreadable;

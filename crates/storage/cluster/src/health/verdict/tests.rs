@@ -1,4 +1,4 @@
-//! What is said of a cluster, word by word.
+//! Tests the exact text of the health status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! The phrases of a verdict.
+//! Formats the phrases of the health status.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! When a node can serve nobody any more, or could write again after another start.
+//! Detects when a node can no longer serve requests, and when a restart would make a sole voter writable again.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Who follows the log, and who votes.
+//! Raft membership changes: learners, voters and their addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! [`RaftConsensus`]: starting, proposing, reading, stopping.
+//! [`RaftConsensus`]: starts and stops Raft, proposes commands, and performs linearizable reads.
 
 mod failure;
 mod members;

@@ -1,7 +1,7 @@
-//! A node that starts waits for a majority as long as it takes, whenever it is lost meanwhile.
+//! Retries reads and proposals during startup until a quorum is available.
 //!
-//! Requests are answered with an error after a while, and their clients come again. Nobody does so for a start: it
-//! would end the process because another node was restarted at the wrong moment.
+//! A client request fails after a timeout, and the client retries it. Nothing retries a startup. Without these retries,
+//! the process would exit merely because another node restarted at the wrong time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

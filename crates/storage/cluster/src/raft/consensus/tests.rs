@@ -1,4 +1,4 @@
-//! Who may read without asking, elections, and what a leader that started again may answer.
+//! Tests reads without a quorum round, elections, and reads from a restarted leader.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
