@@ -1,43 +1,44 @@
-//! The boundary rule: where pages end. `docs/formats/prolly-page.md` states it.
+//! The boundary rule, which decides where pages end: content-defined chunking by local maxima of the key hashes.
+//! `docs/formats/prolly-page.md` specifies it.
 //!
-//! Everything here works on the hashes of consecutive records. Pairs `(hash, key)` never tie, and keys ascend with the
-//! position, so of equal hashes the later one counts as greater.
+//! A record is a natural boundary if its hash exceeds those of `width` neighbours on each side. Records are compared by
+//! `(hash, key)`. Keys ascend, so of two equal hashes the later one is greater.
 
 use std::ops::Range;
 
 use crate::page::WEIGHT_MAX;
 
-/// Most records of a page at width `w`.
+/// Returns the maximum number of records in a page for the given `width`.
 pub(crate) fn count_max(width: usize) -> usize {
     16 * width + 8
 }
 
-/// Whether the record at `position` exceeds its `width` neighbours on the left, of which all must be there.
+/// Returns whether the record at `position` has `width` left neighbours and exceeds them all.
 pub(crate) fn exceeds_left(hashes: impl Fn(usize) -> u64, position: usize, width: usize) -> bool {
     let hash = hashes(position);
     width <= position && (position - width..position).all(|left| hashes(left) <= hash)
 }
 
-/// Whether a record with `hash` exceeds the `width` records that follow it from `next`, of which all must be there.
+/// Returns whether there are `width` records from position `next` on, and `hash` exceeds them all.
 pub(crate) fn exceeds_right(hash: u64, hashes: impl Fn(usize) -> u64, next: usize, width: usize, count: usize) -> bool {
     next + width <= count && (next..next + width).all(|right| hashes(right) < hash)
 }
 
-/// Positions of the natural boundaries within `count` records that begin behind a boundary or at the level's start.
-/// One whose right neighbours are not all among them is not found; nor is the last record, whatever it ends.
+/// Returns the positions of the natural boundaries among `count` records. The records must start after a boundary or at
+/// the start of the level. The last `width` records lack right neighbours and are never returned.
 pub(crate) fn natural_ends(hashes: impl Fn(usize) -> u64, count: usize, width: usize) -> Vec<usize> {
     let mut ends = Vec::new();
     let mut position = width;
     while position + width < count {
         let hash = hashes(position);
         match (position + 1..=position + width).find(|&right| hash <= hashes(right)) {
-            // All between are exceeded by `position`, which is exceeded itself.
+            // The records in between are less than `position`, which is not a maximum itself.
             Some(greater) => position = greater,
             None => {
                 if exceeds_left(&hashes, position, width) {
                     ends.push(position);
                 }
-                // All of them are exceeded by `position`.
+                // The next `width` records are less than `position`, so none is a boundary.
                 position += width + 1;
             }
         }
@@ -45,13 +46,14 @@ pub(crate) fn natural_ends(hashes: impl Fn(usize) -> u64, count: usize, width: u
     ends
 }
 
-/// Whether a chunk is too long or too heavy for a page.
+/// Returns whether a chunk has too many records or bytes for one page.
 pub(crate) fn is_too_big(chunk: &Range<usize>, width: usize, weights: impl Fn(usize) -> usize) -> bool {
     let is_too_long = count_max(width) < chunk.len();
     is_too_long || (1 < chunk.len() && WEIGHT_MAX < chunk.clone().map(weights).sum())
 }
 
-/// Cuts a natural chunk that is too long or too heavy; returns the ranges of its pages in order.
+/// Splits an oversized natural chunk, recursively, at the greatest hash in its middle half. Returns the ranges of the
+/// resulting pages in order.
 pub(crate) fn fail_safe(
     chunk: Range<usize>,
     width: usize,
@@ -79,7 +81,7 @@ pub(crate) fn fail_safe(
 mod tests {
     use super::*;
 
-    /// The rule as it is written, without any haste.
+    /// Naive reference implementation of the boundary rule.
     fn ends_by_definition(hashes: &[u64], width: usize) -> Vec<usize> {
         let exceeds = |i: usize, j: usize| (hashes[j], j) < (hashes[i], i);
         (width..hashes.len().saturating_sub(width))

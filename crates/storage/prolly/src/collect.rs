@@ -1,4 +1,4 @@
-//! Emptying sparse packs by giving their live pages new addresses.
+//! Copying garbage collection: empties sparse packs by moving their live pages to new addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +11,13 @@ use crate::path::read_page;
 use crate::root::RootRef;
 use crate::store::{PageSink, PageStore};
 
-/// Copies everything that `roots` reach in `victims` into `sink`, in key order, with the pages above that name it.
-/// Returns the roots with their new locations; hashes do not change. The victims may be removed once the new roots
-/// are durable and no reader of an older root is left.
+/// Copies all pages and blobs in `victims` that are reachable from `roots` into `sink`, in key order, and rewrites
+/// their ancestors. Returns the roots with their new locations; hashes do not change. The victims may be removed once
+/// the new roots are durable and no reader uses an older root.
 ///
 /// # Errors
 ///
-/// What store and sink report.
+/// Any error from the page store or the sink.
 pub fn collect(
     pages: &dyn PageStore,
     roots: &[RootRef],
@@ -36,12 +36,13 @@ struct Copying<'a> {
     pages: &'a dyn PageStore,
     victims: &'a BTreeSet<PackId>,
     sink: &'a mut dyn PageSink,
-    /// New locations of what was looked at, whether it moved or not; shared parts are copied once.
+    /// The resulting location of each visited frame, moved or not. Shared subtrees are therefore copied once.
     moved: BTreeMap<Location, Location>,
 }
 
 impl Copying<'_> {
-    /// Moves what is below a page, and the page if it lies in a victim or names something that moved.
+    /// Processes the subtree of a page, and returns the page's location. The page is rewritten if it is in a victim or
+    /// references a frame that moved.
     fn copy(&mut self, link: Link, level: u8) -> Result<Location> {
         let is_victim = self.victims.contains(&self.pages.holder(link.location));
         let is_plain_leaf = level == 0 && !link.spills;

@@ -1,4 +1,4 @@
-//! Ordered reading.
+//! Cursors, which read a tree in key order.
 
 use std::sync::Arc;
 
@@ -11,20 +11,20 @@ use crate::root::RootRef;
 use crate::store::PageStore;
 use crate::tree::load;
 
-/// A place in a tree, between two records. Holds the pages from the root to its leaf, so nearby seeks are cheap.
+/// A position between two records of a tree. It holds the pages from the root to its leaf, so nearby seeks are cheap.
 pub struct Cursor {
     pages: Arc<dyn PageStore>,
     root: RootRef,
     /// `None` until the first move, and for the empty tree.
     path: Option<Path>,
-    /// Record of the path's leaf that comes next.
+    /// Index of the next record in the path's leaf.
     index: usize,
     key: Vec<u8>,
     /// Whether `key` begins with the prefix of the path's leaf.
     has_prefix: bool,
 }
 
-/// A record under a cursor.
+/// A record returned by a cursor.
 #[derive(Clone, Copy)]
 pub struct Record<'a> {
     /// The whole key.
@@ -37,7 +37,7 @@ pub struct Record<'a> {
 }
 
 impl<'a> Record<'a> {
-    /// Length of the value in bytes. Reads nothing.
+    /// Returns the length of the value in bytes, without I/O.
     pub fn value_length(&self) -> usize {
         match self.is_spilled {
             false => self.payload.len(),
@@ -45,16 +45,16 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// The value; reads a blob when it is spilled.
+    /// Returns the value. A spilled value is read from its blob.
     ///
     /// # Errors
     ///
-    /// What the page store reports.
+    /// Any error from the page store.
     pub fn value(&self) -> Result<Bytes> {
         load(self.pages, self.leaf, self.leaf.stored(self.index))
     }
 
-    /// The value, unless it is spilled. Copies nothing.
+    /// Returns the value without copying it, or `None` if it is spilled.
     pub fn inline_value(&self) -> Option<&'a [u8]> {
         (!self.is_spilled).then_some(self.payload)
     }
@@ -69,7 +69,7 @@ impl Cursor {
     ///
     /// # Errors
     ///
-    /// What the page store reports.
+    /// Any error from the page store.
     pub fn seek(&mut self, key: &[u8]) -> Result<()> {
         if self.root.is_empty() {
             return Ok(());
@@ -88,7 +88,7 @@ impl Cursor {
     ///
     /// # Errors
     ///
-    /// What the page store reports.
+    /// Any error from the page store.
     pub fn skip_prefix(&mut self, prefix: &[u8]) -> Result<()> {
         match prefix_end(prefix) {
             Some(end) => self.seek(&end),
@@ -108,11 +108,11 @@ impl Cursor {
         Ok(())
     }
 
-    /// Returns the next record and moves behind it; `None` at the end.
+    /// Returns the next record and advances past it. Returns `None` at the end.
     ///
     /// # Errors
     ///
-    /// What the page store reports.
+    /// Any error from the page store.
     #[expect(clippy::should_implement_trait, reason = "the record borrows the cursor, which Iterator cannot say")]
     pub fn next(&mut self) -> Result<Option<Record<'_>>> {
         if self.path.is_none() {
@@ -138,7 +138,7 @@ impl Cursor {
     }
 }
 
-/// The lowest key above all that start with `prefix`; `None` when there is none.
+/// Returns the lowest key greater than all keys that start with `prefix`, if there is one.
 fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|&byte| byte != u8::MAX)?;
     let mut end = prefix[..=last].to_vec();

@@ -1,4 +1,4 @@
-//! The difference of two trees: both are walked in step, and subtrees with equal hashes are skipped unread.
+//! Tree diff: traverses two trees in lockstep, and skips subtrees with equal hashes without reading them.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -31,21 +31,21 @@ pub struct Diff {
     after_key: Vec<u8>,
 }
 
-/// What comes next on a walk.
+/// The next item of a traversal.
 enum Next {
     End,
-    /// A page at this level, unread.
+    /// An unread page and its level.
     Page(Link, u8),
-    /// Record of a leaf.
+    /// A record of a leaf.
     Record,
 }
 
-/// A walk over a tree that descends only when told to.
+/// A tree traversal that descends into a page only on request.
 struct Walk {
     pages: Arc<dyn PageStore>,
     /// The root page, until it is entered or skipped.
     root: Option<(Link, u8)>,
-    /// From the root down; the index of each step is what comes next there.
+    /// The pages from the root down, each with the index of its next record.
     steps: Vec<(Arc<Page>, usize)>,
 }
 
@@ -72,14 +72,14 @@ impl Walk {
         Ok(())
     }
 
-    /// Moves a walk that has not begun before the first record whose key is at least `key`.
+    /// Positions a new traversal before the first record whose key is at least `key`.
     fn seek(&mut self, key: &[u8]) -> Result<()> {
         while let Next::Page(link, level) = self.next() {
             self.enter(link, level)?;
             let (page, index) = self.steps.last_mut().expect("a page was entered");
             *index = page.search(key).0;
             if *index == page.count() {
-                // All of this page lies before the key.
+                // All keys of this page are less than `key`.
                 self.skip();
                 break;
             }
@@ -121,7 +121,7 @@ impl Diff {
         Diff { before, after, before_key: Vec::new(), after_key: Vec::new() }
     }
 
-    /// Passes over the keys below `start`, before the first step.
+    /// Skips the keys below `start`. Call it before the first step.
     pub(crate) fn starting_at(mut self, start: &[u8]) -> Result<Self> {
         self.before.seek(start)?;
         self.after.seek(start)?;
@@ -164,25 +164,26 @@ impl Diff {
         }
     }
 
-    /// Passes over equal records or children of the two pages at hand: most of them, where few keys have changed.
+    /// Skips equal records or children of the two current pages. If few keys have changed, most are equal.
     fn skip_equal(&mut self) {
         while let (Some((left, i)), Some((right, j))) = (self.before.steps.last_mut(), self.after.steps.last_mut())
             && let count @ 1.. = left.count_equal(*i, right, *j)
         {
-            // The last of them may end a page.
+            // Pass the last one with `skip`, because it may end a page.
             (*i, *j) = (*i + count - 1, *j + count - 1);
             self.before.skip();
             self.after.skip();
         }
     }
 
-    /// Whether both records, whose keys are equal, have equal values. Payloads are canonical: blobs need not be read.
+    /// Returns whether the two current records, whose keys are equal, have equal values. Payloads are canonical, so no
+    /// blob is read.
     fn is_same_record(&self) -> bool {
         let ((left, i), (right, j)) = (self.before.record(), self.after.record());
         left.is_spilled(i) == right.is_spilled(j) && left.payload(i) == right.payload(j)
     }
 
-    /// The change at hand: of the lower key, or of both when they are equal.
+    /// Consumes the record with the lower key, or both if the keys are equal, and returns the change.
     fn take(&mut self, order: Ordering) -> Result<Change> {
         let mut key = Vec::new();
         let (mut before, mut after) = (None, None);
@@ -199,7 +200,7 @@ impl Diff {
         Ok(Change { key: Bytes::from(key), before, after })
     }
 
-    /// Ends the walk.
+    /// Ends both traversals.
     fn stop(&mut self) {
         for walk in [&mut self.before, &mut self.after] {
             walk.root = None;

@@ -1,4 +1,4 @@
-//! Why an operation on trees or packs failed.
+//! Errors of operations on trees and packs.
 
 use std::io;
 
@@ -15,23 +15,23 @@ pub enum Error {
     Corrupt {
         /// The pack.
         pack: PackId,
-        /// Byte at which the frame begins.
+        /// Offset of the frame, in bytes.
         offset: u32,
-        /// What the last copy tried violates.
+        /// The check that the last copy failed.
         reason: &'static str,
     },
-    /// Bytes that should be a page, root reference or summary are not. Ask another source for them.
+    /// A page, root reference or summary is malformed. Request it from another source.
     #[error("malformed {what}: {reason}")]
     Malformed {
-        /// What the bytes should have been.
+        /// The kind of data expected.
         what: &'static str,
-        /// The first rule they violate.
+        /// The first rule that the data violates.
         reason: &'static str,
     },
-    /// A newer program wrote this. Run that program.
+    /// A newer release wrote this data. Upgrade to that release.
     #[error("{what} has format {found}; this program reads format {supported}")]
     Unsupported {
-        /// What carries the format number.
+        /// The kind of data that carries the format number.
         what: &'static str,
         /// The number found.
         found: u16,
@@ -44,45 +44,45 @@ pub enum Error {
         /// The pack.
         pack: PackId,
     },
-    /// Only what is in memory was asked for, and this is not: ask where blocking is allowed.
+    /// A memory-only read needs data that is not cached. Retry where blocking is allowed.
     #[error("the page is not in memory")]
     NotInMemory,
-    /// Whoever was asked for a page does not have it (any more): ask for its newest state, or somebody else.
+    /// The serving node does not have the requested page. Request its newest state, or use another node.
     #[error("the page is gone where it was asked for")]
     Gone,
-    /// Two trees, or a tree and a root, were made under different parameters. Rebuild one of them.
+    /// Two trees, or a tree and a root, were created with different parameters. Rebuild one of them.
     #[error("trees have different parameters")]
     ParamsDiffer,
-    /// Keys given to `build`, `apply` or `join` do not ascend strictly: a mistake of the caller.
+    /// Keys given to `build`, `apply` or `join` are not strictly ascending. This is a bug in the caller.
     #[error("keys do not ascend strictly")]
     Unsorted,
-    /// The key is too long for a page. Refuse the request that brought it.
+    /// The key is too long for a page. Reject the request that contains it.
     #[error("key of {length} bytes is longer than {limit}")]
     KeyTooLong {
-        /// Its length.
+        /// The key's length in bytes.
         length: usize,
-        /// The longest key.
+        /// The maximum length in bytes.
         limit: usize,
     },
-    /// The value is too long for a blob. Refuse the request that brought it.
+    /// The value is too long for a blob. Reject the request that contains it.
     #[error("value of {length} bytes is longer than {limit}")]
     ValueTooLong {
-        /// Its length.
+        /// The value's length in bytes.
         length: usize,
-        /// The longest value.
+        /// The maximum length in bytes.
         limit: usize,
     },
     /// The storage failed. A failed write leaves an unsealed pack behind, which `Packs::discard_unlisted` removes.
     #[error("{operation} failed on pack {pack}")]
     Io {
-        /// What was attempted.
+        /// The operation that failed.
         operation: &'static str,
         /// The pack.
         pack: PackId,
         /// The cause.
         source: io::Error,
     },
-    /// Pack numbers are used up (2^32 flushes). Rebuild the store.
+    /// All 2^32 pack numbers have been used. Rebuild the store.
     #[error("pack numbers are used up")]
     PackNumbersUsedUp,
 }

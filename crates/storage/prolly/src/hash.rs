@@ -1,4 +1,4 @@
-//! The identity of pages and blobs.
+//! The content hashes that identify pages and blobs.
 
 use std::fmt;
 
@@ -15,22 +15,22 @@ impl Hash {
     /// Stands for "no page" in the root reference of an empty tree.
     pub const ZERO: Hash = Hash([0; Hash::SIZE]);
 
-    /// Identity of the page with these canonical bytes (trailer excluded).
+    /// Hashes the canonical bytes of a page, which exclude its trailer.
     pub fn of_page(page: &[u8]) -> Self {
         Hash(blake3::derive_key(PAGE_CONTEXT, page))
     }
 
-    /// Identity of a spilled value.
+    /// Hashes a spilled value.
     pub fn of_blob(value: &[u8]) -> Self {
         Hash(blake3::derive_key(BLOB_CONTEXT, value))
     }
 
-    /// The hash whose bytes are these.
+    /// Creates a hash from its bytes.
     pub const fn from_bytes(bytes: [u8; Hash::SIZE]) -> Self {
         Hash(bytes)
     }
 
-    /// The bytes of the hash.
+    /// Returns the bytes of the hash.
     pub const fn as_bytes(&self) -> &[u8; Hash::SIZE] {
         &self.0
     }

@@ -1,17 +1,20 @@
 //! Content-defined Merkle B-trees (prolly trees) over append-only packs.
 //!
-//! A [`Tree`] maps keys to values. Where a page ends depends on a keyed hash of the keys alone, so the same records
-//! make the same pages, and the same root hash, whatever the order in which they came; a [`RootRef`] is a snapshot.
-//! Writers fold sorted edits into new pages ([`Tree::apply`]) and hand these to a [`PageSink`]; readers walk from a
-//! root through a [`PageStore`]. [`Packs`] is that store: a [`PackWriter`] writes one pack a flush to a
-//! [`pack::PackStorage`], which the caller implements, and decoded pages stay in a bounded cache. A [`Marking`]
-//! finds sparse packs, and [`collect()`] or [`Packs::forward`] empties them.
+//! A [`Tree`] maps keys to values. Page boundaries depend on a keyed hash of the keys. The same records therefore
+//! produce the same pages and the same root hash, regardless of insertion order (history independence). A [`RootRef`]
+//! is a snapshot.
 //!
-//! Invariants: equal records under equal parameters have equal roots; a page, once sealed, never changes; a value over
-//! 1 KiB never lies in a leaf. This crate knows nothing of files, buckets or async. Formats: `docs/formats/`.
+//! Writers apply sorted edits ([`Tree::apply`]) and pass the new pages to a [`PageSink`]. Readers descend from a root
+//! through a [`PageStore`]. [`Packs`] is that store, with a bounded cache of decoded pages. A [`PackWriter`] writes one
+//! pack per flush to a [`pack::PackStorage`], which the caller implements. For garbage collection, a [`Marking`] finds
+//! the live pages, and [`collect()`] or [`Packs::forward`] moves them out of sparse packs.
 //!
-//! Read `boundary` (the rule), `page`, `path` and `cursor` first; then `edit`, from `build` to `apply`; then `diff`,
-//! `merge` and `sync`, which need no more than that; then `pack`, `mark` and `collect`.
+//! Invariants: equal records with equal parameters have equal roots. A sealed page never changes. A value over 1 KiB is
+//! never stored in a leaf; it is spilled to a separate blob. This crate does not deal with files, buckets or async.
+//! Formats: `docs/formats/`.
+//!
+//! Suggested reading order: `boundary`, `page`, `path` and `cursor`; then `edit`, from `build` to `apply`; then `diff`,
+//! `merge` and `sync`; finally `pack`, `mark` and `collect`.
 
 mod boundary;
 pub mod collect;

@@ -1,4 +1,4 @@
-//! Where a page or blob lies: pack, offset, length.
+//! The address of a page or blob: pack, offset and length.
 
 use std::fmt;
 
@@ -14,12 +14,12 @@ impl fmt::Display for PackId {
     }
 }
 
-/// A frame in a pack. Not part of any hash: the same page may lie in several places.
+/// The address of a frame in a pack. No hash covers it, so the same page may be stored at several addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Location {
     /// The pack.
     pub pack: PackId,
-    /// Byte at which the frame begins.
+    /// Offset of the frame in the pack, in bytes.
     pub offset: u32,
     /// Length of the frame in bytes, less than 2^24.
     pub length: u32,
@@ -38,7 +38,7 @@ impl Location {
         out.push(flags);
     }
 
-    /// The inverse of [`Location::encode`]: the location and its flag byte.
+    /// Decodes the output of [`Location::encode`] into the location and its flag byte.
     pub(crate) fn decode(bytes: &[u8; Location::SIZE]) -> (Self, u8) {
         let [p0, p1, p2, p3, o0, o1, o2, o3, l0, l1, l2, flags] = *bytes;
         let location = Location {
@@ -50,12 +50,12 @@ impl Location {
     }
 }
 
-/// A frame by its address, with enough of its hash to notice a copy of the pack in which another lies there.
+/// A frame's address and a prefix of its hash. The prefix detects a copy of the pack that has a different frame there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FrameRef {
-    /// Its address.
+    /// The frame's address.
     pub address: Location,
-    /// The first bytes of its hash.
+    /// The first bytes of the frame's hash.
     pub hash_start: [u8; 4],
 }
 

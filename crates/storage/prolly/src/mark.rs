@@ -1,4 +1,4 @@
-//! Finding the pages and blobs that some trees reach.
+//! The mark phase of garbage collection: finds the pages and blobs that are reachable from a set of roots.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,28 +9,28 @@ use crate::path::at_level;
 use crate::root::RootRef;
 use crate::store::PageStore;
 
-/// Frames that a marking recognises without searching.
+/// Number of slots in the direct-mapped cache of recently marked frames.
 const RECENT_COUNT: usize = 1 << 14;
 
-/// What is reachable, ascending, by the pack that holds it. Other packs hold nothing live.
+/// The reachable frames in ascending order, grouped by the pack that holds them. Other packs hold nothing live.
 pub type Live = BTreeMap<PackId, Vec<FrameRef>>;
 
-/// A search for what some roots reach, in steps. Reads each inner page once, and of the leaves only those with spilled
-/// values. Takes 16 to 32 bytes of memory a live frame, and as much again an inner page.
+/// An incremental search for the frames that are reachable from a set of roots. It reads each inner page once, and only
+/// those leaves that have spilled values. It uses 16 to 32 bytes per live frame, and as much again per inner page.
 ///
-/// Trees that are made of these meanwhile reach nothing else in the packs that there were.
+/// Trees derived from these roots during the search reach no additional frames in the packs that existed at its start.
 pub struct Marking {
-    /// Pages to look at, with their levels.
+    /// Pages to visit, with their levels.
     pending: Vec<(Link, u8)>,
-    /// Pages that were read: everything below them is marked or pending.
+    /// Pages already read. All their descendants are marked or pending.
     entered: BTreeSet<Location>,
-    /// By the pack in their address.
+    /// Marked frames, grouped by the pack in their address.
     frames: BTreeMap<PackId, Frames>,
-    /// Some of them, by their hash: the inner pages of snapshots name nearly the same children.
+    /// Recently marked frames, indexed by hash. Inner pages of snapshots reference nearly the same children.
     recent: Vec<Option<FrameRef>>,
 }
 
-/// Live frames, with duplicates behind the first `distinct`.
+/// Live frames. The first `distinct` are deduplicated; the rest may contain duplicates.
 #[derive(Default)]
 struct Frames {
     found: Vec<FrameRef>,
@@ -38,17 +38,17 @@ struct Frames {
 }
 
 impl Marking {
-    /// Begins at `roots`.
+    /// Starts a search from `roots`.
     pub fn new(roots: &[RootRef]) -> Self {
         let pending = roots.iter().filter(|root| !root.is_empty()).map(|root| (root_link(root), root.level)).collect();
         Self { pending, entered: BTreeSet::new(), frames: BTreeMap::new(), recent: vec![None; RECENT_COUNT] }
     }
 
-    /// Reads at most `limit` more pages; returns what is live once all are read.
+    /// Reads at most `limit` more pages. Returns the live frames once the search is complete.
     ///
     /// # Errors
     ///
-    /// What the page store reports. The marking must be dropped then.
+    /// Any error from the page store. The marking must then be dropped.
     pub fn step(&mut self, pages: &dyn PageStore, limit: usize) -> Result<Option<Live>> {
         let end = self.entered.len().saturating_add(limit);
         while self.entered.len() < end {
@@ -79,7 +79,7 @@ impl Marking {
         }
         let frames = self.frames.entry(frame.address.pack).or_default();
         frames.found.push(frame);
-        // Sorting each time the list has doubled keeps it within twice what is live, at a constant cost an entry.
+        // Deduplicating whenever the list doubles keeps it within twice the live count, at a small amortized cost.
         if 64 + 2 * frames.distinct < frames.found.len() {
             frames.deduplicate();
         }

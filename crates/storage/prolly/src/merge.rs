@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::store::{PageSink, Written};
 use crate::tree::{Edit, Tree};
 
-/// A key that both sides changed, differently.
+/// A key that the two sides changed to different values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conflict {
     /// The key.
@@ -22,12 +22,12 @@ pub struct Conflict {
     pub theirs: Option<Bytes>,
 }
 
-/// Our tree with the changes from `base` to `theirs`. `resolve` gives the value of each key that both sides changed.
-/// With a symmetric `resolve` the result does not depend on which side is ours. Holds their changes in memory.
+/// Applies the changes from `base` to `theirs` to our tree. `resolve` chooses the value of each conflicting key. With a
+/// symmetric `resolve`, the result does not depend on which side is ours. All their changes are held in memory.
 ///
 /// # Errors
 ///
-/// [`ParamsDiffer`](crate::Error::ParamsDiffer), and what store and sink report.
+/// [`ParamsDiffer`](crate::Error::ParamsDiffer), and any error from the page store or the sink.
 pub fn merge(
     base: &Tree,
     ours: &Tree,
@@ -53,7 +53,7 @@ pub fn merge(
     ours.apply(&edits, sink)
 }
 
-/// A diff with its next change at hand.
+/// A diff with one change of lookahead.
 struct Ahead {
     diff: Diff,
     next: Option<Change>,
@@ -65,7 +65,7 @@ impl Ahead {
         Ok(Ahead { diff, next })
     }
 
-    /// The change of `key`, if there is one. Keys are asked for in ascending order.
+    /// Returns the change to `key`, if any. Keys must be queried in ascending order.
     fn find(&mut self, key: &[u8]) -> Result<Option<Change>> {
         while let Some(change) = self.next.take() {
             match change.key[..].cmp(key) {

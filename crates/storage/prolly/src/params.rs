@@ -1,4 +1,4 @@
-//! What fixes the shape of a tree: its secret key, its widths, the summary rule.
+//! The parameters that determine a tree's shape and hashes: its secret key, its boundary widths and its summary rule.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ const PARAMS_CONTEXT: &str = "stonecrop 2026 prolly params v1";
 /// Format of pages, root references and the boundary rule.
 pub(crate) const FORMAT: u8 = 1;
 
-/// Levels a tree may have. A level has at most half the pages of the one below, so 2^63 records fit.
+/// Maximum number of levels. A level has at most half the pages of the one below, so 2^63 records fit.
 pub(crate) const LEVEL_COUNT_MAX: u8 = 64;
 
-/// The secret of a lineage of trees. Whoever knows it can choose keys that make pages large, nothing worse.
+/// The secret key of the boundary hash. An attacker who knows it can choose keys that make pages large, nothing worse.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct TreeKey(pub [u8; 16]);
 
@@ -30,7 +30,7 @@ impl fmt::Debug for TreeKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ParamsHash(pub [u8; 16]);
 
-/// What a lineage of trees (a bucket, its snapshots and forks) has in common.
+/// The parameters shared by a lineage of trees (a bucket, its snapshots and its forks).
 #[derive(Clone, Copy, Debug)]
 pub struct Params {
     key: TreeKey,
@@ -39,12 +39,12 @@ pub struct Params {
 }
 
 impl Params {
-    /// Parameters with the measured widths: 8 in leaves (17 records a page), 16 above (33 children).
+    /// Returns the default widths, chosen by measurement: 8 in leaves (17 records per page), 16 above (33 children).
     pub fn new(key: TreeKey) -> Self {
         Params { key, leaf_width: 8, inner_width: 16 }
     }
 
-    /// The same with other widths, for trees known to take scattered updates. `None` when a width is 0.
+    /// Overrides the widths, for trees with scattered updates. Returns `None` if a width is 0.
     #[must_use]
     pub fn with_widths(self, leaf_width: u8, inner_width: u8) -> Option<Self> {
         let valid = 0 < leaf_width && 0 < inner_width;
@@ -52,7 +52,7 @@ impl Params {
     }
 }
 
-/// How the trees of one lineage are cut and summed. Made once and shared by all of them.
+/// The boundary and summary rules of a lineage. It is created once and shared by all its trees.
 pub struct Schema {
     widths: [usize; 2],
     params_hash: ParamsHash,
@@ -82,7 +82,7 @@ impl Schema {
         })
     }
 
-    /// A schema with another boundary hash and, if asked, a seeded mistake in the editor.
+    /// Creates a schema with an optional replacement boundary hash and an optional injected bug in the editor.
     #[cfg(test)]
     pub(crate) fn with_boundary(
         params: Params,
@@ -98,17 +98,17 @@ impl Schema {
         Arc::new(schema)
     }
 
-    /// Identity of the parameters.
+    /// Returns the hash that identifies the parameters.
     pub fn params_hash(&self) -> ParamsHash {
         self.params_hash
     }
 
-    /// Neighbours on either side that a boundary of `level` must exceed.
+    /// Returns how many neighbours on each side a boundary at `level` must exceed.
     pub(crate) fn width(&self, level: u8) -> usize {
         self.widths[usize::from(0 < level)]
     }
 
-    /// The boundary hash of `key` at `level`.
+    /// Returns the boundary hash of `key` at `level`.
     pub(crate) fn boundary_hash(&self, level: u8, key: &[u8]) -> u64 {
         match &self.boundary {
             Boundary::SipHash(hashers) => hashers[usize::from(level)].hash(key),
@@ -117,7 +117,7 @@ impl Schema {
         }
     }
 
-    /// Summary of one record, with its count of 1.
+    /// Returns the summary of one record, with the record count set to 1.
     pub(crate) fn summarize(&self, key: &[u8], value: &[u8]) -> Summary {
         Summary { records: 1, ..self.summarize.summarize(key, value) }
     }

@@ -1,4 +1,4 @@
-//! The pages from a root down to one page of some level: a finger that moves cheaply.
+//! A path from the root to one page of a given level. Moves to nearby pages are cheap (finger search).
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::root::RootRef;
 use crate::store::PageStore;
 use crate::summary::Summary;
 
-/// A page together with what its parent says of it.
+/// An existing page, with the link and summary that its parent holds for it.
 #[derive(Clone)]
 pub(crate) struct OldPage {
     pub(crate) page: Arc<Page>,
@@ -16,7 +16,7 @@ pub(crate) struct OldPage {
     pub(crate) summary: Summary,
 }
 
-/// A place on one level of a tree that has at least one page there.
+/// A position at one page of a level of a non-empty tree.
 #[derive(Clone)]
 pub(crate) struct Path {
     pages: Arc<dyn PageStore>,
@@ -32,12 +32,12 @@ struct Step {
     index: usize,
 }
 
-/// Reads the page that `link` names, which is at `level`.
+/// Reads the page that `link` references, and checks that it is at `level`.
 pub(crate) fn read_page(pages: &dyn PageStore, link: &Link, level: u8) -> Result<Arc<Page>> {
     at_level(pages.page(&link.hash, link.location)?, level)
 }
 
-/// Refuses a page that is not at the level where its parent has it.
+/// Fails unless `page` is at the `level` that its parent implies.
 pub(crate) fn at_level(page: Arc<Page>, level: u8) -> Result<Arc<Page>> {
     if page.level() != level {
         return Err(Error::Malformed { what: "page", reason: "its parent is not one level above" });
@@ -45,7 +45,7 @@ pub(crate) fn at_level(page: Arc<Page>, level: u8) -> Result<Arc<Page>> {
     Ok(page)
 }
 
-/// The child of record `index` of `parent`: as it is in memory, or read.
+/// Returns the child of record `index` of `parent`, reading it if it is not in memory.
 pub(crate) fn read_child(pages: &dyn PageStore, parent: &Page, index: usize) -> Result<Arc<Page>> {
     if let Some(child) = parent.resident_child(index) {
         return Ok(child);
@@ -56,7 +56,7 @@ pub(crate) fn read_child(pages: &dyn PageStore, parent: &Page, index: usize) -> 
 }
 
 impl Path {
-    /// A path to some page of `level`, which is not above the root.
+    /// Creates a path for `level`, which must not be above the root. It holds only the root until the first seek.
     pub(crate) fn new(pages: Arc<dyn PageStore>, root: &RootRef, level: u8) -> Result<Self> {
         assert!(!root.is_empty() && level <= root.level, "the tree has that level");
         let link = Link { hash: root.hash, location: root.location, spills: root.spills };
@@ -79,7 +79,7 @@ impl Path {
         Ok(())
     }
 
-    /// Whether the lowest page on the path is surely above or on the way to `key`.
+    /// Returns whether the subtree of the lowest page on the path is known to cover `key`.
     fn lowest_covers(&self, key: &[u8]) -> bool {
         if self.steps.len() == 1 {
             return true;
@@ -130,7 +130,7 @@ impl Path {
         Ok(())
     }
 
-    /// Moves to the next page of the level; `false`, and no move, at the last one.
+    /// Moves to the next page of the level. At the last page, stays there and returns `false`.
     pub(crate) fn advance(&mut self) -> Result<bool> {
         assert!(self.is_complete(), "the path leads to a page");
         let above = self.steps.len() - 1;
@@ -145,13 +145,13 @@ impl Path {
         Ok(true)
     }
 
-    /// The page the path leads to.
+    /// Returns the current page.
     pub(crate) fn page(&self) -> &Arc<Page> {
         assert!(self.is_complete(), "the path leads to a page");
         &self.lowest().page
     }
 
-    /// The page the path leads to, with what its parent says of it.
+    /// Returns the current page with its link and summary.
     pub(crate) fn old_page(&self) -> OldPage {
         let page = Arc::clone(self.page());
         match self.steps.len().checked_sub(2).map(|parent| &self.steps[parent]) {
@@ -165,18 +165,18 @@ impl Path {
         }
     }
 
-    /// Last key of the page before, if the level has one.
+    /// Returns the last key of the previous page of the level, if there is one.
     pub(crate) fn separator_before(&self) -> Option<Vec<u8>> {
         let above = &self.steps[..self.steps.len() - 1];
         above.iter().rev().find(|step| 0 < step.index).map(|step| step.page.key(step.index - 1))
     }
 
-    /// Whether the level has no page behind this one.
+    /// Returns whether the current page is the last of its level.
     pub(crate) fn is_last(&self) -> bool {
         self.steps[..self.steps.len() - 1].iter().all(|step| step.index + 1 == step.page.count())
     }
 
-    /// Whether `key`, which lies behind this page, may lie in the next one. Surely so if it does.
+    /// Returns whether `key`, which is past the current page, may be in the next page. There are no false negatives.
     pub(crate) fn next_may_hold(&self, key: &[u8]) -> bool {
         let above = &self.steps[..self.steps.len() - 1];
         let turn = above.iter().rev().find(|step| step.index + 1 < step.page.count());

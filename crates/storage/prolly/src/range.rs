@@ -1,4 +1,4 @@
-//! The summary of a range of keys.
+//! Computes the summary of a key range.
 
 use std::ops::Bound;
 
@@ -8,19 +8,19 @@ use crate::path::read_child;
 use crate::summary::Summary;
 use crate::tree::Tree;
 
-/// A place between two keys.
+/// A position just before or just after a key.
 #[derive(Clone, Copy)]
 enum Point<'a> {
     Before(&'a [u8]),
     After(&'a [u8]),
 }
 
-/// Where a point falls in a page.
+/// The position of a point within a page.
 #[derive(Clone, Copy)]
 enum Place {
     /// Just before this record (or child).
     Between(usize),
-    /// Somewhere below this child.
+    /// Within the subtree of this child.
     Inside(usize),
 }
 
@@ -40,7 +40,7 @@ impl Point<'_> {
     }
 }
 
-/// Summary of the records of `tree` in `range`.
+/// Returns the summary of the records of `tree` in `range`.
 pub(crate) fn summary(tree: &Tree, range: (Bound<&[u8]>, Bound<&[u8]>)) -> Result<Summary> {
     let low = match range.0 {
         Bound::Unbounded => None,

@@ -1,4 +1,4 @@
-//! The reference that names a whole tree.
+//! The root reference, which identifies a whole tree.
 
 use crate::error::{Error, Result};
 use crate::hash::Hash;
@@ -6,16 +6,17 @@ use crate::location::Location;
 use crate::params::{FORMAT, LEVEL_COUNT_MAX, ParamsHash};
 use crate::summary::Summary;
 
-/// Names one state of one tree. Two trees with equal parameters have equal `hash`es iff they hold the same records.
+/// Identifies one state of a tree. Trees with equal parameters have equal `hash`es if and only if they hold the same
+/// records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RootRef {
-    /// Parameters under which the tree was made.
+    /// Hash of the parameters with which the tree was created.
     pub params_hash: ParamsHash,
     /// Level of the root page.
     pub level: u8,
     /// Hash of the root page; [`Hash::ZERO`] for the empty tree.
     pub hash: Hash,
-    /// Where the root page lies. The one field that two equal trees may differ in.
+    /// Location of the root page. This is the only field in which equal trees may differ.
     pub location: Location,
     /// Whether a leaf of the tree has spilled values.
     pub spills: bool,
@@ -27,13 +28,13 @@ impl RootRef {
     const FIXED_SIZE: usize = 62;
     const SPILLS: u8 = 1;
 
-    /// The root of a tree without records.
+    /// Returns the root of an empty tree.
     pub fn empty(params_hash: ParamsHash) -> Self {
         let (hash, location, summary) = (Hash::ZERO, Location::default(), Summary::EMPTY);
         RootRef { params_hash, level: 0, hash, location, spills: false, summary }
     }
 
-    /// Whether the tree has no records.
+    /// Returns whether the tree has no records.
     pub fn is_empty(&self) -> bool {
         self.hash == Hash::ZERO
     }
@@ -47,7 +48,7 @@ impl RootRef {
         self.summary.encode(out);
     }
 
-    /// Takes one root reference off the front of `bytes`.
+    /// Decodes a root reference from the start of `bytes`, and advances past it.
     ///
     /// # Errors
     ///

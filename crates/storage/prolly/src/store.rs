@@ -1,4 +1,4 @@
-//! Where a tree reads its pages and writes new ones.
+//! The traits through which a tree reads its pages and writes new ones.
 
 use std::sync::Arc;
 
@@ -9,51 +9,51 @@ use crate::hash::Hash;
 use crate::location::{Location, PackId};
 use crate::page::Page;
 
-/// Reads pages and blobs. `Packs` is the implementation that lasts.
+/// Reads pages and blobs. `Packs` is the persistent implementation.
 pub trait PageStore: Send + Sync {
-    /// The page with `hash` at `location`, decoded.
+    /// Reads and decodes the page with `hash` at `location`.
     ///
     /// # Errors
     ///
     /// [`Corrupt`](crate::Error::Corrupt) when no intact copy of that page is there, `Io` when none can be read.
     fn page(&self, hash: &Hash, location: Location) -> Result<Arc<Page>>;
 
-    /// As [`PageStore::page`], for a scan: what it reads pushes nothing out of the cache.
+    /// Works like [`PageStore::page`], but evicts nothing from the cache. Use it for scans.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// The same errors as `page`.
     fn page_once(&self, hash: &Hash, location: Location) -> Result<Arc<Page>> {
         self.page(hash, location)
     }
 
-    /// The spilled value with `hash` at `location`.
+    /// Reads the spilled value with `hash` at `location`.
     ///
     /// # Errors
     ///
     /// As [`PageStore::page`].
     fn blob(&self, hash: &Hash, location: Location) -> Result<Bytes>;
 
-    /// The same pages and blobs as far as they are in memory; the others are
-    /// [`NotInMemory`](crate::Error::NotInMemory). Never blocks for long.
+    /// Returns a view of this store that does no I/O and never blocks for long. Reads of uncached pages and blobs fail
+    /// with [`NotInMemory`](crate::Error::NotInMemory).
     fn in_memory(&self) -> &dyn PageStore;
 
-    /// The pack that holds the frame at `location` now: another than it names if that was emptied.
+    /// Returns the pack that now holds the frame at `location`. It differs from `location.pack` if that was emptied.
     fn holder(&self, location: Location) -> PackId {
         location.pack
     }
 }
 
-/// Takes new pages and blobs. What was put need not be readable before the sink is sealed, a matter of its type.
+/// Receives new pages and blobs. They need not be readable until the sink is sealed, which each implementation defines.
 pub trait PageSink {
-    /// Adds a page and says where it will lie.
+    /// Adds a page and returns its location.
     ///
     /// # Errors
     ///
     /// `Io` when the storage fails; the sink must then be dropped.
     fn put_page(&mut self, page: &Page) -> Result<Location>;
 
-    /// Adds a blob and says where it will lie.
+    /// Adds a blob and returns its location.
     ///
     /// # Errors
     ///
@@ -61,14 +61,14 @@ pub trait PageSink {
     fn put_blob(&mut self, hash: &Hash, value: &[u8]) -> Result<Location>;
 }
 
-/// What an operation added to its sink.
+/// Counts of the data that an operation wrote to its sink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Written {
-    /// Pages put.
+    /// Pages written.
     pub pages: u64,
-    /// Bytes of these pages, trailers included, frames not.
+    /// Bytes of these pages, including trailers but not frame headers.
     pub page_bytes: u64,
-    /// Blobs put.
+    /// Blobs written.
     pub blobs: u64,
     /// Bytes of these blobs.
     pub blob_bytes: u64,

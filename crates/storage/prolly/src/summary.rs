@@ -1,11 +1,11 @@
-//! The monoid kept for every subtree, and the caller's rule that makes it from a record.
+//! Summaries: the aggregates (a monoid) stored for every subtree, and the caller's rule for summarizing a record.
 
 use crate::varint;
 
-/// What a set of records amounts to. Summaries of disjoint sets combine by [`Summary::plus`].
+/// Aggregates over a set of records. [`Summary::plus`] combines the summaries of disjoint sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Summary {
-    /// Records of the tree. Counted by the tree itself; what [`Summarize`] says here is ignored.
+    /// Number of records. The tree counts them itself, and ignores the value that [`Summarize`] returns here.
     pub records: u64,
     /// Live objects.
     pub objects: u64,
@@ -19,12 +19,12 @@ pub struct Summary {
     pub newest: u64,
 }
 
-/// The caller's rule for what one record amounts to. Must be a pure function of its arguments.
+/// The caller's rule for summarizing one record. It must be a pure function of its arguments.
 pub trait Summarize: Send + Sync {
-    /// Version of the rule; part of the parameters hash, because summaries are under the root hash.
+    /// Returns the rule's version. It is part of the parameters hash, because the root hash covers summaries.
     fn version(&self) -> u32;
 
-    /// Summary of one record. `value` is the whole value, spilled or not.
+    /// Returns the summary of one record. `value` is the whole value, even if it is spilled.
     fn summarize(&self, key: &[u8], value: &[u8]) -> Summary;
 }
 
@@ -36,7 +36,7 @@ impl Summary {
     /// Longest encoding in bytes: four varints, then 4 and 8 bytes.
     pub(crate) const SIZE_MAX: usize = 4 * 10 + 12;
 
-    /// Summary of both sets together. Sums wrap, which keeps the operation associative for any input.
+    /// Returns the summary of both sets together. Sums wrap, which keeps the operation associative for any input.
     #[must_use]
     pub fn plus(&self, other: &Summary) -> Summary {
         Summary {
@@ -58,7 +58,7 @@ impl Summary {
         out.extend_from_slice(&self.newest.to_le_bytes());
     }
 
-    /// Takes one summary off the front of `bytes`; `None` unless it is canonical.
+    /// Decodes a summary from the start of `bytes`, and advances past it. Returns `None` if it is not canonical.
     pub fn decode(bytes: &mut &[u8]) -> Option<Summary> {
         let mut next = || varint::decode(bytes).ok();
         let [records, objects, byte_sum, other_bytes] = [next()?, next()?, next()?, next()?];

@@ -1,4 +1,4 @@
-//! What the tests of several modules share: a storage in memory, a random source, a store of trees.
+//! Shared test helpers: in-memory pack storage, an RNG, and a store of trees.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,14 +11,14 @@ use parking_lot::Mutex;
 use crate::pack::{Damage, PackFile, PackStorage};
 use crate::{Edit, PackId, Packs, PacksConfig, Params, Schema, SealedPack, Summarize, Summary, Tree, TreeKey, Written};
 
-/// A mistake seeded into the editor, to see that the suite catches it (P19).
+/// A bug injected into the editor, to check that the tests detect it (P19).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mutation {
-    /// The editor takes a width one too small when it asks whether an old boundary stands.
+    /// The editor uses a width that is one too small when it checks an old boundary.
     WidthOffByOne,
-    /// The editor takes every page for a whole natural chunk.
+    /// The editor treats every page as a whole natural chunk.
     DropNaturalEnd,
-    /// A tree that grows a level forgets its old root when that stands unchanged as a child.
+    /// When a tree grows a level, the editor loses an old root that reappears unchanged as a child.
     DropReappearingRoot,
 }
 
@@ -40,7 +40,7 @@ impl Random {
         z ^ z >> 31
     }
 
-    /// A number below `end`.
+    /// Returns a number below `end`.
     pub(crate) fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
@@ -50,14 +50,14 @@ impl Random {
     }
 }
 
-/// How many cases a property runs: `STONECROP_TEST_CASES` times the usual number.
+/// Returns the number of cases for a property test: `usual` times `STONECROP_TEST_CASES`.
 pub(crate) fn cases(usual: u64) -> u64 {
     #[expect(clippy::disallowed_methods, reason = "a longer run is asked for from outside")]
     let factor = std::env::var("STONECROP_TEST_CASES").ok().and_then(|factor| factor.parse().ok());
     usual * factor.unwrap_or(1u64)
 }
 
-/// A summary in which every field says something about the record.
+/// A summary rule that uses every field.
 pub(crate) struct Measure;
 
 impl Summarize for Measure {
@@ -81,10 +81,10 @@ impl Summarize for Measure {
 /// Packs in memory, in two copies.
 pub(crate) struct MemoryStorage {
     pub(crate) copies: [Mutex<BTreeMap<PackId, Vec<u8>>>; 2],
-    /// What was reported: pack, copy, offset, whether intact bytes came along.
+    /// The damage reports: pack, copy, offset, and whether intact bytes were supplied.
     pub(crate) damages: Mutex<Vec<(PackId, usize, u64, bool)>>,
     pub(crate) reads: AtomicU64,
-    /// Writes until one fails.
+    /// The number of writes that succeed before one fails.
     pub(crate) writes_left: AtomicU64,
 }
 
@@ -131,7 +131,7 @@ impl PackFile for MemoryFile {
     }
 }
 
-/// A handle that can make files which outlive the borrow of the storage.
+/// A shared handle to the storage, so that created files can outlive a borrow of it.
 pub(crate) struct Shared(pub(crate) Arc<MemoryStorage>);
 
 impl PackStorage for Shared {
@@ -243,7 +243,7 @@ pub(crate) fn apply_to_model(model: &mut Model, batch: &Batch) {
     }
 }
 
-/// Everything in a tree, read by a cursor.
+/// Reads all records of a tree through a cursor.
 pub(crate) fn read_all(tree: &Tree) -> Model {
     let mut cursor = tree.cursor();
     let mut model = Model::new();
@@ -255,7 +255,7 @@ pub(crate) fn read_all(tree: &Tree) -> Model {
     model
 }
 
-/// Kinds of batches: how keys and edits are chosen.
+/// The distribution of keys in a random batch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Habit {
     Scattered,
@@ -263,7 +263,7 @@ pub(crate) enum Habit {
     Sequential,
 }
 
-/// A key of one of a few lengths, with shared prefixes, now and then binary.
+/// Returns the key for `number`. Keys have several lengths and shared prefixes, and some are binary.
 pub(crate) fn key_of(number: u64) -> Vec<u8> {
     match number % 17 {
         0 => number.to_be_bytes()[4..].to_vec(),
@@ -281,7 +281,7 @@ fn value_of(random: &mut Random) -> Vec<u8> {
     random.bytes(length)
 }
 
-/// A random batch over the keys below `key_space`.
+/// Returns a random batch over the keys below `key_space`.
 pub(crate) fn random_batch(
     random: &mut Random,
     habit: Habit,

@@ -40,17 +40,17 @@ impl Tree {
     /// Longest value in bytes.
     pub const VALUE_LENGTH_MAX: usize = 8 << 20;
 
-    /// The tree without records.
+    /// Returns an empty tree.
     pub fn empty(schema: Arc<Schema>, pages: Arc<dyn PageStore>) -> Self {
         let root = RootRef::empty(schema.params_hash());
         Tree { schema, pages, root }
     }
 
-    /// The tree that `root` names. Reads nothing.
+    /// Opens the tree that `root` references, without I/O.
     ///
     /// # Errors
     ///
-    /// [`ParamsDiffer`](crate::Error::ParamsDiffer) unless `root` was made under `schema`.
+    /// [`ParamsDiffer`](crate::Error::ParamsDiffer) unless `root` was created with `schema`.
     pub fn open(schema: Arc<Schema>, pages: Arc<dyn PageStore>, root: RootRef) -> Result<Self> {
         if root.params_hash != schema.params_hash() {
             return Err(Error::ParamsDiffer);
@@ -58,11 +58,11 @@ impl Tree {
         Ok(Tree { schema, pages, root })
     }
 
-    /// Builds a tree from records in ascending key order, in memory bounded by a few pages a level.
+    /// Builds a tree from records in ascending key order, holding only a few pages per level in memory.
     ///
     /// # Errors
     ///
-    /// `Unsorted`, `KeyTooLong`, `ValueTooLong` for bad records, and what the sink reports.
+    /// `Unsorted`, `KeyTooLong` or `ValueTooLong` for invalid records, and any error from the sink.
     pub fn build<K: AsRef<[u8]>, V: AsRef<[u8]>>(
         schema: Arc<Schema>,
         pages: Arc<dyn PageStore>,
@@ -73,31 +73,31 @@ impl Tree {
         Ok((Tree { schema, pages, root }, written))
     }
 
-    /// The reference that names this tree; valid once the sink that took the pages is sealed.
+    /// Returns the tree's root reference. It is valid once the sink that received the pages is sealed.
     pub fn root(&self) -> &RootRef {
         &self.root
     }
 
-    /// What the trees of this lineage have in common.
+    /// Returns the schema shared by the trees of this lineage.
     pub fn schema(&self) -> &Arc<Schema> {
         &self.schema
     }
 
-    /// Where this tree reads its pages.
+    /// Returns the store from which this tree reads its pages.
     pub fn pages(&self) -> &Arc<dyn PageStore> {
         &self.pages
     }
 
-    /// The value of `key`.
+    /// Returns the value of `key`, if it exists.
     ///
     /// # Errors
     ///
-    /// What the page store reports.
+    /// Any error from the page store.
     pub fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         self.get_from(&*self.pages, key)
     }
 
-    /// As [`Tree::get`], without reading from a disk.
+    /// Works like [`Tree::get`], without disk I/O.
     ///
     /// # Errors
     ///
@@ -132,26 +132,26 @@ impl Tree {
         read_page(pages, &Link { hash, location, spills }, level).map(Some)
     }
 
-    /// A cursor before the first record.
+    /// Returns a cursor positioned before the first record.
     pub fn cursor(&self) -> Cursor {
         Cursor::new(Arc::clone(&self.pages), self.root)
     }
 
-    /// Summary of the records whose keys are in `range`; reads two paths at most.
+    /// Returns the summary of the records whose keys are in `range`. Reads at most two root-to-leaf paths.
     ///
     /// # Errors
     ///
-    /// What the page store reports.
+    /// Any error from the page store.
     pub fn summary(&self, range: (Bound<&[u8]>, Bound<&[u8]>)) -> Result<Summary> {
         range::summary(self, range)
     }
 
-    /// The tree after `edits`, which come in ascending key order, each key once. Only changed pages are put into
-    /// `sink`; an equal value changes nothing.
+    /// Applies `edits`, whose keys must be strictly ascending, and returns the new tree. Only changed pages are written
+    /// to `sink`. Putting an equal value changes nothing.
     ///
     /// # Errors
     ///
-    /// `Unsorted`, `KeyTooLong`, `ValueTooLong` for bad edits, and what store and sink report.
+    /// `Unsorted`, `KeyTooLong` or `ValueTooLong` for invalid edits, and any error from the page store or the sink.
     pub fn apply(&self, edits: &[Edit<'_>], sink: &mut dyn PageSink) -> Result<(Self, Written)> {
         let (root, written) = edit::apply(&self.schema, &self.pages, &self.root, edits, sink)?;
         Ok((self.at(root), written))
@@ -161,21 +161,21 @@ impl Tree {
         Tree { root, ..self.clone() }
     }
 
-    /// What turns this tree into `other`, in key order. Skips subtrees with equal hashes unread.
+    /// Returns the changes from this tree to `other`, in key order. Subtrees with equal hashes are not read.
     ///
     /// # Errors
     ///
-    /// [`ParamsDiffer`](crate::Error::ParamsDiffer) unless both were made under the same parameters.
+    /// [`ParamsDiffer`](crate::Error::ParamsDiffer) unless both trees have the same parameters.
     pub fn diff(&self, other: &Tree) -> Result<Diff> {
         self.check_params(other)?;
         Ok(Diff::new(self, other))
     }
 
-    /// As [`Tree::diff`], for the keys from `start` on.
+    /// Works like [`Tree::diff`], for the keys from `start` on.
     ///
     /// # Errors
     ///
-    /// As [`Tree::diff`], and what the page store reports.
+    /// The errors of [`Tree::diff`], and any error from the page store.
     pub fn diff_from(&self, other: &Tree, start: &[u8]) -> Result<Diff> {
         self.diff(other)?.starting_at(start)
     }
@@ -185,21 +185,21 @@ impl Tree {
         if same { Ok(()) } else { Err(Error::ParamsDiffer) }
     }
 
-    /// The trees of the records below `key`, and of those at or above it. Writes a page or two a level for each.
+    /// Splits the tree into the records below `key` and the rest. Writes one or two pages per level for each half.
     ///
     /// # Errors
     ///
-    /// What store and sink report.
+    /// Any error from the page store or the sink.
     pub fn split(&self, key: &[u8], sink: &mut dyn PageSink) -> Result<((Self, Self), Written)> {
         let ((left, right), written) = edit::split(&self.schema, &self.pages, &self.root, key, sink)?;
         Ok(((self.at(left), self.at(right)), written))
     }
 
-    /// The tree of the records of both, where every key of `self` is below every key of `right`.
+    /// Concatenates two trees. Every key of `self` must be below every key of `right`.
     ///
     /// # Errors
     ///
-    /// `Unsorted` unless that holds, `ParamsDiffer`, and what store and sink report.
+    /// `Unsorted` if the keys are not in that order, `ParamsDiffer`, and any error from the page store or the sink.
     pub fn join(&self, right: &Tree, sink: &mut dyn PageSink) -> Result<(Self, Written)> {
         self.check_params(right)?;
         if let (Some(below), Some(above)) = (self.last_key()?, right.first_key()?)
@@ -211,27 +211,27 @@ impl Tree {
         Ok((self.at(root), written))
     }
 
-    /// The lowest key.
+    /// Returns the lowest key, or `None` if the tree is empty.
     ///
     /// # Errors
     ///
-    /// What the page store reports.
+    /// Any error from the page store.
     pub fn first_key(&self) -> Result<Option<Vec<u8>>> {
         Ok(self.cursor().next()?.map(|record| record.key.to_vec()))
     }
 
-    /// The highest key.
+    /// Returns the highest key, or `None` if the tree is empty.
     ///
     /// # Errors
     ///
-    /// What the page store reports.
+    /// Any error from the page store.
     pub fn last_key(&self) -> Result<Option<Vec<u8>>> {
-        // The last key of a page is the last key below it, on every level.
+        // On every level, a page's last key is the last key of its subtree.
         Ok(self.root_page()?.map(|page| page.last_key()))
     }
 }
 
-/// The value that `stored`, of leaf `page`, stands for.
+/// Returns the value of `stored`, a record of the leaf `page`. Reads the blob if the value is spilled.
 pub(crate) fn load(pages: &dyn PageStore, page: &Page, stored: Stored<'_>) -> Result<Bytes> {
     match stored {
         Stored::Inline(value) => Ok(page.slice(value)),

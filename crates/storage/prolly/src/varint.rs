@@ -1,11 +1,11 @@
 //! LEB128 of at most 64 bits in its shortest form: the only varint in our formats.
 
-/// Why bytes do not begin with a varint.
+/// The reason why a varint cannot be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Malformed {
-    /// They end within it.
+    /// The input ends within the varint.
     Truncated,
-    /// It has more than 64 bits, or is longer than need be.
+    /// The varint exceeds 64 bits, or is not in its shortest form.
     NotCanonical,
 }
 
@@ -22,11 +22,11 @@ fn lowest_byte(value: u64) -> u8 {
     value.to_le_bytes()[0]
 }
 
-/// Takes one varint off the front of `bytes`.
+/// Decodes a varint from the start of `bytes`, and advances past it.
 ///
 /// # Errors
 ///
-/// [`Malformed`]; how much was taken then is not said.
+/// [`Malformed`]. The position of `bytes` is then unspecified.
 pub fn decode(bytes: &mut &[u8]) -> Result<u64, Malformed> {
     let mut value = 0u64;
     for shift in (0..64).step_by(7) {

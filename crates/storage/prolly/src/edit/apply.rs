@@ -1,4 +1,4 @@
-//! Folding sorted edits into a tree.
+//! Applies a sorted batch of edits to a tree.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::root::RootRef;
 use crate::store::{PageSink, PageStore, Written};
 use crate::tree::Edit;
 
-/// What recutting a level leads to.
+/// The result of recutting a level, that is, of dividing its edited records into pages again.
 enum Outcome {
     /// No page changed.
     Unchanged,
@@ -20,13 +20,13 @@ enum Outcome {
     Empty,
     /// The level below has one page, which is the root.
     Root(Child),
-    /// Edits of the next level of the old tree.
+    /// The edits to apply to the next higher level of the old tree.
     Edits(Vec<ChildEdit>),
-    /// All pages of a level above which the old tree has none.
+    /// All pages of a level that has no parent level in the old tree.
     Children(Vec<Child>),
 }
 
-/// The tree `root` after `edits`.
+/// Applies `edits` to the tree `root`, and returns the new root.
 pub(crate) fn apply(
     schema: &Schema,
     pages: &Arc<dyn PageStore>,
@@ -63,7 +63,7 @@ fn check_edits(edits: &[Edit<'_>]) -> Result<()> {
     if ascends { Ok(()) } else { Err(Error::Unsorted) }
 }
 
-/// Makes the leaves of a tree that had none.
+/// Builds the leaves of a tree that was empty.
 fn fill_empty(edits: &[Edit<'_>], output: &mut Output<'_>) -> Result<Outcome> {
     let mut run = Run::new(output.schema, 0);
     let mut leaves = Vec::new();
@@ -77,7 +77,7 @@ fn fill_empty(edits: &[Edit<'_>], output: &mut Output<'_>) -> Result<Outcome> {
     Ok(if leaves.is_empty() { Outcome::Empty } else { Outcome::Children(leaves) })
 }
 
-/// Makes a level above the old tree's root from all pages of the level below.
+/// Builds a new level above the old root from all pages of the level below.
 pub(super) fn grow_level(level: u8, children: Vec<Child>, output: &mut Output<'_>) -> Result<Vec<Child>> {
     let mut run = Run::new(output.schema, level);
     let mut parents = Vec::new();
@@ -141,7 +141,7 @@ fn recut_level<E: LevelEdit>(old: OldLevel<'_>, edits: &[E], output: &mut Output
     Ok(changes.outcome())
 }
 
-/// Restarts `run` at the natural chunk that would hold `key`, and leads `path` to the chunk's first page.
+/// Restarts `run` at the natural chunk that would hold `key`, and moves `path` to the chunk's first page.
 fn seek_chunk(run: &mut Run<'_>, path: &mut Path, key: &[u8]) -> Result<()> {
     path.seek(key)?;
     run.restart(path.separator_before());
@@ -153,7 +153,7 @@ fn seek_chunk(run: &mut Run<'_>, path: &mut Path, key: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Extends `run` by the natural chunk that begins at `path`, merged with its edits; returns the edits behind it.
+/// Extends `run` by the natural chunk that starts at `path`, merged with its edits. Returns the remaining edits.
 fn pull_edited<'e, E: LevelEdit>(
     run: &mut Run<'_>,
     path: &mut Path,
@@ -169,7 +169,7 @@ fn pull_edited<'e, E: LevelEdit>(
     }
 }
 
-/// Pushes the records of the page at `path`, merged with its edits; returns the edits behind it.
+/// Pushes the records of the page at `path`, merged with its edits. Returns the remaining edits.
 fn merge_page<'e, E: LevelEdit>(
     run: &mut Run<'_>,
     path: &Path,
@@ -220,7 +220,7 @@ impl Changes {
         #[cfg(test)]
         let recut = self.forget_kept(recut);
         match self.is_top {
-            // The old root may reappear unchanged as one child of several: it must not be left out.
+            // The old root may reappear unchanged as one of several children, so kept pages are included.
             true => push_all(recut, &mut self.children),
             false => push_changes(recut, &mut self.edits),
         }

@@ -1,6 +1,6 @@
-//! Building a tree from sorted records, front to back, in memory bounded by a few pages a level.
+//! Bulk loading: builds a tree from sorted records in one pass, holding only a few pages per level in memory.
 //!
-//! Finds boundaries as records stream by, unlike `apply`, which looks at whole runs: the two check each other.
+//! Boundaries are found in the stream of records, whereas `apply` examines whole runs. The tests compare the two.
 
 use super::level::LevelEdit;
 use super::output::{Child, Output, check_lengths};
@@ -12,7 +12,7 @@ use crate::root::RootRef;
 use crate::store::{PageSink, Written};
 use crate::tree::Edit;
 
-/// The tree of `records`, which ascend.
+/// Builds a tree from `records`, which must be in ascending key order.
 pub(crate) fn build<K: AsRef<[u8]>, V: AsRef<[u8]>>(
     schema: &Schema,
     records: impl IntoIterator<Item = (K, V)>,
@@ -37,7 +37,7 @@ pub(crate) fn build<K: AsRef<[u8]>, V: AsRef<[u8]>>(
     Ok((root, output.written))
 }
 
-/// Hands pages to their parents' level, and what that completes to the next.
+/// Adds finished pages to their parent level, and propagates any pages that this completes upward.
 fn push_up(levels: &mut Vec<Level>, level: usize, cuts: Vec<Cut>, output: &mut Output<'_>) -> Result<()> {
     for cut in cuts {
         let (Cut::Fresh(child) | Cut::Kept { child, .. }) = cut;
@@ -51,7 +51,7 @@ fn push_up(levels: &mut Vec<Level>, level: usize, cuts: Vec<Cut>, output: &mut O
     Ok(())
 }
 
-/// Cuts what is left, level by level, up to the first level of one page.
+/// Cuts the remaining records of each level into pages, up to the first level that has a single page.
 fn finish(mut levels: Vec<Level>, output: &mut Output<'_>) -> Result<RootRef> {
     let mut level = 0;
     loop {
@@ -81,7 +81,7 @@ impl Level {
         Level { pending: Records::new(level), has_cut: false }
     }
 
-    /// Cuts the pending chunk if the newest record is the last that its boundary waited for.
+    /// Cuts the pending chunk if the newest record confirms a boundary `width` records earlier.
     fn cut_settled(&mut self, output: &mut Output<'_>) -> Result<Vec<Cut>> {
         let width = output.schema.width(self.pending.level());
         let count = self.pending.len();

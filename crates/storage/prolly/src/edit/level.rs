@@ -1,4 +1,4 @@
-//! Edits of one level, and what recutting it asks of the next.
+//! The edits of one level, and the edits that its changed pages cause in the parent level.
 
 use super::output::{Child, Output};
 use super::records::{Cut, Records, is_inline};
@@ -11,11 +11,11 @@ use crate::tree::Edit;
 pub(super) trait LevelEdit {
     fn key(&self) -> &[u8];
 
-    /// Pushes the record that the edit makes. `index` says which record of `page`, if any, has the key now; that one is
-    /// pushed unchanged when the edit makes no difference.
+    /// Pushes the record that results from the edit. `index` is the existing record of `page` with this key, if any.
+    /// That record is pushed unchanged if the edit has no effect.
     fn push(&self, page: &OldPage, index: Option<usize>, records: &mut Records, output: &mut Output<'_>) -> Result<()>;
 
-    /// Pushes the record that the edit makes where the level has no record with its key.
+    /// Pushes the record that results from the edit, for a key that is not in the level.
     fn push_new(&self, records: &mut Records, output: &mut Output<'_>) -> Result<()>;
 
     fn removes(&self) -> bool;
@@ -63,9 +63,9 @@ impl LevelEdit for Edit<'_> {
 
 /// One edit of an inner level.
 pub(super) enum ChildEdit {
-    /// The child with this last key goes.
+    /// Removes the child with this last key.
     Remove(Vec<u8>),
-    /// This child comes, perhaps in place of one with the same last key.
+    /// Inserts this child, replacing any child with the same last key.
     Put(Child),
 }
 
@@ -93,7 +93,8 @@ impl LevelEdit for ChildEdit {
     }
 }
 
-/// Adds the difference between replaced and new pages to the edits of the next level. Pages that stand are left out.
+/// Appends the parent level's edits for a recut: removals of replaced pages and insertions of new ones. Unchanged pages
+/// are omitted.
 pub(super) fn push_changes(recut: Recut, edits: &mut Vec<ChildEdit>) {
     let mut is_kept = vec![false; recut.old.len()];
     let mut fresh = Vec::with_capacity(recut.cuts.len());
@@ -115,7 +116,7 @@ pub(super) fn push_changes(recut: Recut, edits: &mut Vec<ChildEdit>) {
     edits.extend(removed.map(ChildEdit::Remove));
 }
 
-/// Adds every page of a recut, kept or fresh: the level above is made from nothing.
+/// Appends every page of a recut, kept or new, for a parent level that is built from scratch.
 pub(super) fn push_all(recut: Recut, children: &mut Vec<Child>) {
     children.extend(recut.cuts.into_iter().map(|cut| match cut {
         Cut::Kept { child, .. } | Cut::Fresh(child) => child,

@@ -1,8 +1,9 @@
-//! Making new pages: building a tree, folding edits into one, splitting and joining.
+//! Operations that write pages: building a tree, applying edits, splitting and joining.
 //!
-//! All of it works level by level from the leaves up. A level is recut in *runs*: consecutive natural chunks with the
-//! edits merged in, extended to either side until the outermost boundaries stand. What changed in the pages of a level
-//! is the list of edits for the next.
+//! All of them work level by level from the leaves up. A natural chunk is the records between two boundaries, and
+//! normally one page. A level is recut (divided into pages again) in *runs*. A run is a sequence of natural chunks with
+//! the edits merged in, extended on both sides until its outer boundaries are still valid. The changed pages of a level
+//! become the edits of its parent level.
 
 mod apply;
 mod build;

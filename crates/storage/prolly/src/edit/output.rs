@@ -1,4 +1,4 @@
-//! Where new pages go, and what is counted on the way.
+//! Writes new pages and blobs to the sink, and counts them.
 
 use crate::error::{Error, Result};
 use crate::hash::Hash;
@@ -10,7 +10,7 @@ use crate::store::{PageSink, Written};
 use crate::summary::Summary;
 use crate::tree::Tree;
 
-/// A page as its parent will name it.
+/// A parent's reference to a page.
 #[derive(Clone, Debug)]
 pub(super) struct Child {
     pub(super) last_key: Vec<u8>,
@@ -18,7 +18,7 @@ pub(super) struct Child {
     pub(super) summary: Summary,
 }
 
-/// A value ready to be put into a leaf.
+/// The payload and location of a spilled value, ready for insertion into a leaf.
 pub(super) struct Placed {
     pub(super) payload: Vec<u8>,
     pub(super) place: Place,
@@ -29,7 +29,7 @@ pub(super) struct Output<'a> {
     pub(super) schema: &'a Schema,
     sink: &'a mut dyn PageSink,
     pub(super) written: Written,
-    /// Memory of the page put last.
+    /// The buffer of the last written page, kept for reuse.
     buffer: Vec<u8>,
 }
 
@@ -47,13 +47,13 @@ impl<'a> Output<'a> {
         Ok(link)
     }
 
-    /// Memory for the next page.
+    /// Takes the reusable buffer for the next page.
     pub(super) fn take_buffer(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.buffer)
     }
 
-    /// Canonical payload of a value too long for a leaf. The blob is written unless `existing`, the payload now stored
-    /// under the key, says that it is there already; `None` then.
+    /// Writes a value that is too long for a leaf as a blob, and returns its payload and location. Writes nothing and
+    /// returns `None` if `existing`, the key's current payload, already references the same value.
     pub(super) fn spill(&mut self, key: &[u8], value: &[u8], existing: Option<&[u8]>) -> Result<Option<Placed>> {
         assert!(INLINE_LENGTH_MAX < value.len(), "short values stay in the leaf");
         let hash = Hash::of_blob(value);
@@ -69,7 +69,7 @@ impl<'a> Output<'a> {
         Ok(Some(Placed { payload, place: Place { location, spills: false } }))
     }
 
-    /// The reference to a tree whose root page, at `level`, is `child`; to the empty tree if there is none.
+    /// Returns the root reference for the root page `child` at `level`, or for the empty tree if `child` is `None`.
     pub(super) fn root(&self, level: u8, child: Option<Child>) -> RootRef {
         let params_hash = self.schema.params_hash();
         child.map_or(RootRef::empty(params_hash), |child| {
@@ -79,7 +79,7 @@ impl<'a> Output<'a> {
     }
 }
 
-/// Refuses keys and values that no page or blob can hold.
+/// Rejects keys and values that exceed the length limits.
 pub(super) fn check_lengths(key: &[u8], value: Option<&[u8]>) -> Result<()> {
     if Tree::KEY_LENGTH_MAX < key.len() {
         return Err(Error::KeyTooLong { length: key.len(), limit: Tree::KEY_LENGTH_MAX });
@@ -93,7 +93,7 @@ pub(super) fn check_lengths(key: &[u8], value: Option<&[u8]>) -> Result<()> {
 }
 
 impl Child {
-    /// Where the child lies, as its parent's trailer says it.
+    /// Returns the child's entry for its parent's trailer.
     pub(super) fn place(&self) -> Place {
         let location: Location = self.link.location;
         Place { location, spills: self.link.spills }

@@ -11,7 +11,7 @@ use crate::params::Schema;
 use crate::path::OldPage;
 use crate::summary::Summary;
 
-/// Records in key order. Keys and new payloads lie in two arenas; old payloads stay in their pages.
+/// Records in key order. Keys and new payloads are stored in two arenas; old payloads stay in their pages.
 pub(super) struct Records {
     level: u8,
     keys: Vec<u8>,
@@ -31,15 +31,15 @@ struct Entry {
 enum Source {
     /// Unchanged: a record of `pages[page]`.
     Old { page: usize, index: usize },
-    /// Bytes of `payloads`.
+    /// New or changed: a range of `payloads`.
     New { payload: Range<usize>, spilled: bool, place: Option<Place> },
 }
 
-/// A page that the cut asks for.
+/// One page that results from a cut.
 pub(super) enum Cut {
-    /// An old page, by position in [`Records::pages`], that stands as it is.
+    /// An unchanged old page, identified by its index in [`Records::pages`].
     Kept { page: usize, child: Child },
-    /// A new page, now written.
+    /// A newly written page.
     Fresh(Child),
 }
 
@@ -71,23 +71,23 @@ impl Records {
         &self.keys[self.entries[position].key.clone()]
     }
 
-    /// The old pages whose records came in, in order.
+    /// Returns the old pages that contributed records, in order.
     pub(super) fn pages(&self) -> &[OldPage] {
         &self.pages
     }
 
-    /// Takes the old pages away; the records that lie in them are lost.
+    /// Takes the old pages, and discards all records.
     pub(super) fn take_pages(&mut self) -> Vec<OldPage> {
         self.entries.clear();
         std::mem::take(&mut self.pages)
     }
 
-    /// Announces an old page; its records are then pushed one by one.
+    /// Adds an old page. The caller then pushes its records one by one.
     pub(super) fn push_page(&mut self, page: OldPage) {
         self.pages.push(page);
     }
 
-    /// Adds record `index` of the page pushed last, as it is.
+    /// Adds record `index` of the last pushed page, unchanged.
     pub(super) fn push_old(&mut self, schema: &Schema, index: usize) {
         let page = self.pages.len() - 1;
         let start = self.keys.len();
@@ -95,14 +95,14 @@ impl Records {
         self.push_entry(schema, start, Source::Old { page, index });
     }
 
-    /// Adds a record that was not there, or with another payload.
+    /// Adds a new or changed leaf record.
     pub(super) fn push_new(&mut self, schema: &Schema, key: &[u8], payload: &[u8], spill: Option<Place>) {
         assert!(self.level == 0, "children are pushed by push_child");
         let source = self.new_source(payload, spill.is_some(), spill);
         self.push_key(schema, key, source);
     }
 
-    /// Adds a page of the level below.
+    /// Adds a record that references a page of the level below.
     pub(super) fn push_child(&mut self, schema: &Schema, child: &Child) {
         assert!(0 < self.level, "a leaf has no children");
         let mut payload = Vec::with_capacity(Hash::SIZE + Summary::SIZE_MAX);
@@ -129,7 +129,7 @@ impl Records {
         self.entries.push(Entry { key, hash, source });
     }
 
-    /// Puts whole old pages, given in order, before everything else.
+    /// Prepends all records of `pages`, which must be in order.
     pub(super) fn prepend(&mut self, schema: &Schema, pages: Vec<OldPage>) {
         let mut front = Records::new(self.level);
         for page in pages {
@@ -141,7 +141,7 @@ impl Records {
         *self = front;
     }
 
-    /// Moves the records of `other` behind these.
+    /// Appends the records of `other`.
     fn append(&mut self, other: &Records) {
         let (key_shift, payload_shift, page_shift) = (self.keys.len(), self.payloads.len(), self.pages.len());
         self.keys.extend_from_slice(&other.keys);
@@ -160,7 +160,7 @@ impl Records {
         }));
     }
 
-    /// Forgets the first `count` records and `page_count` pages; what remains must not need them.
+    /// Discards the first `count` records and `page_count` pages. The remaining records must not refer to those pages.
     pub(super) fn drop_front(&mut self, count: usize, page_count: usize) {
         let mut rest = Records::new(self.level);
         rest.pages.extend_from_slice(&self.pages[page_count..]);
@@ -194,12 +194,13 @@ impl Records {
         }
     }
 
-    /// Key and payload bytes of a record, which the fail-safe limits.
+    /// Returns a record's weight: its key and payload bytes. The fail-safe split limits the weight of a page.
     fn weight(&self, position: usize) -> usize {
         self.entries[position].key.len() + self.payload(position).len()
     }
 
-    /// Cuts the first `count` records, whole natural chunks that end at `ends` and at `count`, and writes what is new.
+    /// Cuts the first `count` records into pages, and writes those that are new. The records must be whole natural
+    /// chunks, with boundaries at the positions in `ends` and at the last record.
     pub(super) fn cut(&self, count: usize, ends: &[usize], output: &mut Output<'_>) -> Result<Vec<Cut>> {
         let width = output.schema.width(self.level);
         let mut cuts = Vec::new();
@@ -235,7 +236,7 @@ impl Records {
         Ok(Cut::Fresh(Child { last_key, link, summary }))
     }
 
-    /// The old page that consists of just these records, if there is one.
+    /// Returns the old page that consists of exactly these records, if there is one.
     fn same_page(&self, part: Range<usize>, natural: Natural) -> Option<usize> {
         let Source::Old { page, index: 0 } = self.entries[part.start].source else { return None };
         let old = &self.pages[page].page;
@@ -266,7 +267,7 @@ impl Records {
         .fold(Summary::EMPTY, |sum, summary| sum.plus(&summary))
     }
 
-    /// The only record, of an inner level, as the child it names.
+    /// Returns the child referenced by the only record. The level must be an inner one.
     pub(super) fn only_child(&self) -> Child {
         assert!(self.len() == 1 && 0 < self.level, "exactly one child");
         let raw = self.raw(0);
@@ -281,7 +282,7 @@ fn summary_of(mut payload: &[u8]) -> Summary {
     Summary::decode(&mut payload).expect("our own payloads are canonical")
 }
 
-/// Whether a value stays in the leaf.
+/// Returns whether a value is short enough to be stored in its leaf.
 pub(super) fn is_inline(value: &[u8]) -> bool {
     value.len() <= INLINE_LENGTH_MAX
 }

@@ -1,7 +1,7 @@
 //! A run: consecutive natural chunks of one level, with edits merged in, that is recut as a whole.
 //!
-//! The outermost boundaries of a run must be boundaries of the new level too. A boundary that stands suppresses all
-//! others within the width, so the cut of a run whose ends stand depends on its own records alone.
+//! The outer boundaries of a run must "stand", that is, remain boundaries after the edits. A boundary excludes all
+//! others within the width. If both ends stand, the run's pages therefore depend only on its own records.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use crate::path::{OldPage, Path};
 use crate::root::RootRef;
 use crate::store::PageStore;
 
-/// Records that a run holds before it hands on what is settled. Any number gives the same pages; tests take a small one
-/// so that short histories settle too.
+/// Number of buffered records at which a run emits its finished pages. The value does not affect the resulting pages.
+/// Tests use a small one, so that short histories exercise this path.
 const SETTLE_AT: usize = if cfg!(test) { 64 } else { 2048 };
 
 /// One level of an existing tree.
@@ -33,19 +33,19 @@ impl OldLevel<'_> {
     }
 }
 
-/// A run in the making.
+/// A run under construction.
 pub(super) struct Run<'a> {
     pub(super) schema: &'a Schema,
     pub(super) records: Records,
-    /// Last key of the level before the run; `None` when the run begins the level.
+    /// Last key of the level before the run, or `None` if the run starts the level.
     pub(super) left: Option<Vec<u8>>,
-    /// Whether the level goes on behind the run.
+    /// Whether the level continues after the run.
     pub(super) is_open: bool,
     /// Whether the last record pushed is the boundary that ends the last old chunk.
     pub(super) has_last_boundary: bool,
 }
 
-/// Pages that a run hands on: the old ones it replaces and what stands in their place, both in order.
+/// The output of a run: the old pages and the pages that replace them, both in order.
 pub(super) struct Recut {
     pub(super) old: Vec<OldPage>,
     pub(super) cuts: Vec<Cut>,
@@ -56,7 +56,7 @@ impl<'a> Run<'a> {
         Run { schema, records: Records::new(level), left: None, is_open: false, has_last_boundary: false }
     }
 
-    /// Empties the run, which then begins behind `left`.
+    /// Empties the run and restarts it after the key `left`.
     pub(super) fn restart(&mut self, left: Option<Vec<u8>>) {
         self.records.clear();
         self.left = left;
@@ -67,7 +67,7 @@ impl<'a> Run<'a> {
         self.schema.width(self.records.level())
     }
 
-    /// The width the editor believes in; differs from the schema's only under a seeded mistake.
+    /// Returns the width used to check old boundaries. It differs from the schema's only under an injected bug.
     fn believed_width(&self) -> usize {
         #[cfg(test)]
         if self.schema.mutation == Some(crate::testing::Mutation::WidthOffByOne) {
@@ -76,7 +76,7 @@ impl<'a> Run<'a> {
         self.width()
     }
 
-    /// Which ends of an old page are natural.
+    /// Returns which ends of an old page are natural boundaries.
     pub(super) fn natural(&self, old: &Page) -> Natural {
         #[cfg(test)]
         if self.schema.mutation == Some(crate::testing::Mutation::DropNaturalEnd) {
@@ -85,8 +85,8 @@ impl<'a> Run<'a> {
         old.natural()
     }
 
-    /// Whether the boundary at the run's right end stands, as far as the run's own records tell. What follows it is
-    /// unchanged, or is pulled in before this is asked.
+    /// Returns whether the run's last record is still a boundary, judging by the run's own records. The records after
+    /// it are unchanged, or the caller pulls them in first.
     pub(super) fn last_stands(&self) -> bool {
         if !self.is_open {
             return true;
@@ -99,12 +99,12 @@ impl<'a> Run<'a> {
         if width <= last {
             return boundary::exceeds_left(|i| self.records.hash(i), last, width);
         }
-        // The neighbour before the run is a boundary, so it exceeds all that lie further left.
+        // The record before the run is a boundary, so it exceeds all neighbours further left.
         let exceeds_own = boundary::exceeds_left(|i| self.records.hash(i), last, last);
         exceeds_own && self.left_hash().is_some_and(|left| left <= self.records.hash(last))
     }
 
-    /// Whether the boundary before the run stands. Asked after [`Run::last_stands`] holds.
+    /// Returns whether the record before the run is still a boundary. Call it only once [`Run::last_stands`] is true.
     pub(super) fn left_stands(&self) -> bool {
         let Some(left) = self.left_hash() else { return true };
         let (count, width) = (self.records.len(), self.believed_width());
@@ -133,7 +133,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Extends the run by the unchanged natural chunk behind `path`, which leads to the run's last old page.
+    /// Extends the run by the unchanged natural chunk after `path`, which must be at the run's last old page.
     pub(super) fn pull_right(&mut self, path: &mut Path) -> Result<()> {
         while path.advance()? {
             let page = path.old_page();
@@ -149,12 +149,12 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Whether enough records wait that what is settled should be handed on.
+    /// Returns whether enough records are buffered to emit the finished pages.
     pub(super) fn is_long(&self) -> bool {
         SETTLE_AT <= self.records.len()
     }
 
-    /// Hands on everything up to the last boundary that no further record can move. The run goes on behind it.
+    /// Emits the pages up to the last boundary that no further record can change. The run continues after it.
     pub(super) fn settle(&mut self, output: &mut Output<'_>) -> Result<Recut> {
         let ends = boundary::natural_ends(|i| self.records.hash(i), self.records.len(), self.width());
         let Some(&last) = ends.last() else { return Ok(Recut { old: Vec::new(), cuts: Vec::new() }) };
@@ -167,7 +167,7 @@ impl<'a> Run<'a> {
         Ok(Recut { old, cuts })
     }
 
-    /// Hands on everything. The run must then be restarted.
+    /// Emits all remaining pages. The run must then be restarted.
     pub(super) fn finish(&mut self, output: &mut Output<'_>) -> Result<Recut> {
         let count = self.records.len();
         let ends = boundary::natural_ends(|i| self.records.hash(i), count, self.width());
@@ -175,12 +175,12 @@ impl<'a> Run<'a> {
         Ok(Recut { old: self.records.take_pages(), cuts })
     }
 
-    /// Whether nothing of the level lies outside the run.
+    /// Returns whether the run covers its whole level.
     pub(super) fn is_whole_level(&self) -> bool {
         self.left.is_none() && !self.is_open
     }
 
-    /// The root of the tree, if the run holds the whole level, and that is just one child.
+    /// Returns the root page of the tree, if the run covers a whole inner level that has a single child.
     pub(super) fn only_child(&self) -> Option<Child> {
         let is_inner = 0 < self.records.level();
         (is_inner && self.is_whole_level() && self.records.len() == 1).then(|| self.records.only_child())

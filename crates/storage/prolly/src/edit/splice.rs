@@ -1,4 +1,4 @@
-//! Splitting a tree at a key and joining two: one run a level, at the seam.
+//! Splits a tree at a key, and joins two trees. On each level, only one run at the seam is recut.
 
 use std::sync::Arc;
 
@@ -12,11 +12,11 @@ use crate::path::Path;
 use crate::root::RootRef;
 use crate::store::{PageSink, PageStore, Written};
 
-/// What remains of a tree on one side of the seam, at one level.
+/// The records of a tree that remain on one side of the seam, at one level.
 #[derive(Clone)]
 enum Side {
     Nothing,
-    /// On the left: the records up to this key. On the right: those behind it.
+    /// On the left, the records up to and including this key. On the right, those after it.
     Until(Vec<u8>),
     /// All records.
     Everything,
@@ -29,7 +29,7 @@ struct Half<'a> {
     side: Side,
 }
 
-/// The trees of the records below `key` and of the others.
+/// Splits the tree into the records below `key` and the rest, and returns both roots.
 pub(crate) fn split(
     schema: &Schema,
     pages: &Arc<dyn PageStore>,
@@ -49,7 +49,7 @@ pub(crate) fn split(
     Ok(((left, right), output.written))
 }
 
-/// The tree of the records of both; the caller has checked that all of `left` are below all of `right`.
+/// Joins two trees. The caller must have checked that all keys of `left` are below all keys of `right`.
 pub(crate) fn join(
     schema: &Schema,
     pages: (&Arc<dyn PageStore>, &Arc<dyn PageStore>),
@@ -66,7 +66,7 @@ pub(crate) fn join(
     Ok((root, output.written))
 }
 
-/// The last key below `key`.
+/// Returns the greatest key below `key`, if any.
 fn last_below(pages: &Arc<dyn PageStore>, root: &RootRef, key: &[u8]) -> Result<Option<Vec<u8>>> {
     let mut path = Path::new(Arc::clone(pages), root, 0)?;
     path.seek(key)?;
@@ -76,7 +76,7 @@ fn last_below(pages: &Arc<dyn PageStore>, root: &RootRef, key: &[u8]) -> Result<
     })
 }
 
-/// Recuts the seam level by level, until one page holds what both halves leave.
+/// Recuts the seam level by level, until a single page remains as the root.
 fn splice(mut left: Half<'_>, mut right: Half<'_>, output: &mut Output<'_>) -> Result<RootRef> {
     let mut children: Vec<Child> = Vec::new();
     let mut level = 0;
@@ -93,7 +93,7 @@ fn splice(mut left: Half<'_>, mut right: Half<'_>, output: &mut Output<'_>) -> R
     }
 }
 
-/// Recuts one level around the seam. Afterwards the sides say what is untouched, by the pages of this level.
+/// Recuts one level around the seam. Afterwards each half's `side` covers only the untouched pages of this level.
 fn recut_seam(
     level: u8,
     left: &mut Half<'_>,
@@ -129,7 +129,7 @@ fn recut_seam(
 }
 
 impl Half<'_> {
-    /// A path on `level`, if anything of the tree remains there.
+    /// Returns a path on `level`, or `None` if nothing of this half remains.
     fn path(&self, level: u8) -> Result<Option<Path>> {
         match self.side {
             Side::Nothing => Ok(None),
@@ -137,7 +137,7 @@ impl Half<'_> {
         }
     }
 
-    /// Begins `run` with the left side's last natural chunk, up to the seam.
+    /// Starts `run` with the left side's last natural chunk, up to the seam.
     fn pull_seam_chunk(&self, run: &mut Run<'_>, path: &mut Path) -> Result<()> {
         match &self.side {
             Side::Until(last) => path.seek(last)?,

@@ -1,8 +1,9 @@
 //! A bounded cache of decoded pages and of blobs.
 //!
-//! Clock replacement with lives: each hit restores an entry's lives, each pass of the hand takes one. Inner pages have
-//! more lives than leaves, because every lookup below them needs them. Pages note hits themselves, because most are
-//! found through their parent, past the cache.
+//! Eviction uses the generalized clock algorithm (GCLOCK), whose counters are called lives here. A hit restores an
+//! entry's lives, and each pass of the clock hand takes one. Inner pages have more lives than leaves, because every
+//! lookup in their subtree needs them. Pages record their own hits, because most are reached through their parent,
+//! bypassing the cache.
 
 use std::collections::VecDeque;
 use std::hash::{BuildHasherDefault, Hasher};
@@ -17,14 +18,14 @@ use crate::page::Page;
 const SHARD_COUNT: usize = 16;
 const LEAF_LIVES: u8 = 1;
 const INNER_LIVES: u8 = 4;
-/// What an entry costs besides its bytes, about.
+/// Approximate memory overhead of an entry, in bytes.
 const ENTRY_OVERHEAD: usize = 96;
 
-/// What the cache keeps.
+/// A cached page or blob.
 #[derive(Clone)]
 pub(super) enum Cached {
     Page(Arc<Page>),
-    /// Boxed, so that an entry is small: the index is larger than the processor's caches.
+    /// Boxed to keep entries small, because the index is larger than the CPU caches.
     Blob(Arc<Bytes>),
 }
 
@@ -45,7 +46,7 @@ impl Cached {
     }
 }
 
-/// Shards by location, each with its own lock and share of the budget.
+/// The cache, sharded by location. Each shard has its own lock and share of the memory budget.
 pub(super) struct Cache {
     shards: Vec<Mutex<Shard>>,
 }
@@ -55,7 +56,7 @@ type Index = std::collections::HashMap<u64, Entry, BuildHasherDefault<LocationHa
 
 struct Shard {
     index: Index,
-    /// Keys in the order in which the hand meets them.
+    /// Keys in the order in which the clock hand visits them.
     clock: VecDeque<u64>,
     bytes: usize,
     bytes_max: usize,
@@ -66,7 +67,7 @@ struct Entry {
     lives: u8,
 }
 
-/// Mixes a location's number; locations are not chosen by strangers.
+/// A fast, unkeyed hasher. Clients cannot choose locations, so hash flooding is not a concern.
 #[derive(Default)]
 struct LocationHasher(u64);
 
@@ -84,7 +85,7 @@ impl Hasher for LocationHasher {
     }
 }
 
-/// Fibonacci hashing, with the high half folded down: tables take low bits and high ones.
+/// Fibonacci hashing, with the high half XORed into the low half because hash tables use both.
 fn mix(number: u64) -> u64 {
     let product = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     product ^ product >> 32
@@ -95,7 +96,7 @@ fn number(location: Location) -> u64 {
 }
 
 impl Cache {
-    /// A cache that keeps at most `bytes_max` bytes, about.
+    /// Creates a cache of approximately `bytes_max` bytes.
     pub(super) fn new(bytes_max: usize) -> Self {
         let bytes_max = bytes_max / SHARD_COUNT;
         let shard = || Shard { index: Index::default(), clock: VecDeque::new(), bytes: 0, bytes_max };
@@ -121,7 +122,7 @@ impl Cache {
         self.shard(number).lock().insert(number, cached);
     }
 
-    /// Forgets everything.
+    /// Evicts all entries.
     pub(super) fn clear(&self) {
         for shard in &self.shards {
             let mut shard = shard.lock();
@@ -154,7 +155,7 @@ impl Shard {
         }
     }
 
-    /// Moves the hand by one entry, which loses a life or goes.
+    /// Advances the clock hand by one entry, and updates that entry's lives or evicts it.
     fn turn(&mut self) {
         let number = self.clock.pop_front().expect("bytes are counted, so entries are there");
         let entry = self.index.get_mut(&number).expect("the clock lists what the index holds");

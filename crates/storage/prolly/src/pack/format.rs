@@ -1,4 +1,4 @@
-//! The bytes of a pack: header, frames, footer.
+//! The encoding of a pack: header, frames and footer.
 
 use bytes::Bytes;
 
@@ -11,22 +11,22 @@ const MAGIC_END: [u8; 8] = *b"SCPEND\r\n";
 const VERSION: u16 = 1;
 
 pub(super) const HEADER_SIZE: usize = 64;
-/// Where the first frame begins.
+/// Offset of the first frame.
 pub(super) const FRAMES_AT: u32 = 64;
 pub(super) const FRAME_HEADER_SIZE: usize = 40;
 pub(super) const TAIL_SIZE: usize = 16;
 /// Bytes of a footer entry.
 const ENTRY_SIZE: usize = 12;
-/// Longest frame, exclusive: its length has 24 bits.
+/// Exclusive upper bound of a frame's length, which has 24 bits.
 pub(super) const FRAME_LENGTH_END: u32 = 1 << 24;
 
-/// What a frame holds.
+/// The type of a frame's contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
     Page = 1,
     Blob = 2,
-    /// The addresses of frames that were moved into this pack.
+    /// A forwarding list: the original addresses of the frames that were moved into this pack.
     Forwards = 3,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Frame {
     pub(super) body: Bytes,
 }
 
-/// Where a frame with a certain hash begins.
+/// Maps a hash prefix to the offset of its frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FooterEntry {
     pub(super) hash64: u64,
@@ -101,13 +101,13 @@ pub(super) fn encode_frame(kind: Kind, hash: &Hash, body: &[u8], out: &mut Vec<u
     length
 }
 
-/// Length of the frame that begins with `header`; `None` if there can be none.
+/// Returns the frame length from `header`, or `None` if it is shorter than a frame header.
 pub(super) fn frame_length(header: &[u8; FRAME_HEADER_SIZE]) -> Option<u32> {
     let length = u32::from_le_bytes([header[4], header[5], header[6], 0]);
     (FRAME_HEADER_SIZE <= length as usize).then_some(length)
 }
 
-/// Checks a frame that fills `bytes`.
+/// Verifies and decodes a frame that occupies exactly `bytes`.
 pub(super) fn decode_frame(bytes: &Bytes) -> std::result::Result<Frame, &'static str> {
     let header: &[u8; FRAME_HEADER_SIZE] = bytes.first_chunk().ok_or("a frame is cut short")?;
     if frame_length(header).map(|length| length as usize) != Some(bytes.len()) {
@@ -126,7 +126,7 @@ pub(super) fn decode_frame(bytes: &Bytes) -> std::result::Result<Frame, &'static
     Ok(Frame { kind, hash, body: bytes.slice(FRAME_HEADER_SIZE..) })
 }
 
-/// The footer for `entries`, which are put in order.
+/// Sorts `entries` and encodes them as a footer.
 pub(super) fn encode_footer(entries: &mut [FooterEntry]) -> Vec<u8> {
     entries.sort_unstable();
     let mut footer = Vec::with_capacity(footer_length(entries.len()));
@@ -141,19 +141,19 @@ pub(super) fn encode_footer(entries: &mut [FooterEntry]) -> Vec<u8> {
     footer
 }
 
-/// Size of a footer with `count` entries.
+/// Returns the size of a footer with `count` entries.
 pub(super) fn footer_length(count: usize) -> usize {
     count * ENTRY_SIZE + TAIL_SIZE
 }
 
-/// Size of the footer that ends with `tail`.
+/// Returns the size of the footer that ends with `tail`, or `None` if `tail` is invalid.
 pub(super) fn footer_size(tail: &[u8]) -> Option<usize> {
     let (count, rest) = tail.split_first_chunk()?;
     let is_tail = tail.len() == TAIL_SIZE && rest[4..] == MAGIC_END;
     is_tail.then(|| footer_length(u32::from_le_bytes(*count) as usize))
 }
 
-/// Entries of a whole footer; `None` unless its checksum and order are right.
+/// Decodes a complete footer. Returns `None` if its checksum or order is wrong.
 pub(super) fn decode_footer(footer: &[u8]) -> Option<Vec<FooterEntry>> {
     let (checked, end) = footer.split_at_checked(footer.len().checked_sub(TAIL_SIZE - 4)?)?;
     let entries = checked.get(..checked.len().checked_sub(4)?)?.as_chunks::<ENTRY_SIZE>().0;

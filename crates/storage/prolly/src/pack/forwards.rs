@@ -1,8 +1,8 @@
-//! Emptying packs without changing an address (decision 0020).
+//! Address forwarding, which empties packs without changing the address of any frame (decision 0020).
 //!
-//! A page that gets a new address has all pages above it rewritten, in every snapshot that shares it. So a pack that
-//! takes frames over lists the addresses that they had, and reads are forwarded. A frame keeps its first address
-//! however often it moves: there are no chains, and a list goes with its pack.
+//! Giving a page a new address means rewriting all its ancestors, in every snapshot that shares it. Instead, the pack
+//! that receives moved frames lists their original addresses, and reads are forwarded. A frame keeps its first address
+//! however often it moves. There are therefore no forwarding chains, and a list is deleted with its pack.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,19 +14,19 @@ use crate::location::{FrameRef, Location, PackId};
 
 /// Bytes of an entry, in a list and in memory.
 const ENTRY_SIZE: usize = 12;
-/// Most bytes of one list.
+/// Maximum size of one forwarding list, in bytes.
 pub(super) const LIST_SIZE_MAX: usize = ENTRY_SIZE << 16;
 
-/// Where the frames of emptied packs are. Copies share all but what differs.
+/// The forwarding table: the current locations of frames from emptied packs. Clones share their unchanged parts.
 #[derive(Clone, Default)]
 pub(super) struct Forwards {
-    /// The lists that say so.
+    /// The stored lists from which the table was loaded.
     lists: Vec<FrameRef>,
-    /// By emptied pack, ascending.
+    /// The moves of each emptied pack, sorted by original offset.
     moves: BTreeMap<PackId, Arc<Vec<Move>>>,
 }
 
-/// Where the frame is that began at byte `from`.
+/// The current location of the frame that was originally at offset `from`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Move {
     from: u32,
@@ -35,7 +35,7 @@ struct Move {
 }
 
 impl Forwards {
-    /// Where the frame with this address lies.
+    /// Returns the current location of the frame with this address.
     pub(super) fn resolve(&self, address: Location) -> Location {
         let Some(moves) = self.moves.get(&address.pack) else { return address };
         let Ok(position) = moves.binary_search_by_key(&address.offset, |entry| entry.from) else { return address };
@@ -43,19 +43,19 @@ impl Forwards {
     }
 }
 
-/// Adds to a list that the frame with this address begins at `offset` of the list's pack.
+/// Appends an entry to `list` that forwards `address` to `offset` in the list's own pack.
 pub(super) fn encode_entry(address: Location, offset: u32, list: &mut Vec<u8>) {
     list.extend([address.pack.0, address.offset, offset].into_iter().flat_map(u32::to_le_bytes));
 }
 
-/// Each `Packs` forwards in one way for ever, so that readers of an older state find its frames in its packs.
+/// The forwarding table of a `Packs` is immutable, so readers of an older state keep using that state's packs.
 impl Packs {
-    /// Copies the `live` frames out of the packs that are `emptied`; durable on return. Returns the
-    /// store that finds them there and needs none of the emptied packs, and the new packs.
+    /// Copies the `live` frames out of the `emptied` packs; durable on return. Returns the new packs, and a store that
+    /// forwards to them and needs none of the emptied packs.
     ///
     /// # Errors
     ///
-    /// `Corrupt`, `Io`; nothing has changed then.
+    /// `Corrupt` or `Io`. The existing store is unchanged.
     pub fn forward(
         self: &Arc<Self>,
         emptied: impl Fn(PackId) -> bool,
@@ -69,11 +69,11 @@ impl Packs {
         Ok((self.without(emptied).following(&lists)?, sealed))
     }
 
-    /// The same store, which also forwards what these lists say.
+    /// Returns a copy of this store that also follows the forwarding `lists`.
     ///
     /// # Errors
     ///
-    /// `Corrupt` or `Io` when one cannot be read.
+    /// `Corrupt` or `Io` if a list cannot be read.
     pub fn following(&self, lists: &[FrameRef]) -> Result<Arc<Self>> {
         let mut added: BTreeMap<PackId, Vec<Move>> = BTreeMap::new();
         for list in lists {
@@ -98,7 +98,7 @@ impl Packs {
         Ok(self.with_forwards(forwards))
     }
 
-    /// The same store, which forwards nothing to the packs that are `emptied`.
+    /// Returns a copy of this store without the forwarding entries that point into the `emptied` packs.
     pub fn without(&self, emptied: impl Fn(PackId) -> bool) -> Arc<Self> {
         let mut forwards = self.forwards.clone();
         forwards.lists.retain(|list| !emptied(list.address.pack));
@@ -111,7 +111,7 @@ impl Packs {
         self.with_forwards(forwards)
     }
 
-    /// The lists by which it forwards, for the root record. They take about as much memory as they are long.
+    /// Returns the forwarding lists, for the root record. Their memory use is about equal to their stored size.
     pub fn forward_lists(&self) -> &[FrameRef] {
         &self.forwards.lists
     }

@@ -1,4 +1,4 @@
-//! Packs: pages and blobs in append-only files, one a flush. Format: `docs/formats/pack.md`.
+//! Packs: append-only files of pages and blobs, normally one per flush. Format: `docs/formats/pack.md`.
 
 mod cache;
 mod format;

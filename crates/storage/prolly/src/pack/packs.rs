@@ -1,4 +1,4 @@
-//! The packs of one store: reads with checks, copies and a cache.
+//! The page store over packs: verified reads with failover between copies, a cache, and removal of unreferenced packs.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -25,11 +25,11 @@ pub struct PacksConfig {
     pub lineage_id: [u8; 16],
     /// Memory for decoded pages and blobs, in bytes.
     pub cache_bytes: usize,
-    /// A writer begins another pack when one has grown to this size, in bytes.
+    /// Size in bytes at which a writer starts another pack.
     pub pack_bytes_max: u32,
 }
 
-/// A pack that is durable. The root record lists it: whatever is not listed may be removed.
+/// A durable pack. The root record lists such packs, and unlisted packs may be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SealedPack {
     /// Its number.
@@ -47,23 +47,23 @@ pub struct Packs {
     writing: Arc<Mutex<Writing>>,
 }
 
-/// What of a store's packs is in memory.
+/// The cached pages and blobs of a store.
 struct CachedPages(Cache);
 
-/// Packs that writers have begun.
+/// The pack number allocator, and the packs that writers still own.
 struct Writing {
-    /// The next pack's number; `None` when numbers are used up.
+    /// The next pack number, or `None` if the numbers are exhausted.
     next: Option<PackId>,
     open: BTreeSet<PackId>,
 }
 
 impl Packs {
-    /// Opens the packs in `storage`. `listed` are those that the root record names.
+    /// Opens the packs in `storage`. `listed` are those that the root record references.
     ///
     /// # Errors
     ///
-    /// `ForeignPack`, `Unsupported` or `Corrupt` when a listed pack cannot be this store's; `Io` when it cannot be
-    /// read.
+    /// `ForeignPack`, `Unsupported` or `Corrupt` if the header or tail of a listed pack is invalid; `Io` if it cannot
+    /// be read.
     pub fn open(storage: Arc<dyn PackStorage>, config: PacksConfig, listed: &[SealedPack]) -> Result<Arc<Self>> {
         let present = storage.list().map_err(|source| io_error("list", PackId(0), source))?;
         let newest = present.into_iter().chain(listed.iter().map(|pack| pack.id)).max();
@@ -75,7 +75,7 @@ impl Packs {
         Ok(Arc::new(packs))
     }
 
-    /// The same packs and cache, with other forwarded addresses.
+    /// Returns a store with the same packs and cache but another forwarding table.
     pub(super) fn with_forwards(&self, forwards: Forwards) -> Arc<Self> {
         let (storage, cached, writing) = (self.storage.clone(), self.cached.clone(), self.writing.clone());
         Arc::new(Self { storage, config: self.config, forwards, cached, writing })
@@ -94,13 +94,13 @@ impl Packs {
         })
     }
 
-    /// Removes the packs in storage that are neither in `listed` nor being written; returns their numbers.
+    /// Removes the packs in storage that are neither in `listed` nor being written, and returns their numbers.
     ///
     /// # Errors
     ///
-    /// `Io`; what could be removed is removed.
+    /// `Io` at the first failure. Packs removed before it stay removed.
     pub fn discard_unlisted(&self, listed: &[SealedPack]) -> Result<Vec<PackId>> {
-        // Numbers below `end` that are not open are sealed or abandoned; a pack begun later has a higher number.
+        // A pack below `end` that is not open is sealed or abandoned. Packs started later have higher numbers.
         let (end, open) = {
             let writing = self.writing.lock();
             (writing.next, writing.open.clone())
@@ -116,17 +116,17 @@ impl Packs {
         Ok(garbage)
     }
 
-    /// A writer of new packs.
+    /// Returns a writer for new packs.
     pub fn writer(self: &Arc<Self>) -> PackWriter {
         PackWriter::new(Arc::clone(self))
     }
 
-    /// Forgets all cached pages, to give their memory back.
+    /// Evicts all cached pages to free their memory.
     pub fn clear_cache(&self) {
         self.cached.0.clear();
     }
 
-    /// Where a page or blob with `hash` lies in `pack`, if it does. Reads the footer.
+    /// Looks up the page or blob with `hash` in the footer of `pack`, and returns its location.
     ///
     /// # Errors
     ///
@@ -144,7 +144,7 @@ impl Packs {
         Ok(None)
     }
 
-    /// The footer's entries, rebuilt from the frames if no copy of the footer is whole.
+    /// Returns the footer's entries. If no copy of the footer is intact, rebuilds them from the frames.
     pub(super) fn footer(&self, pack: &SealedPack) -> Result<Vec<FooterEntry>> {
         self.read_footer(pack).or_else(|_| self.walk_frames(pack))
     }
@@ -161,7 +161,7 @@ impl Packs {
         self.read_checked(footer, |footer| format::decode_footer(footer).ok_or_else(bad))
     }
 
-    /// Entries for the frames from the header on, up to the first that does not verify.
+    /// Rebuilds footer entries by scanning the frames, up to the first one that fails verification.
     fn walk_frames(&self, pack: &SealedPack) -> Result<Vec<FooterEntry>> {
         let mut entries = Vec::new();
         let mut offset = format::FRAMES_AT;
@@ -179,7 +179,7 @@ impl Packs {
         Ok(entries)
     }
 
-    /// The frame that begins at `offset`: its location and hash.
+    /// Reads the frame at `offset`, and returns its location and hash.
     fn frame_at(&self, pack: PackId, offset: u32) -> Result<(Location, Hash)> {
         let piece = |length| Piece { pack, offset: u64::from(offset), length };
         let length = self.read_checked(piece(format::FRAME_HEADER_SIZE), |header| {
@@ -192,7 +192,7 @@ impl Packs {
         Ok((Location { pack, offset, length }, frame.hash))
     }
 
-    /// Reads a frame of whatever kind.
+    /// Reads a frame of any kind.
     pub(super) fn frame(&self, wanted: FrameRef) -> Result<Frame> {
         self.read_frame(wanted.address, |frame| FrameRef::new(&frame.hash, wanted.address) == wanted, Ok)
     }
@@ -223,7 +223,7 @@ impl Packs {
         self.read_frame(location, holds(Kind::Page, hash), |frame| Page::decode(*hash, frame.body)).map(Arc::new)
     }
 
-    /// Reads a piece from the first copy that `check` accepts, and tells the storage of those that it did not.
+    /// Reads a piece from the first copy that `check` accepts, and reports the rejected copies to the storage.
     pub(super) fn read_checked<T>(&self, piece: Piece, check: impl Fn(&Bytes) -> Result<T>) -> Result<T> {
         let Piece { pack, offset, length } = piece;
         let mut failure: Option<Error> = None;
@@ -237,7 +237,7 @@ impl Packs {
                 }
                 Err(error) => {
                     bad.push(copy);
-                    // What a copy holds says more than that another cannot be read.
+                    // A verification error is more informative than an I/O error on another copy.
                     let says_more = !matches!(error, Error::Io { .. });
                     if failure.is_none() || says_more {
                         failure = Some(error);
@@ -249,7 +249,7 @@ impl Packs {
         Err(failure.unwrap_or_else(|| io_error("read", pack, io::ErrorKind::NotFound.into())))
     }
 
-    /// Reads a piece from every copy; returns how many `check` refused, and whether it accepted any.
+    /// Reads a piece from every copy. Returns the number of bad copies, and whether any copy passed `check`.
     pub(super) fn check_copies(&self, piece: Piece, check: impl Fn(&Bytes) -> bool) -> (usize, bool) {
         let Piece { pack, offset, length } = piece;
         let mut intact = None;
@@ -270,7 +270,7 @@ impl Packs {
         }
     }
 
-    /// Begins a pack: its number is used up whatever becomes of it.
+    /// Allocates a pack number. It is never reused, even if the pack is abandoned.
     pub(super) fn begin(&self) -> Result<PackId> {
         let mut writing = self.writing.lock();
         let id = writing.next.ok_or(Error::PackNumbersUsedUp)?;
@@ -279,7 +279,7 @@ impl Packs {
         Ok(id)
     }
 
-    /// A pack is sealed or abandoned.
+    /// Marks packs as no longer being written, because they are sealed or abandoned.
     pub(super) fn end(&self, packs: impl IntoIterator<Item = PackId>) {
         let mut writing = self.writing.lock();
         packs.into_iter().for_each(|pack| {
@@ -292,13 +292,13 @@ impl Packs {
         self.cached.0.bytes()
     }
 
-    /// Keeps a page that was just written.
+    /// Caches a newly written page.
     pub(super) fn remember(&self, location: Location, page: &Arc<Page>) {
         self.cached.0.insert(location, Cached::Page(Arc::clone(page)));
     }
 }
 
-/// Some bytes of a pack.
+/// A byte range of a pack.
 #[derive(Clone, Copy)]
 pub(super) struct Piece {
     pub(super) pack: PackId,

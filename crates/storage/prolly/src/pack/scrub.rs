@@ -1,4 +1,4 @@
-//! Rereading a pack whole: every frame of every copy, down to its hash.
+//! Scrubs a pack by verifying the hash of every frame in every copy.
 
 use bytes::Bytes;
 
@@ -9,22 +9,22 @@ use crate::hash::Hash;
 use crate::location::PackId;
 use crate::page::Page;
 
-/// What a scrub of one pack found.
+/// The result of scrubbing one pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScrubReport {
-    /// Frames looked at, each in every copy.
+    /// Frames checked, each in every copy.
     pub frames: u64,
     /// Bytes read, all copies together.
     pub bytes: u64,
-    /// Pieces of copies that were bad; the storage has been told of each.
+    /// Damaged pieces, counted per copy. Each was reported to the storage.
     pub damaged: u64,
-    /// Offsets of the frames of which no copy is good.
+    /// Offsets of the frames that have no intact copy.
     pub lost: Vec<u32>,
 }
 
 impl Packs {
-    /// Verifies every frame of every copy of a sealed pack by its BLAKE3 hash, and its header and footer. Damage goes
-    /// to [`PackStorage::damaged`](super::PackStorage::damaged), with the right bytes where a copy has them.
+    /// Verifies the header, the footer and the BLAKE3 hash of every frame, in every copy of a sealed pack. Reports
+    /// damage to [`PackStorage::damaged`](super::PackStorage::damaged), with the correct bytes if any copy has them.
     ///
     /// # Errors
     ///
@@ -60,7 +60,7 @@ impl Packs {
         self.scrub_piece(footer, report, |bytes| format::decode_footer(bytes).is_some());
     }
 
-    /// Whether a copy of the piece is good.
+    /// Checks all copies of a piece, and returns whether any is intact.
     fn scrub_piece(&self, piece: Piece, report: &mut ScrubReport, check: impl Fn(&Bytes) -> bool) -> bool {
         let (bad_count, any_intact) = self.check_copies(piece, check);
         report.bytes += piece.length as u64 * self.storage.copies() as u64;

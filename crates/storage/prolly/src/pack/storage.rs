@@ -1,4 +1,4 @@
-//! What packs ask of the file system below, as a trait.
+//! The storage interface that packs need. The caller implements it.
 
 use std::io;
 
@@ -6,40 +6,41 @@ use bytes::Bytes;
 
 use crate::location::PackId;
 
-/// Bytes of packs, kept in one or more copies (one a mirror). All calls block.
+/// Storage for packs, with one copy per mirror. All calls block.
 pub trait PackStorage: Send + Sync {
-    /// How many copies a read may choose from: copies are numbered from 0.
+    /// Returns the number of copies. Copies are numbered from 0.
     fn copies(&self) -> usize;
 
     /// Reads exactly `length` bytes at `offset` of one copy.
     ///
     /// # Errors
     ///
-    /// `UnexpectedEof` when the copy ends before; otherwise as the file system. The next copy is tried then.
+    /// `UnexpectedEof` if the copy is too short, or any file system error. The caller then tries the next copy.
     fn read(&self, pack: PackId, copy: usize, offset: u64, length: usize) -> io::Result<Bytes>;
 
-    /// Creates a pack that does not exist. It need not be durable, or listed after a crash, before it is sealed.
+    /// Creates a new pack. Until it is sealed, it need not be durable or be listed after a crash.
     ///
     /// # Errors
     ///
-    /// As the file system.
+    /// Any file system error.
     fn create(&self, pack: PackId) -> io::Result<Box<dyn PackFile>>;
 
-    /// Removes every copy of a pack. Removing one that is not there succeeds.
+    /// Removes every copy of a pack. Succeeds if the pack does not exist.
     ///
     /// # Errors
     ///
-    /// As the file system.
+    /// Any file system error.
     fn remove(&self, pack: PackId) -> io::Result<()>;
 
-    /// Every pack of which at least one copy exists, whole or not, in any order.
+    /// Lists every pack that has at least one copy, complete or not, in any order.
     ///
     /// # Errors
     ///
-    /// As the file system.
+    /// Any file system error.
     fn list(&self) -> io::Result<Vec<PackId>>;
 
-    /// Hears of a copy that could not be read or did not verify. May rewrite it, count it, take a mirror out of use.
+    /// Reports a copy that was unreadable or failed verification. The implementation may repair it, count it, or take
+    /// its mirror out of service.
     fn damaged(&self, damage: Damage<'_>);
 }
 
@@ -49,10 +50,10 @@ pub trait PackFile: Send {
     ///
     /// # Errors
     ///
-    /// When too few copies can be written. The pack is then abandoned, never retried.
+    /// Fails if too few copies can be written. The pack is then abandoned, never retried.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
-    /// Makes the bytes and the name durable. Dropped without it, the pack is abandoned and may be removed.
+    /// Makes the contents and the directory entry durable. A pack dropped unsealed is abandoned and may be removed.
     ///
     /// # Errors
     ///
@@ -60,15 +61,15 @@ pub trait PackFile: Send {
     fn seal(self: Box<Self>) -> io::Result<()>;
 }
 
-/// A copy of some bytes of a pack that is not what was written.
+/// A damaged byte range in one copy of a pack.
 #[derive(Clone, Copy, Debug)]
 pub struct Damage<'a> {
     /// The pack.
     pub pack: PackId,
     /// Number of the bad copy.
     pub copy: usize,
-    /// Byte at which the damaged piece begins.
+    /// Offset of the damaged range, in bytes.
     pub offset: u64,
-    /// What belongs there, when another copy is intact.
+    /// The correct bytes, if another copy is intact.
     pub intact: Option<&'a [u8]>,
 }

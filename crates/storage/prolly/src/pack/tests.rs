@@ -1,4 +1,4 @@
-//! Packs: mirrors, damage, failing writes, the cache.
+//! Tests packs: mirrored copies, damage, failed writes and the cache.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -76,7 +76,7 @@ fn any_damaged_byte_of_one_copy_is_read_from_the_other_and_reported() {
             assert_eq!(read_all(&reopen(&world, &tree)), model(), "byte {offset} of copy {copy}");
         }
     }
-    // Reads repaired what they met in copy 0; a scrub finds the rest.
+    // The reads repaired the damage that they hit in copy 0. A scrub finds the rest.
     let damages = std::mem::take(&mut *world.storage.damages.lock());
     assert!(!damages.is_empty());
     assert!(damages.iter().all(|&(id, copy, _, intact)| id == pack.id && copy == 0 && intact));
@@ -217,7 +217,7 @@ fn the_cache_keeps_its_budget_and_prefers_inner_pages() {
 fn what_was_read_once_is_answered_from_memory() {
     let world = World::new();
     let tree = reopen(&world, &world.build(&model()));
-    // One value in a leaf, one spilled, one that is not there.
+    // One inline value, one spilled value, and one missing key.
     for (key, expected) in [("key/000001", Some(30)), ("key/000050", Some(3000)), ("key/000999x", None)] {
         let key = key.as_bytes();
         let size = |value: Option<bytes::Bytes>| value.map(|value| value.len());

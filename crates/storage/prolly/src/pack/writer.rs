@@ -1,4 +1,4 @@
-//! Writing packs front to back.
+//! Writes packs sequentially.
 
 use std::sync::Arc;
 
@@ -12,10 +12,10 @@ use crate::location::{FrameRef, Location, PackId};
 use crate::page::Page;
 use crate::store::PageSink;
 
-/// Bytes gathered before they are handed to the storage.
+/// Bytes buffered before they are written to the storage.
 const BUFFER_SIZE: usize = 1 << 18;
 
-/// Writes pages and blobs to new packs. Dropped before [`PackWriter::seal`], it leaves packs that nothing lists.
+/// Writes pages and blobs to new packs. If dropped before [`PackWriter::seal`], it leaves unreferenced packs behind.
 pub struct PackWriter {
     packs: Arc<Packs>,
     open: Option<OpenPack>,
@@ -28,7 +28,7 @@ pub struct PackWriter {
 struct OpenPack {
     id: PackId,
     file: Box<dyn PackFile>,
-    /// Bytes so far, of which the last are in `buffer`.
+    /// Length so far, including the bytes still in `buffer`.
     length: u32,
     buffer: Vec<u8>,
     footer: Vec<FooterEntry>,
@@ -82,18 +82,18 @@ impl PackWriter {
         PackWriter { packs, open: None, sealed: Vec::new(), lists: Vec::new() }
     }
 
-    /// Makes everything put durable and returns the packs written, none if nothing was put. The caller lists them in
-    /// its root record before it next discards what is not listed.
+    /// Makes everything written durable, and returns the new packs, if any. The caller must list them in its root
+    /// record before it next discards unlisted packs.
     ///
     /// # Errors
     ///
-    /// `Io`; nothing that was put may be used then.
+    /// `Io`. Nothing written through this writer may then be used.
     pub fn seal(mut self) -> Result<Vec<SealedPack>> {
         self.seal_open()?;
         Ok(self.sealed.clone())
     }
 
-    /// As [`PackWriter::seal`]; also says where the lists of forwarded addresses are.
+    /// Works like [`PackWriter::seal`], and also returns the locations of the forwarding lists.
     pub(super) fn seal_with_lists(mut self) -> Result<(Vec<SealedPack>, Vec<FrameRef>)> {
         self.seal_open()?;
         Ok((self.sealed.clone(), self.lists.clone()))

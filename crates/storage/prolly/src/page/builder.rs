@@ -1,4 +1,4 @@
-//! Writes a page from its records.
+//! Encodes a page from its records.
 
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
@@ -10,8 +10,8 @@ use crate::hash::Hash;
 use crate::location::Location;
 use crate::params::FORMAT;
 
-/// Takes the records of one page in key order. Their number and the outer keys are known beforehand, so every field has
-/// its place from the start.
+/// Builds one page from records in key order. The record count and the first and last keys are known in advance, which
+/// fixes the layout from the start.
 pub(crate) struct PageBuilder {
     out: Vec<u8>,
     trailer: Vec<u8>,
@@ -24,7 +24,7 @@ pub(crate) struct PageBuilder {
 }
 
 impl PageBuilder {
-    /// A page of `count` records from the first of the `outer` keys to the last. `out` lends its memory.
+    /// Starts a page of `count` records whose first and last keys are `outer`. Reuses the allocation of `out`.
     pub(crate) fn new(level: u8, natural: Natural, count: usize, outer: (&[u8], &[u8]), mut out: Vec<u8>) -> Self {
         let (first, last) = outer;
         let prefix_length = first.iter().zip(last).take_while(|(a, b)| a == b).count();
@@ -64,7 +64,7 @@ impl PageBuilder {
         self.pushed += 1;
     }
 
-    /// The page, hashed.
+    /// Hashes and returns the finished page.
     pub(crate) fn finish(mut self) -> Page {
         assert!(self.pushed == usize::from(self.count) && 0 < self.count, "as many records as announced");
         let length_field = u32::try_from(self.out.len()).expect("the rule bounds a page's bytes");

@@ -1,4 +1,4 @@
-//! Checks bytes that claim to be a page. After this, accessors index without fear.
+//! Validates the bytes of a page, so that the accessors can index into them without further checks.
 
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
@@ -54,7 +54,7 @@ fn frame(hash: Hash, bytes: Bytes) -> Result<Page> {
     Ok(Page { hash, bytes, page_length, level, flags, count, ends_at, records_at, touched, children })
 }
 
-/// Checks that records tile their area, and every payload.
+/// Checks that the records exactly fill their area, and that every payload is valid.
 fn check_records(page: &Page) -> std::result::Result<(), &'static str> {
     let records_length = (page.page_length - page.records_at) as usize;
     let mut start = 0;
@@ -100,7 +100,7 @@ fn check_payload(level: u8, spilled: bool, payload: &[u8]) -> std::result::Resul
     }
 }
 
-/// Checks that keys ascend, that the prefix is as long as it can be, and the page's weight.
+/// Checks that the keys ascend, that the common prefix is maximal, and that the page's weight is within the limit.
 fn check_keys(page: &Page) -> std::result::Result<(), &'static str> {
     let first = page.suffix_order(0);
     let (mut last, mut weight) = (first, 0);

@@ -1,4 +1,4 @@
-//! A page: its canonical bytes, checked once and then searched in place. Format: `docs/formats/prolly-page.md`.
+//! Tree pages, which are validated once and then searched in their encoded form. Format: `docs/formats/prolly-page.md`.
 
 mod builder;
 mod decode;
@@ -24,11 +24,11 @@ const HEADER_SIZE: usize = 12;
 const HEAD_SIZE: usize = 4;
 /// Bytes of an entry of `ends`.
 const END_SIZE: usize = 4;
-/// Bit of a suffix length that says that the value is spilled.
+/// Flag in a suffix length that marks the value as spilled.
 const SPILLED: u16 = 1 << 15;
 /// Longest value that is kept in a leaf.
 pub(crate) const INLINE_LENGTH_MAX: usize = 1024;
-/// Most key and payload bytes of a page with more than one record; keeps record ends in 16 bits.
+/// Maximum key and payload bytes of a page with more than one record. It keeps record offsets within 16 bits.
 pub(crate) const WEIGHT_MAX: usize = u16::MAX as usize;
 
 /// The page begins at a natural boundary or at the start of its level.
@@ -38,7 +38,7 @@ const NATURAL_END: u8 = 1;
 
 /// A decoded page. Its fields are views into its bytes.
 ///
-/// What a search needs comes first and is small: behind the counts of an `Arc` it shares their cache line.
+/// The fields that a search needs are small and come first, so they share a cache line with the `Arc`'s counters.
 #[repr(C)]
 pub struct Page {
     /// The page, then its trailer.
@@ -48,12 +48,12 @@ pub struct Page {
     count: u16,
     level: u8,
     flags: u8,
-    /// Whether the page was found in memory since the cache last asked.
+    /// The reference bit for cache eviction: whether the page had a hit since the cache last checked.
     touched: AtomicBool,
     hash: Hash,
     page_length: u32,
-    /// Children that were read through this page, as long as a cache or a reader keeps them: finding one again costs
-    /// one load from memory, where a look into a cache costs three.
+    /// Weak pointers to the children read through this page. Following one costs one memory load, whereas a cache
+    /// lookup costs three.
     children: OnceLock<Box<[Mutex<Weak<Page>>]>>,
 }
 
@@ -64,7 +64,7 @@ pub(crate) struct Natural {
     pub(crate) end: bool,
 }
 
-/// Where a page or blob is, as a page names it.
+/// A page's reference to a child page or blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Link {
     pub(crate) hash: Hash,
@@ -73,14 +73,14 @@ pub(crate) struct Link {
     pub(crate) spills: bool,
 }
 
-/// What a leaf holds for a key.
+/// A value as stored in a leaf: inline, or spilled to a blob.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Stored<'a> {
     Inline(&'a [u8]),
     Spilled { link: Link, length: usize, summary: Summary },
 }
 
-/// A record as it lies in a page: payload in canonical form, with its trailer entry if it has one.
+/// A record as stored in a page: its canonical payload, and its trailer entry if it has one.
 #[derive(Clone, Copy)]
 pub(crate) struct RawRecord<'a> {
     pub(crate) payload: &'a [u8],
@@ -88,7 +88,7 @@ pub(crate) struct RawRecord<'a> {
     pub(crate) place: Option<Place>,
 }
 
-/// An entry of a page's trailer.
+/// An entry of a page's trailer, which holds the locations of the page's children or blobs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) location: Location,
@@ -96,7 +96,7 @@ pub(crate) struct Place {
 }
 
 impl Page {
-    /// Decodes a page followed by its trailer. `hash` is believed: see [`Page::verify`].
+    /// Decodes a page followed by its trailer. `hash` is not checked; see [`Page::verify`].
     ///
     /// # Errors
     ///
@@ -106,37 +106,37 @@ impl Page {
         decode::decode(hash, bytes)
     }
 
-    /// Whether the bytes have the hash under which the page was asked for.
+    /// Returns whether the page's bytes match the hash that it was decoded with.
     pub fn verify(&self) -> bool {
         Hash::of_page(self.canonical()) == self.hash
     }
 
-    /// The page's identity.
+    /// Returns the page's hash.
     pub fn hash(&self) -> &Hash {
         &self.hash
     }
 
-    /// The bytes under the hash.
+    /// Returns the canonical bytes, which the hash covers.
     pub fn canonical(&self) -> &[u8] {
         &self.bytes[..self.page_length as usize]
     }
 
-    /// The bytes to keep: the canonical ones and the trailer.
+    /// Returns the bytes to store: the canonical bytes and the trailer.
     pub(crate) fn with_trailer(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// 0 for a leaf.
+    /// Returns the page's level, which is 0 for a leaf.
     pub fn level(&self) -> u8 {
         self.level
     }
 
-    /// Number of records, at least 1.
+    /// Returns the number of records, which is at least 1.
     pub(crate) fn count(&self) -> usize {
         usize::from(self.count)
     }
 
-    /// The byte that says which ends are natural.
+    /// Returns the flag byte, which records which ends are natural boundaries.
     pub(crate) fn flags(&self) -> u8 {
         self.flags
     }
@@ -145,7 +145,7 @@ impl Page {
         Natural { start: self.flags & NATURAL_START != 0, end: self.flags & NATURAL_END != 0 }
     }
 
-    /// What the flags of a page say; `None` for unknown ones.
+    /// Decodes a page's flag byte. Returns `None` if an unknown bit is set.
     pub(crate) fn natural_of(flags: u8) -> Option<Natural> {
         let natural = Natural { start: flags & NATURAL_START != 0, end: flags & NATURAL_END != 0 };
         (flags & !(NATURAL_START | NATURAL_END) == 0).then_some(natural)
@@ -167,7 +167,7 @@ impl Page {
         self.bytes[self.ends_at as usize..self.records_at as usize].as_chunks().0
     }
 
-    /// Suffix length, spilled bit, and the record's bytes.
+    /// Returns the suffix length, the spilled flag and the bytes of record `index`.
     fn record(&self, index: usize) -> (usize, bool, &[u8]) {
         let ends = self.ends();
         let start = if index == 0 { 0 } else { usize::from(end_of(&ends[index - 1])) };
@@ -177,20 +177,20 @@ impl Page {
         (suffix_length, spilled, &self.bytes[record])
     }
 
-    /// The part of the key that lies in `record`, given the suffix length.
+    /// Splits `record` into the rest of its key, after the head, and its payload.
     fn split_record(suffix_length: usize, record: &[u8]) -> (&[u8], &[u8]) {
         record.split_at(suffix_length.saturating_sub(HEAD_SIZE))
     }
 
-    /// The key of record `index` without the prefix, as something that sorts like it. Heads are padded with zeroes, so
-    /// where heads and what follows them are equal the shorter key comes first.
+    /// Returns a sort key for record `index` that orders like its key. Heads are zero-padded, so the suffix length
+    /// breaks ties.
     fn suffix_order(&self, index: usize) -> (&[u8; HEAD_SIZE], &[u8], usize) {
         let (suffix_length, _, record) = self.record(index);
         (&self.heads()[index], Self::split_record(suffix_length, record).0, suffix_length)
     }
 
-    /// How many records from `start` on are known to equal those of `other` from `other_start` on, without putting
-    /// their keys together: none if the prefixes differ.
+    /// Counts the consecutive records from `start` that equal those of `other` from `other_start`, without assembling
+    /// their keys. Returns 0 if the levels or prefixes differ.
     pub(crate) fn count_equal(&self, start: usize, other: &Page, other_start: usize) -> usize {
         if self.level != other.level || self.prefix() != other.prefix() {
             return 0;
@@ -210,7 +210,7 @@ impl Page {
         let (suffix_length, spilled, record) = self.record(index);
         let (behind_head, payload) = Self::split_record(suffix_length, record);
         let head = &self.heads()[index];
-        // Pushing the whole head is a move of constant size.
+        // Copy the whole head and truncate afterwards, because a fixed-size copy is cheaper.
         out.extend_from_slice(head);
         match behind_head.is_empty() {
             true => out.truncate(out.len() - HEAD_SIZE + suffix_length),
@@ -219,26 +219,27 @@ impl Page {
         (payload, spilled)
     }
 
-    /// Makes `key` the prefix, for [`Page::replace_key`].
+    /// Sets `key` to the page's prefix, in preparation for [`Page::replace_key`].
     pub(crate) fn start_key(&self, key: &mut Vec<u8>) {
         key.clear();
         key.extend_from_slice(self.prefix());
     }
 
-    /// Makes `key` the key of record `index`, when it is that of another record of this page; the prefix stays.
+    /// Sets `key`, which must start with the page's prefix, to the key of record `index`. Returns the record's payload
+    /// and whether it is spilled.
     pub(crate) fn replace_key(&self, index: usize, key: &mut Vec<u8>) -> (&[u8], bool) {
         key.truncate(self.prefix().len());
         self.push_suffix(index, key)
     }
 
-    /// The whole key of record `index`.
+    /// Returns the full key of record `index`.
     pub(crate) fn key(&self, index: usize) -> Vec<u8> {
         let mut key = Vec::new();
         self.push_key(index, &mut key);
         key
     }
 
-    /// The whole key of the last record.
+    /// Returns the full key of the last record.
     pub(crate) fn last_key(&self) -> Vec<u8> {
         self.key(self.count() - 1)
     }
@@ -252,7 +253,7 @@ impl Page {
         suffix_of(&self.ends()[index]).1
     }
 
-    /// Whether any value of this leaf is spilled, or any leaf below this inner page has spilled values.
+    /// Returns whether this page, or any leaf below it, has a spilled value.
     pub(crate) fn spills(&self) -> bool {
         match self.level {
             0 => self.canonical().len() < self.bytes.len(),
@@ -264,7 +265,7 @@ impl Page {
         self.bytes[self.page_length as usize..].as_chunks().0
     }
 
-    /// Where the child or blob of record `index` lies.
+    /// Returns the trailer entry for the child or blob of record `index`, or `None` for an inline value.
     pub(crate) fn place(&self, index: usize) -> Option<Place> {
         let entry = match self.level {
             0 if !self.is_spilled(index) => return None,
@@ -281,13 +282,13 @@ impl Page {
         RawRecord { payload, spilled, place: self.place(index) }
     }
 
-    /// The hash of the child or blob that record `index` names.
+    /// Returns the hash of the child or blob that record `index` references.
     pub(crate) fn named_hash(&self, index: usize) -> Hash {
         assert!(0 < self.level || self.is_spilled(index), "a value in the leaf has no hash");
         leading_hash(self.payload(index))
     }
 
-    /// The same page with another trailer; `None` if that is the one it has.
+    /// Returns a copy of the page with `places` as its trailer, or `None` if the trailer would not change.
     pub(crate) fn relocated(&self, places: &[Place]) -> Option<Page> {
         let mut bytes = Vec::with_capacity(self.bytes.len());
         bytes.extend_from_slice(self.canonical());
@@ -296,27 +297,27 @@ impl Page {
         (bytes != self.bytes).then(|| self.with_bytes(Bytes::from(bytes)))
     }
 
-    /// The same page in memory of its own.
+    /// Returns a copy of the page in its own allocation.
     pub(crate) fn copy(&self) -> Page {
         self.with_bytes(Bytes::copy_from_slice(&self.bytes))
     }
 
-    /// The same page, whose bytes differ in the trailer at most.
+    /// Returns a copy of the page backed by `bytes`, which may differ only in the trailer.
     fn with_bytes(&self, bytes: Bytes) -> Page {
         let Page { ends_at, records_at, count, level, flags, hash, page_length, .. } = *self;
         let (touched, children) = (AtomicBool::new(false), OnceLock::new());
         Page { bytes, ends_at, records_at, count, level, flags, touched, hash, page_length, children }
     }
 
-    /// The child of record `index`, if it was read through this page and is still in memory.
+    /// Returns the child of record `index`, if it was read through this page and is still in memory.
     pub(crate) fn resident_child(&self, index: usize) -> Option<Arc<Page>> {
         let child = self.children.get()?[index].lock().upgrade()?;
         child.touch();
         Some(child)
     }
 
-    /// Notes that the child of record `index` is in memory, if it was used before: what remains of a child that was
-    /// noted and dropped, some 130 bytes, is not worth keeping for children that are read once.
+    /// Keeps a weak pointer to the child of record `index`, if the child has had a cache hit. The pointer retains about
+    /// 130 bytes after the child is dropped, which is not worthwhile for a child that is read once.
     pub(crate) fn note_child(&self, index: usize, child: &Arc<Page>) {
         if !child.touched.load(Ordering::Relaxed) {
             return;
@@ -325,42 +326,42 @@ impl Page {
         *children[index].lock() = Arc::downgrade(child);
     }
 
-    /// Notes that the page was found in memory.
+    /// Records a cache hit on the page.
     pub(crate) fn touch(&self) {
         if !self.touched.load(Ordering::Relaxed) {
             self.touched.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Whether the page was found in memory since this was last asked.
+    /// Returns whether the page had a cache hit since the last call.
     pub(crate) fn take_touch(&self) -> bool {
         self.touched.swap(false, Ordering::Relaxed)
     }
 
-    /// Gives the memory back for another page.
+    /// Returns the page's buffer for reuse, or an empty one if the buffer is shared.
     pub(crate) fn into_buffer(self) -> Vec<u8> {
         self.bytes.try_into_mut().map(Vec::from).unwrap_or_default()
     }
 
-    /// A handle on a part of the page's bytes.
+    /// Returns a zero-copy handle to `part`, a slice of the page's bytes.
     pub(crate) fn slice(&self, part: &[u8]) -> Bytes {
         self.bytes.slice_ref(part)
     }
 
-    /// The child of record `index`.
+    /// Returns the link to the child of record `index`.
     pub(crate) fn child(&self, index: usize) -> Link {
         assert!(0 < self.level, "a leaf has no children");
         let (location, flags) = Location::decode(&self.places()[index]);
         Link { hash: leading_hash(self.payload(index)), location, spills: flags != 0 }
     }
 
-    /// Summary of everything below the child of record `index`.
+    /// Returns the summary of the subtree of record `index`.
     pub(crate) fn child_summary(&self, index: usize) -> Summary {
         assert!(0 < self.level, "a leaf has no children");
         decode_summary(&self.payload(index)[Hash::SIZE..])
     }
 
-    /// What this leaf holds in record `index`.
+    /// Returns the stored value of record `index` of this leaf.
     pub(crate) fn stored(&self, index: usize) -> Stored<'_> {
         assert!(self.level == 0, "an inner page has no values");
         let payload = self.payload(index);
@@ -370,7 +371,7 @@ impl Page {
         }
     }
 
-    /// The first record whose key is at least `key`, and whether it equals `key`.
+    /// Returns the index of the first record whose key is at least `key`, and whether the keys are equal.
     pub(crate) fn search(&self, key: &[u8]) -> (usize, bool) {
         let prefix = self.prefix();
         let shared = prefix.len().min(key.len());
@@ -396,8 +397,8 @@ impl Page {
         (low, false)
     }
 
-    /// Compares the key of record `index` with one that has the same prefix and the same padded head. Where a suffix
-    /// ends within the head, the padding equals the other's zeroes, so the shorter one is a prefix of the other.
+    /// Compares the key of record `index` with one that has the same prefix and padded head. If a suffix ends within
+    /// the head, its padding matches zero bytes of the other, so the shorter key is a prefix of the longer.
     fn compare_behind_head(&self, index: usize, suffix: &[u8]) -> cmp::Ordering {
         let (suffix_length, _, record) = self.record(index);
         let behind_head = Self::split_record(suffix_length, record).0;
@@ -405,7 +406,7 @@ impl Page {
         behind_head.cmp(other).then(suffix_length.cmp(&suffix.len()))
     }
 
-    /// Memory the page takes, about, in bytes.
+    /// Returns the page's approximate memory use, in bytes.
     pub(crate) fn memory(&self) -> usize {
         let children = if self.level == 0 { 0 } else { size_of::<Mutex<Weak<Page>>>() * self.count() };
         size_of::<Page>() + self.bytes.len() + children
@@ -418,7 +419,7 @@ impl fmt::Debug for Page {
     }
 }
 
-/// First bytes of a suffix, padded; compares as the suffix does, ties apart.
+/// Returns the head of a suffix: its first bytes, zero-padded. Heads order like their suffixes, except for ties.
 fn head_of(suffix: &[u8]) -> [u8; HEAD_SIZE] {
     match suffix.first_chunk() {
         Some(head) => *head,
@@ -435,17 +436,17 @@ fn end_of(end: &[u8; END_SIZE]) -> u16 {
     u16::from_le_bytes([end[2], end[3]])
 }
 
-/// The hash at the start of a payload that the decoder accepted.
+/// Returns the hash at the start of a validated payload.
 fn leading_hash(payload: &[u8]) -> Hash {
     Hash::from_bytes(*payload.first_chunk().expect("decoded payloads hold a hash"))
 }
 
-/// The summary that a payload, which the decoder accepted, ends with.
+/// Decodes the summary at the end of a validated payload.
 fn decode_summary(mut bytes: &[u8]) -> Summary {
     Summary::decode(&mut bytes).expect("decoded payloads hold a summary")
 }
 
-/// Length of the value that a spilled record's payload stands for.
+/// Returns the length of the value that a spilled record's payload references.
 pub(crate) fn spilled_length(payload: &[u8]) -> usize {
     let length = payload[Hash::SIZE..].first_chunk().expect("decoded payloads hold a length");
     u32::from_le_bytes(*length) as usize
@@ -457,13 +458,13 @@ fn decode_spilled(payload: &[u8], place: Place) -> Stored<'static> {
     Stored::Spilled { link, length: spilled_length(payload), summary }
 }
 
-/// Payload of an inner record.
+/// Appends the payload of an inner record.
 pub(crate) fn encode_child(hash: &Hash, summary: &Summary, out: &mut Vec<u8>) {
     out.extend_from_slice(hash.as_bytes());
     summary.encode(out);
 }
 
-/// Payload of a leaf record whose value is spilled.
+/// Appends the payload of a leaf record whose value is spilled.
 pub(crate) fn encode_spilled(hash: &Hash, length: u32, summary: &Summary, out: &mut Vec<u8>) {
     out.extend_from_slice(hash.as_bytes());
     out.extend_from_slice(&length.to_le_bytes());

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::path::Path;
 use crate::testing::{Habit, Model, Random, World, cases, random_batch};
 
-/// Pages of all kinds: leaves with and without spilled values, inner pages.
+/// Returns pages of all kinds: leaves with and without spilled values, and inner pages.
 fn sample_pages() -> Vec<Arc<Page>> {
     let world = World::new();
     let batch = random_batch(&mut Random(3), Habit::Scattered, 1500, 900, 0);
@@ -26,7 +26,7 @@ fn sample_pages() -> Vec<Arc<Page>> {
     pages
 }
 
-/// Writes a page anew from its records.
+/// Re-encodes a page from its records.
 fn encode_again(page: &Page) -> Page {
     let (first, last) = (page.key(0), page.last_key());
     let mut builder = PageBuilder::new(page.level(), page.natural(), page.count(), (&first, &last), Vec::new());
@@ -67,7 +67,7 @@ fn p12_whatever_is_not_canonical_is_refused() {
             }
         }
         if let Ok(decoded) = Page::decode(*page.hash(), Bytes::from(bytes.clone())) {
-            // Changed values, hashes and keys may be canonical again; then writing the page anew gives the same bytes.
+            // A mutated page may still be canonical. Re-encoding it must then give the same bytes.
             assert_eq!(encode_again(&decoded).bytes, bytes);
             accepted += 1;
         }

@@ -1,17 +1,18 @@
-//! Catching up with trees that are elsewhere: a walk that fetches what is missing, page by page, from the roots down.
+//! Merkle tree synchronization: fetches the missing pages of remote trees, from the roots down.
 //!
 //! ```text
 //!  Walk::request ─► what is wanted ─► (the caller's network) ─► answer() ─► pages ─► Walk::take ─► the caller's sink
 //! ```
 //!
-//! The follower's [`Walk`] asks for pages by hash and says for each which records it has at that place of its own tree,
-//! as four bytes of a hash each; the other side's [`answer()`] sends the other records only. A record that both have
-//! ends the walk there: an equal record of an inner page is an equal subtree. A page is put together from both parts,
-//! must have the hash that was asked for, and is written once everything below it is, so that what a finished page
-//! names is always there. Neither side waits for the other in here: the caller carries the messages.
+//! The follower's [`Walk`] requests pages by hash. With each, it sends four-byte fingerprints of the records that its
+//! own tree has in that key range. The server's [`answer()`] sends only the other records. The walk does not descend
+//! below a record that both sides have, because equal inner records mean equal subtrees.
 //!
-//! Locations in messages are hints of where the answering side has something; a wrong one costs an error, never a wrong
-//! page.
+//! Each page is rebuilt from the local and the received records, and must match the requested hash. It is written after
+//! all its descendants, so a written page never has a dangling reference. This module does no networking: the caller
+//! transports the messages.
+//!
+//! Locations in messages are hints about the server's storage. A wrong location causes an error, never a wrong page.
 
 mod rebuild;
 mod serve;

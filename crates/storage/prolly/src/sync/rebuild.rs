@@ -1,4 +1,4 @@
-//! Puts a page together from what came and what was there.
+//! Rebuilds a page from received records and local ones.
 
 use std::sync::Arc;
 
@@ -18,19 +18,19 @@ pub(super) struct LocalRecord {
     pub(super) index: usize,
 }
 
-/// A page that has the hash it was asked for by. Where `known` has no place, the trailer says where the sender has it.
+/// A page that matches its requested hash. Where `known` is `None`, the trailer holds the sender's location.
 pub(super) struct Rebuilt {
     pub(super) page: Page,
-    /// One for each entry of the trailer: the local place of what it names.
+    /// For each trailer entry, the local location of the referenced page or blob, if it is present.
     pub(super) known: Vec<Option<Place>>,
 }
 
-/// A record of the page that is put together.
+/// A record of the page being rebuilt.
 struct Record {
     key: Vec<u8>,
     payload: Bytes,
     is_spilled: bool,
-    /// Where what it names lies, and whether that is a local place.
+    /// The location of the referenced page or blob, and whether that location is local.
     place: Option<(Place, bool)>,
 }
 
@@ -48,11 +48,11 @@ impl LocalRecord {
     }
 }
 
-/// The page with `hash` of `part`; `None` when it has another hash.
+/// Rebuilds a page from `part` and the `local` records. Returns `None` if the result does not match `hash`.
 ///
 /// # Errors
 ///
-/// [`Malformed`](crate::Error::Malformed) when it is no page at all.
+/// [`Malformed`](crate::Error::Malformed) if `part` does not describe a valid page.
 pub(super) fn rebuild(hash: Hash, part: Part, local: &[LocalRecord]) -> Result<Option<Rebuilt>> {
     match part {
         Part::Page(bytes) => {
@@ -66,7 +66,7 @@ pub(super) fn rebuild(hash: Hash, part: Part, local: &[LocalRecord]) -> Result<O
             if *page.hash() != hash {
                 return Ok(None);
             }
-            // Its bytes are right; whether they are a page is another question.
+            // A matching hash does not prove that the bytes are a valid page, so decode them.
             let page = Page::decode(hash, page.slice(page.with_trailer()))?;
             let places = records.iter().filter_map(|record| record.place);
             let known = places.map(|(place, is_local)| is_local.then_some(place)).collect();
@@ -76,7 +76,7 @@ pub(super) fn rebuild(hash: Hash, part: Part, local: &[LocalRecord]) -> Result<O
     }
 }
 
-/// The local places of what the page's records name.
+/// For each child or blob of `page`, returns its local location if an equal local record references it.
 fn matches_of(page: &Page, local: &[LocalRecord]) -> Vec<Option<Place>> {
     let mut rest = local.iter().peekable();
     let mut known = Vec::new();
@@ -115,8 +115,7 @@ fn records_of(pieces: Vec<Piece>, local: &[LocalRecord]) -> Result<Vec<Record>> 
     Ok(records)
 }
 
-/// The page of these records; `None` when they are in no order, which another local record of the same fingerprint may
-/// cause.
+/// Builds a page from `records`. Returns `None` if they are out of order, which a fingerprint collision can cause.
 fn build(level: u8, flags: u8, records: &[Record]) -> Result<Option<Page>> {
     let weight: usize = records.iter().map(|record| record.key.len() + record.payload.len()).sum();
     let (Some(first), Some(last)) = (records.first(), records.last()) else {

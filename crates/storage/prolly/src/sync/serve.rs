@@ -1,4 +1,4 @@
-//! The side that has the pages.
+//! The serving side of tree synchronization.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use crate::error::Result;
 use crate::page::Page;
 use crate::store::PageStore;
 
-/// Answers the request of a [`Walk`](super::Walk) from `pages`; no further part is added once the answer has
-/// `bytes_max` bytes. What cannot be read is answered as gone.
+/// Builds the response to a request from a [`Walk`](super::Walk), reading from `pages`. No further part is added once
+/// the response has `bytes_max` bytes. An unreadable page or blob is reported as gone.
 ///
 /// # Errors
 ///
-/// [`Malformed`](crate::Error::Malformed) when the request is none.
+/// [`Malformed`](crate::Error::Malformed) if the request cannot be decoded.
 pub fn answer(pages: &dyn PageStore, request: &[u8], bytes_max: usize) -> Result<Vec<u8>> {
     let mut request = Message::new(Bytes::copy_from_slice(request));
     let mut out = Vec::new();
@@ -29,7 +29,7 @@ pub fn answer(pages: &dyn PageStore, request: &[u8], bytes_max: usize) -> Result
     Ok(out)
 }
 
-/// The page as the asker needs it: without the records that it has, if that is shorter.
+/// Returns the shorter of two encodings: the whole page, or the page without the records that the requester has.
 fn part_of(page: &Page, wanted: &Wanted) -> Part {
     let whole = Part::Page(page.slice(page.with_trailer()));
     if wanted.have.is_empty() {

@@ -1,4 +1,4 @@
-//! The side that lacks pages.
+//! The fetching side of tree synchronization.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,55 +16,55 @@ use crate::path::Path;
 use crate::root::RootRef;
 use crate::store::{PageSink, PageStore};
 
-/// Wants in one request.
+/// Maximum number of wants (requested pages and blobs) in one request.
 const WANTS_MAX: usize = 256;
-/// What these take where they are, together, in bytes; one want may take more.
+/// Maximum total stored size of the wants in one request, in bytes. A single want may exceed it.
 const WANTED_BYTES_MAX: usize = 1 << 20;
-/// Local records named for one page. The boundary rule makes longer pages, and longer local ranges, very rare.
+/// Maximum number of local fingerprints sent for one page. The boundary rule makes longer pages and ranges very rare.
 const LOCAL_RECORDS_MAX: usize = 512;
-/// Leaves of related trees are remembered while fewer pages than this are, at about 80 bytes each: enough for some
-/// 15 million records. What is not remembered is fetched again for each tree that has it.
+/// Leaves of related trees are deduplicated while `written` has fewer entries than this. An entry takes about 80 bytes,
+/// and the limit covers about 15 million records. Further leaves are fetched again for each tree that contains them.
 const REMEMBERED_LEAVES_MAX: usize = 1 << 20;
-/// The same for their spilled values, which must leave space for the leaves.
+/// The corresponding limit for spilled values. It is lower, to leave space for the leaves.
 const REMEMBERED_BLOBS_MAX: usize = REMEMBERED_LEAVES_MAX / 4;
 
-/// A tree to arrive at, from one that is here.
+/// A remote tree to fetch, and the local tree whose pages may be reused.
 #[derive(Clone, Copy, Debug)]
 pub struct Goal {
-    /// The tree that is here; the empty one if there is none.
+    /// The local tree, or the empty tree if there is none.
     pub local: RootRef,
-    /// The tree elsewhere.
+    /// The remote tree.
     pub remote: RootRef,
-    /// Whether other goals have pages in common with it, which are then fetched and written once.
+    /// Whether the tree shares pages with other goals. Shared pages are then fetched and written once.
     pub is_related: bool,
 }
 
-/// Fetches trees: says what to ask for, takes the answers, writes the pages. Goes depth first, so that it holds some
-/// pages a level and no more than that, however large the trees are.
+/// Fetches trees: generates requests, processes responses and writes the pages. The traversal is depth-first, so it
+/// holds a bounded number of pages per level regardless of the size of the trees.
 pub struct Walk {
     schema: Arc<Schema>,
     pages: Arc<dyn PageStore>,
     goals: Vec<Goal>,
-    /// What is to be asked for; the last one first.
+    /// Stack of wants that have not been requested yet.
     pending: Vec<Want>,
-    /// What was asked for, in order, and not answered yet.
+    /// Requested wants that await a response, in order.
     asked: Vec<Asked>,
-    /// Pages that wait for what they name.
+    /// Received pages that wait for their children or blobs.
     open: BTreeMap<u64, OpenPage>,
     next_id: u64,
-    /// Roots that have arrived.
+    /// The root of each goal, once its tree is complete.
     roots: Vec<Option<RootRef>>,
-    /// Inner pages that were written, with everything below them, and leaves and values of related goals: none of them
-    /// is fetched again.
+    /// Written inner pages, whose subtrees are complete, and written leaves and blobs of related goals. None of them is
+    /// fetched again.
     written: BTreeMap<Hash, Place>,
 }
 
-/// Who names what is wanted.
+/// The referrer of a wanted page or blob.
 #[derive(Clone, Copy)]
 enum Parent {
     /// The goal with this number.
     Goal(usize),
-    /// An open page, by an entry of its trailer.
+    /// An entry in the trailer of an open page.
     Page { id: u64, entry: usize },
 }
 
@@ -72,15 +72,15 @@ enum Parent {
 struct Want {
     parent: Parent,
     kind: Kind,
-    /// Of a page.
+    /// The level of a page. Unused for a blob.
     level: u8,
     hash: Hash,
     location: Location,
-    /// Whether the whole page is to be sent.
+    /// Whether to request the whole page, without fingerprints.
     is_whole: bool,
 }
 
-/// A want and what is here at its place.
+/// A requested want, and the local records in its key range.
 struct Asked {
     want: Want,
     low: Option<Vec<u8>>,
@@ -91,20 +91,20 @@ struct OpenPage {
     page: Page,
     parent: Parent,
     goal: usize,
-    /// The key before the first that may be in the page.
+    /// Exclusive lower bound of the page's keys.
     low: Option<Vec<u8>>,
-    /// Of what the trailer names; the sender's until it has arrived.
+    /// The trailer entries. Each holds the sender's location until its target has arrived.
     places: Vec<Place>,
     missing: usize,
 }
 
 impl Walk {
-    /// A walk to `goals` with the local pages in `pages`. They must stay, and what the walk writes, until its roots are
-    /// not needed any more.
+    /// Starts fetching `goals`, reading local pages from `pages`. The caller must retain the local pages and the
+    /// written ones for as long as the resulting roots are needed.
     ///
     /// # Errors
     ///
-    /// [`ParamsDiffer`](Error::ParamsDiffer) unless all trees were made under `schema`.
+    /// [`ParamsDiffer`](Error::ParamsDiffer) unless all trees were created with `schema`.
     pub fn new(schema: Arc<Schema>, pages: Arc<dyn PageStore>, goals: Vec<Goal>) -> Result<Self> {
         let params = schema.params_hash();
         if goals.iter().any(|goal| goal.local.params_hash != params || goal.remote.params_hash != params) {
@@ -117,8 +117,8 @@ impl Walk {
         Ok(walk)
     }
 
-    /// Goes to other goals, of the same local trees. What was fetched for the former ones and is wanted again is not
-    /// fetched again.
+    /// Switches to other goals with the same local trees. Subtrees completed for the previous goals are not fetched
+    /// again.
     ///
     /// # Errors
     ///
@@ -148,8 +148,8 @@ impl Walk {
         }
     }
 
-    /// The next request; `None` once everything has arrived. Asks again what was asked for and not answered. Reads
-    /// local pages.
+    /// Returns the next request, or `None` once everything has arrived. Repeats a request that has had no response.
+    /// Reads local pages.
     pub fn request(&mut self) -> Option<Vec<u8>> {
         if self.asked.is_empty() {
             self.asked = self.next_batch();
@@ -169,7 +169,7 @@ impl Walk {
             if let Parent::Goal(goal) = want.parent
                 && self.goals[goal].is_related
             {
-                // It waits for the goals before it: only what has been written can be shared.
+                // A related goal waits for the earlier goals, because only written pages can be shared.
                 if !batch.is_empty() {
                     break;
                 }
@@ -188,7 +188,7 @@ impl Walk {
             let mut local = Vec::new();
             if want.kind == Kind::Page && !want.is_whole {
                 let root = self.goals[goal].local;
-                // Local pages that cannot be read are fetched like those that are not there.
+                // Unreadable local pages are fetched as if they were missing.
                 let _ = gather(&self.pages, &root, want.level, (low.as_deref(), high.as_deref()), &mut local);
             }
             batch.push(Asked { want, low, local });
@@ -196,7 +196,7 @@ impl Walk {
         batch
     }
 
-    /// The goal, the key before, and the last key of what `parent` names.
+    /// Returns the goal, the exclusive lower bound and the last key of the page that `parent` references.
     fn bounds(&self, parent: Parent) -> (usize, Option<Vec<u8>>, Option<Vec<u8>>) {
         match parent {
             Parent::Goal(goal) => (goal, None, None),
@@ -211,13 +211,13 @@ impl Walk {
         }
     }
 
-    /// Takes the answer to the last request, and writes what is complete now.
+    /// Processes the response to the last request, and writes the pages that are now complete.
     ///
     /// # Errors
     ///
-    /// [`Gone`](Error::Gone) when the other side has some page no more, [`Malformed`](Error::Malformed) when it does
-    /// not send what was asked for, and what the sink reports. After an error of the sink the walk must be dropped;
-    /// otherwise it may go on, with the same source or another.
+    /// [`Gone`](Error::Gone) if the server no longer has a page, [`Malformed`](Error::Malformed) if the response does
+    /// not match the request, and any error from the sink. After a sink error the walk must be dropped. After the
+    /// others it may continue, with the same server or another.
     pub fn take(&mut self, answer: Bytes, sink: &mut dyn PageSink) -> Result<()> {
         let mut answer = Message::new(answer);
         if answer.is_empty() && !self.asked.is_empty() {
@@ -277,7 +277,7 @@ impl Walk {
         }
     }
 
-    /// Wants what a page names that has arrived.
+    /// Queues the missing children or blobs of a received page, or writes the page if none is missing.
     fn enter(&mut self, want: Want, low: Option<Vec<u8>>, rebuilt: Rebuilt, sink: &mut dyn PageSink) -> Result<()> {
         let Rebuilt { page, known } = rebuilt;
         let (goal, ..) = self.bounds(want.parent);
@@ -309,7 +309,7 @@ impl Walk {
         Ok(())
     }
 
-    /// Writes a page that has everything it names, and settles that in its parent.
+    /// Writes a page whose children and blobs are all present, and records its location in its parent.
     fn close(&mut self, open: OpenPage, sink: &mut dyn PageSink) -> Result<()> {
         let OpenPage { page, parent, places, goal, .. } = open;
         let page = page.relocated(&places).unwrap_or(page);
@@ -320,7 +320,8 @@ impl Walk {
         self.settle(parent, place, sink)
     }
 
-    /// What `parent` names has arrived, at `place`. Recurses once a level.
+    /// Records that the target of `parent` is stored at `place`, and closes a completed parent. Recurses once per
+    /// level.
     fn settle(&mut self, parent: Parent, place: Place, sink: &mut dyn PageSink) -> Result<()> {
         match parent {
             Parent::Goal(goal) => {
@@ -341,14 +342,14 @@ impl Walk {
         }
     }
 
-    /// The roots of the goals, with the places of their pages here; `None` while something is missing. They are of use
-    /// once the sink is sealed.
+    /// Returns the roots of the goals with their local locations, or `None` while pages are missing. The roots are
+    /// usable once the sink is sealed.
     pub fn roots(&self) -> Option<Vec<RootRef>> {
         self.roots.iter().copied().collect()
     }
 }
 
-/// Collects the records of `level` behind `low` up to `high`.
+/// Collects the records of `level` with keys after `low` and up to `high`, at most `LOCAL_RECORDS_MAX`.
 fn gather(
     pages: &Arc<dyn PageStore>,
     root: &RootRef,

@@ -1,7 +1,7 @@
-//! The messages: integers are varints, everything else has its fixed size.
+//! The wire format of tree synchronization. Lengths and counts are varints.
 //!
-//! A request is a list of wants: kind, hash, location, and the fingerprints of what the asker has there. An answer has
-//! one part for each want, in order; it may end before the last one.
+//! A request is a list of wants. Each has a kind, a hash, a location, and the fingerprints of the requester's records
+//! in that key range. A response has one part per want, in order, and may omit the last ones.
 
 use bytes::Bytes;
 
@@ -10,11 +10,11 @@ use crate::hash::Hash;
 use crate::location::Location;
 use crate::varint;
 
-/// Stands for a record: the beginning of a hash of its key and payload. Two records may share one; the page that is put
-/// together from the wrong one has the wrong hash, and is asked for again as a whole.
+/// A prefix of the hash of a record's key and payload. After a collision the rebuilt page has the wrong hash, and is
+/// requested again in full.
 pub(super) type Fingerprint = [u8; 4];
 
-/// The fingerprint of a record.
+/// Returns the fingerprint of a record.
 pub(super) fn fingerprint(key: &[u8], payload: &[u8], is_spilled: bool) -> Fingerprint {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&[u8::from(is_spilled)]);
@@ -25,7 +25,7 @@ pub(super) fn fingerprint(key: &[u8], payload: &[u8], is_spilled: bool) -> Finge
     std::array::from_fn(|i| hash.as_bytes()[i])
 }
 
-/// What is asked for.
+/// The kind of item requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
@@ -33,35 +33,35 @@ pub(super) enum Kind {
     Blob = 2,
 }
 
-/// One thing that is asked for.
+/// One requested page or blob.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
     pub(super) kind: Kind,
     pub(super) hash: Hash,
     pub(super) location: Location,
-    /// What the asker has at the page's place.
+    /// Fingerprints of the requester's records in the page's key range.
     pub(super) have: Vec<Fingerprint>,
 }
 
-/// What came for one want.
+/// The response to one want.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Part {
     /// A page and its trailer.
     Page(Bytes),
-    /// A page's records, those that the asker has left out.
+    /// A page's records, with those that the requester has replaced by references.
     Records { level: u8, flags: u8, pieces: Vec<Piece> },
     /// A spilled value.
     Blob(Bytes),
-    /// It is not there (any more).
+    /// The server does not have the item.
     Gone,
 }
 
 /// Consecutive records of a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Piece {
-    /// Records that the asker has: these of its fingerprints.
+    /// Records that the requester has, as a range of its fingerprint list.
     Known { first: usize, count: usize },
-    /// One that it does not have. The key begins with `shared` bytes of the key before.
+    /// A record that the requester lacks. Its key starts with `shared` bytes of the previous key.
     New { shared: usize, suffix: Bytes, payload: Bytes, is_spilled: bool, location: Option<Location> },
 }
 
@@ -71,7 +71,7 @@ const PART_BLOB: u8 = 3;
 const PART_GONE: u8 = 4;
 const PIECE_KNOWN: u8 = 0;
 const PIECE_NEW: u8 = 1;
-/// Bits beside `PIECE_NEW`.
+/// Flags that combine with `PIECE_NEW`.
 const IS_SPILLED: u8 = 2;
 const HAS_LOCATION: u8 = 4;
 
@@ -135,7 +135,7 @@ fn put_bytes(tag: u8, bytes: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(bytes);
 }
 
-/// A message that is being read from front to back.
+/// A sequential decoder for one message.
 pub(super) struct Message {
     rest: Bytes,
 }
@@ -149,7 +149,7 @@ impl Message {
         self.rest.is_empty()
     }
 
-    /// Takes the next want of a request.
+    /// Decodes the next want of a request.
     pub(super) fn wanted(&mut self) -> Result<Wanted> {
         let kind = match self.byte()? {
             byte if byte == Kind::Page as u8 => Kind::Page,
@@ -163,7 +163,7 @@ impl Message {
         Ok(Wanted { kind, hash, location, have: have.as_chunks().0.to_vec() })
     }
 
-    /// Takes the next part of an answer.
+    /// Decodes the next part of a response.
     pub(super) fn part(&mut self) -> Result<Part> {
         match self.byte()? {
             PART_PAGE => Ok(Part::Page(self.bytes()?)),
@@ -172,7 +172,7 @@ impl Message {
             PART_RECORDS => {
                 let (level, flags) = (self.byte()?, self.byte()?);
                 let count = self.length()?;
-                // Each piece takes a byte at least, so a lie about their number ends soon.
+                // Each piece takes at least one byte, so an inflated count fails quickly.
                 let pieces = (0..count).map(|_| self.piece()).collect::<Result<_>>()?;
                 Ok(Part::Records { level, flags, pieces })
             }
@@ -277,7 +277,7 @@ mod tests {
             assert!(Message::new(request[..cut].to_vec().into()).wanted().is_err());
         }
         for position in 0..answer.len() {
-            // Refused or read as something else; what that is the hash decides.
+            // Decoding may fail or yield other data, which the hash check would reject. It must not panic.
             let _ = read(&answer[..position]);
             let mut flipped = answer.clone();
             flipped[position] ^= 0x91;

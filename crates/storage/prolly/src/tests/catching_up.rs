@@ -1,4 +1,4 @@
-//! P16: catching up ends at equal roots, however it is cut, whatever is sent, and sends little.
+//! P16: synchronization ends with equal roots despite interruptions and bad responses, and transfers little data.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ fn goal(local: &Tree, remote: &Tree) -> Goal {
     Goal { local: *local.root(), remote: *remote.root(), is_related: false }
 }
 
-/// Carries messages until everything is here; the bytes of all of them, and the roots.
+/// Exchanges messages until the walk is complete. Returns the bytes transferred and the roots.
 fn carry(walk: &mut Walk, there: &World, writer: &mut PackWriter, answer_bytes_max: usize) -> (usize, Vec<RootRef>) {
     let mut carried = 0;
     while let Some(request) = walk.request() {
@@ -30,7 +30,7 @@ fn opened(here: &World, root: RootRef) -> Tree {
     Tree::open(Arc::clone(&here.schema), here.pages(), root).unwrap()
 }
 
-/// Opens the tree without what was cached, checks it against `remote` page by page, down to the places.
+/// Opens the tree with an empty cache, verifies every page, and compares it with `remote`.
 fn check_arrived(here: &World, root: RootRef, remote: &Tree) {
     here.packs.clear_cache();
     let tree = opened(here, root);
@@ -39,7 +39,7 @@ fn check_arrived(here: &World, root: RootRef, remote: &Tree) {
     assert_eq!(read_all(&tree), read_all(remote));
 }
 
-/// A world whose spilled values are frequent enough to matter.
+/// Returns a store with narrow pages and small packs.
 fn world() -> World {
     let config = PacksConfig { pack_bytes_max: 1 << 16, ..CONFIG };
     World::with_config(Schema::new(params(4, 4), Arc::new(Measure)), config)
@@ -63,7 +63,7 @@ fn p16_catching_up_ends_at_equal_roots_wherever_it_is_cut() {
         let mut writer = here.packs.writer();
         let mut walk = walk(&here, goals(&remote));
         for _ in 0..case % 4 {
-            // Some messages, some of which are lost; then the other side has moved on.
+            // Exchange a few messages and lose some of them. The remote tree then changes.
             for _ in 0..random.below(6) {
                 let Some(request) = walk.request() else { break };
                 let answer = answer(&*there.pages(), &request, 1 + random.below(9000) as usize).unwrap();
@@ -124,7 +124,7 @@ fn nothing_that_is_sent_is_taken_for_something_else() {
             }
             match walk.take(answer.into(), &mut writer) {
                 Ok(()) => {}
-                // The sender's places are believed until they prove wrong.
+                // A corrupted location goes unnoticed until the sender is asked for it.
                 Err(Error::Gone) => walk = walk.redirect(vec![goal(&local, &remote)]).unwrap(),
                 Err(_) => refused += 1,
             }

@@ -1,4 +1,4 @@
-//! P15: what a pinned root reaches is live, and nothing else.
+//! P15: exactly the frames that are reachable from a pinned root are live.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::{
     collect,
 };
 
-/// Notes every location that is read.
+/// A page store that records every location read.
 struct Recording {
     pages: Arc<dyn PageStore>,
     seen: Mutex<BTreeSet<FrameRef>>,
@@ -35,9 +35,9 @@ impl PageStore for Recording {
     }
 }
 
-/// What reading everything reaches.
+/// Returns the frames that a full read of the trees touches.
 fn reached(world: &World, roots: &[RootRef]) -> Live {
-    // Pages in memory are found past the store.
+    // Cached children would bypass the recording store.
     world.packs.clear_cache();
     let recording = Arc::new(Recording { pages: world.pages(), seen: Mutex::default() });
     for root in roots {
@@ -55,7 +55,7 @@ fn mark(pages: &dyn PageStore, roots: &[RootRef]) -> Live {
     std::iter::repeat_with(|| marking.step(pages, 3).unwrap()).flatten().next().unwrap()
 }
 
-/// Packs of which at most this share is live.
+/// Returns the packs that are at most `percent` live.
 fn sparse(sealed: &[SealedPack], live: &Live, percent: u64) -> BTreeSet<PackId> {
     let live_bytes = |pack: &SealedPack| {
         live.get(&pack.id).into_iter().flatten().map(|frame| u64::from(frame.address.length)).sum::<u64>()

@@ -149,7 +149,7 @@ fn p5_pages_keep_their_bounds() {
         let schema = schema(case, HASHES[case as usize % HASHES.len()], None);
         let world = World::with(Arc::clone(&schema));
         let mut model = super::random_model(&mut random, 2000);
-        // Values just short of spilling make pages heavy.
+        // Values just below the spill limit make pages reach the weight limit.
         model.values_mut().filter(|_| case % 3 == 0).for_each(|value| value.resize(1000, 7));
         for (level, pages) in super::pages_by_level(&world.build(&model)).iter().enumerate() {
             let width = schema.width(level as u8);

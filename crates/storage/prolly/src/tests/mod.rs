@@ -1,5 +1,5 @@
-//! The property tests of the tree, by the numbers of the test plan (P1 to P19). What concerns keys, records, logs and
-//! replicas (parts of P12 and P18, P14, P17) is tested where these are.
+//! Property tests of the tree, numbered as in the test plan (P1 to P19). Properties of keys, records, logs and replicas
+//! (parts of P12 and P18, P14, P17) are tested in the crates that implement those.
 
 mod catching_up;
 mod collection;
@@ -14,7 +14,7 @@ use crate::path::Path;
 use crate::testing::{Batch, Habit, Model, Random, World, random_batch};
 use crate::{Hash, Page, Tree};
 
-/// Every page of a tree, by level.
+/// Returns every page of a tree, by level.
 fn pages_by_level(tree: &Tree) -> Vec<Vec<Arc<Page>>> {
     let level_count = if tree.root().is_empty() { 0 } else { tree.root().level + 1 };
     let level_pages = |level| {
@@ -29,7 +29,7 @@ fn pages_by_level(tree: &Tree) -> Vec<Vec<Arc<Page>>> {
     (0..level_count).map(level_pages).collect()
 }
 
-/// Hashes of the pages of a tree that another does not have, by level.
+/// Counts the pages of `tree` that `other` does not have, by level.
 fn fresh_pages(tree: &Tree, other: &Tree) -> Vec<usize> {
     let known: Vec<Hash> = pages_by_level(other).into_iter().flatten().map(|page| *page.hash()).collect();
     let is_fresh = |page: &&Arc<Page>| !known.contains(page.hash());
@@ -41,7 +41,7 @@ fn random_model(random: &mut Random, size: u64) -> Model {
     batch.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
 }
 
-/// A model, its tree, and another tree some random edits away with its model.
+/// Returns a random model with its tree, and a second pair that differs by random edits.
 fn two_trees(random: &mut Random, world: &World, size: u64, edit_count: u64) -> [(Model, Tree); 2] {
     let model = random_model(random, size);
     let tree = world.build(&model);

@@ -55,7 +55,7 @@ fn p10_summaries_equal_the_model_for_any_range() {
 fn p11_cursors_and_lookups_equal_the_model() {
     for case in 0..cases(20) {
         let mut random = Random(100 + case);
-        // Some with next to no cache.
+        // Every other case runs with almost no cache.
         let config = PacksConfig { cache_bytes: [0, 64 << 20][case as usize % 2], ..CONFIG };
         let world = World::with_config(Schema::new(params(1 + case as u8 % 8, 3), Arc::new(Measure)), config);
         let size = [0, 3, 100, 1500][case as usize % 4];
@@ -80,7 +80,7 @@ fn p11_cursors_and_lookups_equal_the_model() {
     }
 }
 
-/// A page of a listing with delimiter: keys and common prefixes behind `marker`, at most `count_max`.
+/// Returns one page of a delimited listing: at most `count_max` keys and common prefixes after `marker`.
 fn list(tree: &crate::Tree, prefix: &[u8], marker: &[u8], delimiter: u8, count_max: usize) -> Vec<Vec<u8>> {
     let mut cursor = tree.cursor();
     let mut entries: Vec<Vec<u8>> = Vec::new();
