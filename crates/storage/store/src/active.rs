@@ -6,7 +6,7 @@ use std::sync::Arc;
 use meta::record::{IntentEpoch, WriteId};
 use parking_lot::Mutex;
 
-/// The writes of this process that have not been committed or given up.
+/// The writes of this process that are neither committed nor abandoned.
 #[derive(Clone, Default)]
 pub(crate) struct ActiveWrites {
     state: Arc<Mutex<WritesState>>,
@@ -23,7 +23,7 @@ struct Begun {
     pinned: bool,
 }
 
-/// One write in progress; over when dropped.
+/// A guard for one write in progress. Dropping it ends the write.
 pub(crate) struct ActiveWrite {
     write_id: WriteId,
     intent_epoch: IntentEpoch,
@@ -31,7 +31,7 @@ pub(crate) struct ActiveWrite {
 }
 
 impl ActiveWrites {
-    /// Begins a write in the current epoch.
+    /// Starts a write in the current intent epoch.
     pub(crate) fn begin(&self, write_id: WriteId) -> ActiveWrite {
         let mut state = self.state.lock();
         let intent_epoch = state.epoch;
@@ -39,26 +39,26 @@ impl ActiveWrites {
         ActiveWrite { write_id, intent_epoch, writes: self.clone() }
     }
 
-    /// Lets later writes begin in `epoch`.
+    /// Raises the epoch of new writes to `epoch`. The epoch never decreases.
     pub(crate) fn advance(&self, epoch: IntentEpoch) {
         let mut state = self.state.lock();
         state.epoch = state.epoch.max(epoch);
     }
 
-    /// The epoch that writes begin in.
+    /// Returns the epoch in which new writes start.
     pub(crate) fn epoch(&self) -> IntentEpoch {
         self.state.lock().epoch
     }
 
-    /// The writes that began before `epoch`, go on and have not been pinned. They must be before `epoch` becomes the
-    /// oldest that may commit.
+    /// Returns the active, unpinned writes that started before `epoch`. They must be pinned before `epoch` becomes the
+    /// oldest one that may commit.
     pub(crate) fn unpinned_before(&self, epoch: IntentEpoch) -> Vec<(WriteId, IntentEpoch)> {
         let state = self.state.lock();
         let unpinned = state.begun.iter().filter(|(_, begun)| begun.epoch < epoch && !begun.pinned);
         unpinned.map(|(id, begun)| (*id, begun.epoch)).collect()
     }
 
-    /// Notes that a write has been pinned; false when it has ended and must be unpinned.
+    /// Marks a write as pinned. Returns `false` if it has already ended, in which case the caller must unpin it.
     pub(crate) fn set_pinned(&self, write_id: WriteId) -> bool {
         match self.state.lock().begun.get_mut(&write_id) {
             Some(begun) => {
@@ -69,12 +69,12 @@ impl ActiveWrites {
         }
     }
 
-    /// Number of writes that go on.
+    /// Returns the number of active writes.
     pub(crate) fn count(&self) -> usize {
         self.state.lock().begun.len()
     }
 
-    /// Whether the write goes on.
+    /// Returns whether the write is still active.
     pub(crate) fn contains(&self, write_id: WriteId) -> bool {
         self.state.lock().begun.contains_key(&write_id)
     }
@@ -96,26 +96,26 @@ impl Drop for ActiveWrite {
     }
 }
 
-/// The readers of this process, by the index of the oldest state they may have read.
+/// The active reads of this process, counted by the log index of the oldest view that they can use.
 #[derive(Clone, Default)]
 pub(crate) struct ActiveReads {
     readers: Arc<Mutex<BTreeMap<u64, usize>>>,
 }
 
-/// One reader; gone when dropped.
+/// A guard for one read in progress. Dropping it ends the read.
 pub(crate) struct ActiveRead {
     index: u64,
     reads: ActiveReads,
 }
 
 impl ActiveReads {
-    /// Registers a reader of states at or after `index`. Call it before taking the view that is read from.
+    /// Registers a reader of views at or after `index`. Call it before taking the view.
     pub(crate) fn begin(&self, index: u64) -> ActiveRead {
         *self.readers.lock().entry(index).or_insert(0) += 1;
         ActiveRead { index, reads: self.clone() }
     }
 
-    /// The oldest state that somebody may still read from; `None` when nobody reads.
+    /// Returns the log index of the oldest view that a reader can still use, or `None` if there is no reader.
     pub(crate) fn oldest(&self) -> Option<u64> {
         self.readers.lock().keys().next().copied()
     }

@@ -21,8 +21,8 @@ use crate::read::get::ObjectBody;
 use crate::shards::{Shards, Stripe};
 use crate::write::etag_hasher::EtagHasher;
 
-/// Stores and reads bodies, within the memory that all of them share. Knows nothing of keys and buckets: `body_writer`
-/// writes a body, `download` reads one, `commit` has the metadata name what was written.
+/// Stores and reads bodies within a shared memory budget. It knows nothing of keys and buckets. `write::body_writer`
+/// writes a body, `write::commit` commits it, and `read::download` reads it.
 pub(crate) struct BodyStore {
     pub(crate) metadata: Arc<Metadata>,
     pub(crate) shards: Shards,
@@ -39,12 +39,12 @@ impl BodyStore {
         self.shards.env()
     }
 
-    /// Begins a write: until the returned value is dropped, its shards are not taken for orphans.
+    /// Starts a write. Its shards are safe from orphan collection until the returned guard is dropped.
     pub(crate) fn begin_write(&self) -> ActiveWrite {
         self.metadata.begin_write()
     }
 
-    /// The stripe as the metadata describes it now, if that is different.
+    /// Returns the stripe from the current manifest if its shard locations have changed.
     pub(crate) async fn newer_stripe(&self, stripe: &Stripe) -> Result<Option<Stripe>> {
         let write_id = stripe.write_id;
         let segment = self.metadata.query(move |view| query::segment_of(view, write_id)).await?;
@@ -52,15 +52,16 @@ impl BodyStore {
         Ok(newer.filter(|newer| !newer.is_where(stripe)))
     }
 
-    /// Has the shards of a write deleted that will never be committed. Best effort: orphan collection finds the rest.
+    /// Queues the deletion of a write that will never be committed. If the queue is full, orphan collection finds the
+    /// shards later.
     pub(crate) fn discard(&self, write_id: WriteId) {
         if self.discards.try_send(write_id).is_err() {
             metrics::counter!("stonecrop_discards_deferred_total").increment(1);
         }
     }
 
-    /// Starts to read `range` of the body of `record`, encrypted under `keys` if there are any; its first stripe has
-    /// been read on return.
+    /// Starts to read `range` of the body of `record`. `keys` are its data keys if it is encrypted. The first stripe
+    /// has been read on return.
     pub(crate) async fn open(
         self: &Arc<Self>,
         record: &ObjectRecord,

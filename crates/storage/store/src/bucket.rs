@@ -21,13 +21,13 @@ use crate::events::Cause;
 use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
 
-/// Buckets of others that are passed over at a time.
+/// Maximum page size when a filtered listing skips buckets, unless the requested limit is larger.
 const PASSED_OVER_MAX: usize = 1000;
 
 /// A bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bucket {
-    /// Names it for as long as it exists: a bucket created again under the same name has another id.
+    /// Its unique id. A bucket that is created again under the same name gets a new id.
     pub id: BucketId,
     /// Its name.
     pub name: String,
@@ -37,29 +37,30 @@ pub struct Bucket {
     pub region: Option<String>,
     /// Canonical id of the account that owns it.
     pub owner: String,
-    /// When a configuration of it was last set or removed: as long as this is the same, so are they.
+    /// When any of its configurations was last set or removed. They are unchanged as long as this value is.
     pub configured: Hlc,
-    /// Whether its objects have versions; `None` if they never had.
+    /// Its versioning state. `None` if versioning was never enabled.
     pub versioning: Option<Versioning>,
     /// Object lock; `None` if its versions cannot be locked.
     pub lock: Option<BucketLock>,
-    /// How much it may hold; `None` is without bounds.
+    /// Its quota. `None` means unlimited.
     pub quota: Option<Quota>,
-    /// Since when it shadows a bucket of another store; `None` if it does not.
+    /// The start time of its migration from another store. `None` if it has no migration source.
     pub shadow: Option<Hlc>,
     /// Whether it has notification rules or a change feed.
     pub has_consumers: bool,
-    /// What these are told of the request for which it was found. The caller sets it, and only if there are any.
+    /// The details of the current request, to include in events. The caller sets it only if `has_consumers` is true.
     pub cause: Option<Arc<Cause>>,
-    /// The bucket that this is a snapshot of: then nothing in it changes.
+    /// For a snapshot, the bucket that it was taken of. A snapshot is read-only.
     pub snapshot_of: Option<BucketId>,
-    /// The bucket that it descends from by snapshots and forks, or itself. The keys of its objects are bound to that.
+    /// The root of its lineage of snapshots and forks, which can be the bucket itself. The encryption keys of its
+    /// objects are bound to that id.
     pub origin: BucketId,
-    /// Index of a state that shows it like this: what is read in it is as new, or newer.
+    /// The log index of the view in which the bucket was looked up. Reads in the bucket use a view at least as new.
     pub found_at: u64,
 }
 
-/// A bucket to be.
+/// The parameters of a new bucket.
 #[derive(Clone, Debug)]
 pub struct NewBucket {
     /// Its name.
@@ -68,21 +69,21 @@ pub struct NewBucket {
     pub owner: String,
     /// Location constraint; `None` is the default region.
     pub region: Option<String>,
-    /// Whether its versions can be locked; versioning is enabled then.
+    /// Whether Object Lock is enabled, which also enables versioning.
     pub has_lock: bool,
-    /// What it is configured with from the beginning.
+    /// Its initial configurations.
     pub configurations: BTreeMap<ConfigurationKind, Vec<u8>>,
 }
 
 impl NewBucket {
-    /// A plain bucket.
+    /// Returns the parameters of a bucket with default settings.
     pub fn new(name: &str, owner: &str) -> Self {
         let (name, owner) = (name.to_owned(), owner.to_owned());
         Self { name, owner, region: None, has_lock: false, configurations: BTreeMap::new() }
     }
 }
 
-/// What a bucket, or all of them, hold; exact at one moment, straight from the metadata tree's summaries.
+/// The usage of one bucket or of all. It is exact for one view, and comes from the summaries in the metadata tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
     /// Number of objects, each key once.
@@ -92,13 +93,13 @@ pub struct Usage {
 }
 
 impl Bucket {
-    /// The same bucket with only what this store has of it: nothing that is done in it asks an old store.
+    /// Returns a handle to the same bucket whose operations never consult the migration source.
     #[must_use]
     pub fn without_shadow(&self) -> Self {
         Self { shadow: None, ..self.clone() }
     }
 
-    /// Tells it from the buckets of other clusters, too.
+    /// Returns an identifier that also distinguishes the bucket from those of other clusters.
     pub fn fingerprint(&self) -> String {
         format!("{}-{}", self.id.0, self.created.0)
     }
@@ -130,12 +131,12 @@ impl Bucket {
         }
     }
 
-    /// Whether it is a deleted bucket, or a snapshot of one.
+    /// Returns whether this is a deleted bucket or a snapshot of one.
     pub fn is_deleted(&self) -> bool {
         self.name.starts_with(deleted::PREFIX)
     }
 
-    /// The name of the bucket that this is, was, or is a snapshot of.
+    /// Returns the bucket's name without the snapshot suffix or the marks of a deleted bucket.
     pub fn plain_name(&self) -> &str {
         let of_snapshot = self.snapshot_of.and_then(|_| self.name.rsplit_once(SNAPSHOT_SEPARATOR));
         let name = of_snapshot.map_or(self.name.as_str(), |(bucket, _)| bucket);
@@ -143,7 +144,7 @@ impl Bucket {
     }
 }
 
-/// Makes, finds, configures and removes buckets.
+/// Creates, looks up, configures and deletes buckets.
 #[derive(Clone, Copy)]
 pub struct Buckets<'a> {
     pub(crate) metadata: &'a Metadata,
@@ -151,7 +152,7 @@ pub struct Buckets<'a> {
 }
 
 impl Buckets<'_> {
-    /// Creates a bucket. The caller has checked what it is to be.
+    /// Creates a bucket. The caller must have validated the parameters.
     ///
     /// # Errors
     ///
@@ -163,13 +164,14 @@ impl Buckets<'_> {
         self.find(&name).await
     }
 
-    /// Deletes an empty bucket, whose snapshots stay, or a snapshot with all that is in it.
+    /// Deletes an empty bucket and keeps its snapshots, or deletes a snapshot with its contents.
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`, `SnapshotLocked`; `InvalidBucketState` for a shadow.
+    /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`, `SnapshotLocked`; `InvalidBucketState` during a migration.
     pub async fn delete(self, bucket: &Bucket) -> Result<()> {
-        // The command reports objects before a shadow. A client would delete the objects, and then fail all the same.
+        // Report the migration first. The command would report `BucketNotEmpty`, and the client would delete the
+        // objects only to fail again.
         if bucket.shadow.is_some() {
             return Err(meta::Refusal::Shadowing.into());
         }
@@ -181,7 +183,7 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// Deletes a bucket with all its objects, in one step.
+    /// Deletes a bucket with all its objects atomically.
     ///
     /// # Errors
     ///
@@ -191,7 +193,7 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// The bucket that a snapshot is of, as it is today.
+    /// Returns the current state of the bucket that a snapshot was taken of.
     ///
     /// # Errors
     ///
@@ -205,8 +207,8 @@ impl Buckets<'_> {
         Ok(Bucket::of(query::Bucket { id: source, record }, found_at))
     }
 
-    /// Looks a bucket up. What is then done in it is done in this one, or fails with `NoSuchBucket`: never in another
-    /// that has taken its name.
+    /// Looks up a bucket by name. Operations on the result apply to exactly this bucket or fail with `NoSuchBucket`.
+    /// They never reach a newer bucket of the same name.
     ///
     /// # Errors
     ///
@@ -216,8 +218,8 @@ impl Buckets<'_> {
         self.find_in(reading, name).await
     }
 
-    /// As [`Buckets::find`], in a state not older than that of `index`: for requests that have read such a state
-    /// since they came in, and need not ask the cluster again how far it is.
+    /// Like [`Buckets::find`], but uses any view at least as new as `index`. This saves a read index round trip for a
+    /// request that has already made one.
     ///
     /// # Errors
     ///
@@ -234,11 +236,11 @@ impl Buckets<'_> {
         bucket.map(|bucket| Bucket::of(bucket, found_at)).ok_or(Error::NoSuchBucket)
     }
 
-    /// At most `limit` buckets whose names start with `prefix` and come after `after`, in order of name.
+    /// Lists at most `limit` buckets whose names start with `prefix` and sort after `after`, in order of name.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn list(self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<Bucket>> {
         let (prefix, after) = (prefix.to_owned(), after.unwrap_or_default().to_owned());
         let reading = self.metadata.read().await?;
@@ -247,12 +249,12 @@ impl Buckets<'_> {
         Ok(page.buckets.into_iter().map(|bucket| Bucket::of(bucket, found_at)).collect())
     }
 
-    /// At most `limit` buckets that are `wanted`, of those that [`Buckets::list`] lists. Others are passed over
-    /// in one state of the metadata, in steps that grow.
+    /// Like [`Buckets::list`], but returns only buckets that satisfy `wanted`. It scans one view of the metadata in
+    /// pages of growing size.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn list_where(
         self,
         wanted: impl Fn(&Bucket) -> bool + Send + 'static,
@@ -281,17 +283,17 @@ impl Buckets<'_> {
         finding.await
     }
 
-    /// What a configuration of a bucket says; `None` when there is none of this kind.
+    /// Returns a bucket's configuration of this kind, or `None` if it has none.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn configuration(self, bucket: &Bucket, kind: ConfigurationKind) -> Result<Option<Bytes>> {
         let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
         self.metadata.ask_little(reading, move |view| query::bucket_configuration(view, id, kind)).await
     }
 
-    /// Sets a configuration of a bucket, or removes it. The caller has checked it.
+    /// Sets or removes a configuration of a bucket. The caller must have validated it.
     ///
     /// # Errors
     ///
@@ -307,11 +309,13 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// Sets a configuration of a bucket, or removes it, unless any of it was set since `bucket` was read.
+    /// Sets or removes a configuration of a bucket, unless any of its configurations has changed since `bucket` was
+    /// read (compare-and-swap).
     ///
     /// # Errors
     ///
-    /// As [`Buckets::set_configuration`]; `ConcurrentChange` when one was: read the bucket and decide again.
+    /// Those of [`Buckets::set_configuration`]. `ConcurrentChange` after such a change: read the bucket again and
+    /// retry.
     pub async fn change_configuration(
         self,
         bucket: &Bucket,
@@ -324,7 +328,7 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// Has a bucket keep the versions of its objects, or not any more.
+    /// Enables or suspends versioning.
     ///
     /// # Errors
     ///
@@ -335,7 +339,7 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// Has the versions of a bucket be locked, which they can be from then on, and sets the default for new ones.
+    /// Enables Object Lock permanently, and sets the default retention for new versions.
     ///
     /// # Errors
     ///
@@ -345,7 +349,7 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// Bounds what a bucket may hold from now on, or not any more: exactly, whoever writes to it where.
+    /// Sets or removes the quota of a bucket. The quota is enforced exactly, for writes through any node.
     ///
     /// # Errors
     ///
@@ -355,7 +359,7 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// Sets the lifecycle rules of a bucket, or removes them. The caller has checked them.
+    /// Sets or removes the lifecycle rules of a bucket. The caller must have validated them.
     ///
     /// # Errors
     ///
@@ -377,7 +381,8 @@ impl Buckets<'_> {
         Ok(Usage { objects: summary.objects, bytes: summary.bytes })
     }
 
-    /// How much still fits into a bucket, and what is there: in the bucket where it has a quota, else in the cluster.
+    /// Returns the used and available bytes: those of the bucket if it has a byte quota, otherwise those of the
+    /// cluster.
     ///
     /// # Errors
     ///

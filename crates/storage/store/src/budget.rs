@@ -17,17 +17,17 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use crate::error::{Error, Result};
 
-/// The semaphores count in KiB, since their permits are counted in 32 bits.
+/// The semaphores count KiB, because a request for permits is limited to 32 bits.
 const GRAIN: usize = 1024;
 
-/// Requests up to this size use the share of the small ones.
+/// Requests up to this size use the share for small requests.
 const SMALL_SIZE_MAX: usize = 256 * 1024;
 
-/// Slow uploads that spill to the disks at once. Hundreds that began together reach that point together: they would
-/// take all memory to work with, and fill the disks' queues ahead of everybody else.
+/// Maximum number of uploads that spill concurrently. Hundreds of slow uploads that start together also spill together.
+/// Without a limit, they would take all working memory and fill the disk queues ahead of other requests.
 const SPILLS_MAX: usize = 16;
 
-/// How often whoever waits looks again for what others hold in vain.
+/// How often a waiting request tries to reclaim idle memory.
 const RECLAIM_PERIOD: Duration = Duration::from_millis(10);
 
 /// How many times longer an upload in progress may wait than a new request. The queue is first in, first out, so an
@@ -43,15 +43,15 @@ pub(crate) struct MemoryBudget {
 }
 
 struct Shares {
-    /// What is worked with.
+    /// Working memory for large requests.
     large: Share,
     small: Share,
-    /// What has arrived of bodies whose clients are slow.
+    /// Buffers for the received bytes of slow uploads.
     held: Share,
-    /// What is on its way to clients, and cannot be taken back.
+    /// Data that was passed to connections, which cannot be reclaimed.
     sent: Share,
     spills: Semaphore,
-    /// How many wait for some of `held`.
+    /// The number of uploads that are waiting for `held`.
     wanting: AtomicUsize,
     reclaimables: Mutex<Vec<Weak<dyn Reclaimable>>>,
     /// Wakes the waiters when `reclaimables` gets its first entry.
@@ -64,13 +64,13 @@ struct Share {
     grains: usize,
 }
 
-/// Memory that can be taken back from whoever has it while nobody uses it.
+/// A holder of memory that can be reclaimed while the holder is idle.
 pub(crate) trait Reclaimable: Send + Sync {
-    /// Gives it back, if it was not touched for a while.
+    /// Releases the memory if it has not been used recently.
     fn reclaim(&self, now: Duration);
 }
 
-/// A share of the budget, given back on drop.
+/// A reserved amount of memory, released on drop.
 pub(crate) struct Reservation {
     _permit: OwnedSemaphorePermit,
 }
@@ -101,8 +101,8 @@ impl Share {
 }
 
 impl MemoryBudget {
-    /// Allows `bytes` in all, and at least `working_min` of them to work with. A request that waits for its share
-    /// longer than `patience` is refused.
+    /// Creates a budget of `bytes`, whose share for large requests is at least `working_min`. `patience` is the timeout
+    /// of a new request.
     pub(crate) fn new(bytes: usize, working_min: usize, patience: Duration, clock: Arc<dyn Clock>) -> Self {
         let shares = Shares {
             large: Share::new((bytes / 2).max(working_min)),
@@ -118,7 +118,7 @@ impl MemoryBudget {
         Self { shares: Arc::new(shares), patience, clock }
     }
 
-    /// Waits for `bytes`; a request larger than the whole share gets all of it. First come, first served.
+    /// Reserves `bytes`, waiting in FIFO order. A request that is larger than its share gets the whole share.
     ///
     /// # Errors
     ///
@@ -136,7 +136,7 @@ impl MemoryBudget {
         self.within(self.in_progress_patience(), self.reserve_without_timeout(bytes)).await
     }
 
-    /// Waits for `bytes` for work that cannot answer `SlowDown`: a repair, or a download whose status has been sent.
+    /// Waits for `bytes` for work that cannot fail with `SlowDown`: a repair, or a download whose status has been sent.
     ///
     /// # Errors
     ///
@@ -183,34 +183,35 @@ impl MemoryBudget {
         self.patience.saturating_mul(IN_PROGRESS_PATIENCE_FACTOR)
     }
 
-    /// Takes `bytes` if they are there.
+    /// Reserves `bytes` if they are available now.
     pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
         if self.is_short() {
             self.reclaim();
         }
         let taken = self.share_for(bytes).try_take(bytes);
-        // Small ones may use what the large ones leave.
+        // Small requests can borrow from the large share while it is not short.
         taken.or_else(|| if self.is_short() { None } else { self.shares.large.try_take(bytes) })
     }
 
-    /// Whether most of the memory is in use: whoever can do with less takes less.
+    /// Returns whether less than a quarter of the large share is free. Callers should then use less memory.
     pub(crate) fn is_short(&self) -> bool {
         let large = &self.shares.large;
         large.free.available_permits() < large.grains / 4
     }
 
-    /// Whether most of the memory is free: whoever is faster with more may take more.
+    /// Returns whether more than half of the large share is free. Callers may then use more memory for speed.
     pub(crate) fn is_plentiful(&self) -> bool {
         let large = &self.shares.large;
         large.grains / 2 < large.free.available_permits()
     }
 
-    /// Takes `bytes` for what has arrived of a body, if they are there.
+    /// Reserves `bytes` for buffering a slow upload, if they are available now.
     pub(crate) fn try_hold(&self, bytes: usize) -> Option<Reservation> {
         self.shares.held.try_take(bytes)
     }
 
-    /// As [`MemoryBudget::try_hold`], but waits for them. The caller holds nothing then.
+    /// Like [`MemoryBudget::try_hold`], but waits. To avoid deadlock, the caller must hold no buffer memory or limit
+    /// its wait.
     ///
     /// # Errors
     ///
@@ -220,7 +221,7 @@ impl MemoryBudget {
         self.within(self.in_progress_patience(), self.shares.held.take(bytes)).await
     }
 
-    /// Waits until fewer than [`SPILLS_MAX`] uploads spill. The caller has no memory to work with then.
+    /// Waits until fewer than [`SPILLS_MAX`] uploads are spilling. The caller must hold no working memory.
     ///
     /// # Errors
     ///
@@ -230,18 +231,18 @@ impl MemoryBudget {
         self.within(self.in_progress_patience(), turn).await
     }
 
-    /// Whether others wait to hold what has arrived.
+    /// Returns whether any upload is waiting for buffer memory.
     pub(crate) fn is_wanted(&self) -> bool {
         0 < self.shares.wanting.load(Ordering::Relaxed)
     }
 
-    /// Takes `bytes` for what a client is being sent, if they are there.
+    /// Reserves `bytes` for data that is being sent to a client, if they are available now.
     pub(crate) fn try_send(&self, bytes: usize) -> Option<Reservation> {
-        // More than the share is never lent.
+        // Unlike other reservations, one that exceeds the share is refused.
         (bytes <= self.shares.sent.grains * GRAIN).then(|| self.shares.sent.try_take(bytes))?
     }
 
-    /// Notes that `reclaimable` can be taken back.
+    /// Registers a holder whose idle memory can be reclaimed.
     pub(crate) fn add_reclaimable(&self, reclaimable: Weak<dyn Reclaimable>) {
         let mut reclaimables = self.shares.reclaimables.lock();
         let is_first = reclaimables.is_empty();
@@ -255,7 +256,7 @@ impl MemoryBudget {
         }
     }
 
-    /// Takes back what is lent and not used. Often asked for, seldom done.
+    /// Reclaims idle memory. It is called often, but runs at most once per `RECLAIM_PERIOD`.
     fn reclaim(&self) {
         let now = self.clock.monotonic();
         let millis = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
@@ -278,14 +279,14 @@ impl MemoryBudget {
         if bytes <= SMALL_SIZE_MAX { &self.shares.small } else { &self.shares.large }
     }
 
-    /// Bytes in use.
+    /// Returns the bytes in use.
     pub(crate) fn used(&self) -> usize {
         let Shares { large, small, held, sent, .. } = &*self.shares;
         [large, small, held, sent].map(Share::used).iter().sum()
     }
 }
 
-/// Counts whoever waits, until they do no more.
+/// A guard that counts one waiter until it is dropped.
 struct Wanting<'a>(&'a AtomicUsize);
 
 impl<'a> Wanting<'a> {

@@ -8,22 +8,22 @@ pub use meta::record::{Checksum, ChecksumAlgorithm, ChecksumKind};
 use sha2::Digest as _;
 use twox_hash::{XxHash3_64, XxHash3_128, XxHash64};
 
-/// What the client said about the checksum of a body.
+/// The client's checksum declaration for a body.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ChecksumRequest {
-    /// Nothing: compute and store CRC64NVME.
+    /// No declaration: compute and store CRC64NVME.
     #[default]
     Unspecified,
     /// An algorithm without a value: compute and store it.
     Compute(ChecksumAlgorithm),
-    /// A value in the head of the request: compute, compare, store.
+    /// A value in a request header: compute, compare, store.
     Expect(Checksum),
     /// An algorithm whose value [`crate::Body::trailer`] supplies: compute, compare, store. A missing trailer is
     /// [`crate::BodyError::Malformed`].
     Trailer(ChecksumAlgorithm),
 }
 
-/// The CRC that an algorithm is; `None` for the others, which nobody can combine.
+/// Returns the CRC variant of `algorithm`. Other algorithms give `None`, and their values cannot be combined.
 fn crc(algorithm: ChecksumAlgorithm) -> Option<CrcAlgorithm> {
     match algorithm {
         ChecksumAlgorithm::Crc32 => Some(CrcAlgorithm::Crc32IsoHdlc),
@@ -34,7 +34,7 @@ fn crc(algorithm: ChecksumAlgorithm) -> Option<CrcAlgorithm> {
 }
 
 impl ChecksumRequest {
-    /// The algorithm that the client chose.
+    /// Returns the algorithm that the client chose.
     pub fn algorithm(&self) -> Option<ChecksumAlgorithm> {
         match self {
             Self::Unspecified => None,
@@ -44,7 +44,7 @@ impl ChecksumRequest {
     }
 }
 
-/// The checksum of bytes that are all there.
+/// Computes the checksum of a byte slice.
 pub fn checksum_of(algorithm: ChecksumAlgorithm, bytes: &[u8]) -> Checksum {
     let mut hasher = Hasher::new(algorithm);
     hasher.update(bytes);
@@ -83,7 +83,7 @@ impl Hasher {
         }
     }
 
-    /// Whether it is of the fast kind: some 20 GB/s.
+    /// Returns whether this is a CRC, which runs at about 20 GB/s.
     pub(crate) fn is_crc(&self) -> bool {
         matches!(self, Self::Crc(..))
     }
@@ -115,9 +115,9 @@ impl Hasher {
     }
 }
 
-/// The checksum of a multipart object from those of its parts: `(checksum value, size)` each, in order.
+/// Computes the checksum of a multipart object from the `(checksum value, size)` of its parts, in order.
 ///
-/// `None` for one of the full object that is no CRC, which cannot be had without the bytes.
+/// Returns `None` for a full-object checksum that is not a CRC, because that requires the data.
 pub(crate) fn combine(algorithm: ChecksumAlgorithm, kind: ChecksumKind, parts: &[(&[u8], u64)]) -> Option<Checksum> {
     let value = match kind {
         ChecksumKind::Composite => {

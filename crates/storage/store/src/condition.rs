@@ -31,7 +31,7 @@ fn holds(condition: &EtagCondition, etag: &Etag) -> bool {
 }
 
 impl ReadConditions {
-    /// Decides whether `object` may be read, in the order of RFC 9110 §13.2.2.
+    /// Evaluates the conditions against `object`, in the order of RFC 9110 §13.2.2.
     ///
     /// # Errors
     ///

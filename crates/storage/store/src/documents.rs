@@ -12,9 +12,9 @@ use crate::store::Store;
 pub struct Document {
     /// Its name.
     pub name: String,
-    /// How often it was set; 0 if it is not there.
+    /// Its version, which increases with each change. 0 if the document does not exist.
     pub version: u64,
-    /// Its owner knows the format. An empty one is not there.
+    /// Its content, in a format that its owner defines. An empty value means that the document does not exist.
     pub value: Bytes,
 }
 
@@ -25,33 +25,33 @@ pub struct Documents<'a> {
 }
 
 impl Store {
-    /// Where documents are read and replaced.
+    /// Returns the handle for reading and replacing documents.
     pub fn documents(&self) -> Documents<'_> {
         Documents { store: self }
     }
 }
 
 impl Documents<'_> {
-    /// Whether this node should do the work that one node does for all. Two may believe so for a moment.
+    /// Returns whether this node should run cluster-wide work. Two nodes can briefly both return `true`.
     pub fn is_leader(self) -> bool {
         self.store.cluster().is_leader()
     }
 
-    /// Whether this node knows of any document whose name starts with `prefix`. Asks no other node.
+    /// Returns whether the local view has a document whose name starts with `prefix`. It contacts no other node.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn knows_any(self, prefix: &'static str) -> Result<bool> {
         let newest = self.store.cluster().consensus().newest();
         self.store.metadata().ask(newest, move |view| Ok(!query::documents(view, prefix, None, 1)?.is_empty())).await
     }
 
-    /// All documents whose names start with `prefix`.
+    /// Returns all documents whose names start with `prefix`.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn list(self, prefix: String) -> Result<Vec<Document>> {
         let found = self.store.metadata().query(move |view| query::documents(view, &prefix, None, usize::MAX)).await?;
         Ok(found
@@ -60,7 +60,7 @@ impl Documents<'_> {
             .collect())
     }
 
-    /// Gives documents new values if all still have these versions.
+    /// Replaces the documents atomically if all of them still have the given versions (compare-and-swap).
     ///
     /// # Errors
     ///

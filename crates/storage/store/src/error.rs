@@ -10,7 +10,7 @@ use crate::write::body::BodyError;
 /// Result of an operation on objects.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why an operation on objects failed. The variants up to [`Error::Body`] are the client's, the others ours.
+/// The error of an object operation. The variants up to [`Error::Body`] are client errors, the others server errors.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The bucket does not exist.
@@ -19,46 +19,46 @@ pub enum Error {
     /// The key does not exist.
     #[error("the key does not exist")]
     NoSuchKey,
-    /// The newest version of the key is a delete marker: `NoSuchKey`, and a header that tells so.
+    /// The newest version of the key is a delete marker: `NoSuchKey`, with a header that indicates the marker.
     #[error("the key is deleted")]
     KeyDeleted(DeleteMarker),
     /// The version does not exist.
     #[error("the version does not exist")]
     NoSuchVersion(VersionName),
-    /// The version that was asked for is a delete marker: `MethodNotAllowed`.
+    /// The requested version is a delete marker: `MethodNotAllowed`.
     #[error("the version is a delete marker")]
     IsDeleteMarker(DeleteMarker),
-    /// The upload does not exist: never created, completed or aborted.
+    /// The upload was never created, or has been completed or aborted.
     #[error("the upload does not exist")]
     NoSuchUpload,
-    /// The bucket exists already. There is one owner, so S3 calls this `BucketAlreadyOwnedByYou`.
+    /// A bucket or a snapshot of this name already exists.
     #[error("the bucket exists already")]
     BucketExists,
     /// The bucket still has objects or uploads.
     #[error("the bucket is not empty")]
     BucketNotEmpty,
-    /// The bucket has snapshots, which would not be found any more: `BucketNotEmpty`, with that reason.
+    /// The bucket has snapshots that would become inaccessible: `BucketNotEmpty`, with that reason.
     #[error("the bucket has snapshots")]
     HasSnapshots,
     /// The bucket is a snapshot: `MethodNotAllowed`.
     #[error("a snapshot does not change")]
     IsSnapshot,
-    /// The bucket has as many snapshots as it may: `TooManyBuckets`.
+    /// The limit on the number of snapshots is reached: `TooManyBuckets`.
     #[error("the bucket has as many snapshots as it may")]
     TooManySnapshots,
-    /// The lock of the snapshot has not certainly ended: `AccessDenied`.
+    /// The snapshot's lock has not expired by the confirmed time: `AccessDenied`.
     #[error("the snapshot is locked")]
     SnapshotLocked,
     /// The bucket has no snapshot of this name: `NoSuchBucket`.
     #[error("the snapshot does not exist")]
     NoSuchSnapshot,
-    /// A part named in a completion does not exist or has another entity tag or checksum.
+    /// A part listed in a completion does not exist, or has a different ETag or checksum.
     #[error("part {number} does not exist or differs")]
     InvalidPart {
         /// The part's number.
         number: u16,
     },
-    /// The parts named in a completion are not in ascending order.
+    /// The parts listed in a completion are not in ascending order.
     #[error("the parts are not in ascending order")]
     InvalidPartOrder,
     /// A part that is not the last is smaller than 5 MiB.
@@ -69,15 +69,15 @@ pub enum Error {
         /// Its size.
         size: u64,
     },
-    /// The body, or the object a completion makes, is larger than S3 allows.
+    /// The body, or the object that a completion creates, is larger than S3 allows.
     #[error("{size} bytes are more than the {limit} allowed")]
     EntityTooLarge {
-        /// Size asked for.
+        /// The requested size.
         size: u64,
         /// Largest size allowed.
         limit: u64,
     },
-    /// The part number that a GET or HEAD asks for does not exist: `InvalidPartNumber` (416).
+    /// The part number in a GET or HEAD does not exist: `InvalidPartNumber` (416).
     #[error("the object has {count} parts")]
     NoSuchPart {
         /// Number of parts of the object.
@@ -95,10 +95,10 @@ pub enum Error {
         /// The name of the request header (`If-Match`, ...).
         condition: &'static str,
     },
-    /// The client's copy is still good (304). Carries what the answer's headers need.
+    /// The client's cached copy is still valid (304). Contains the metadata for the response headers.
     #[error("not modified")]
     NotModified(Box<crate::object::Object>),
-    /// The range starts behind the object's end.
+    /// The range starts beyond the end of the object.
     #[error("the range is outside of the object of {size} bytes")]
     InvalidRange {
         /// Size of the object.
@@ -118,112 +118,113 @@ pub enum Error {
     /// with, a size that differs from the parts' sum): `InvalidRequest` with this reason.
     #[error("{0}")]
     InvalidRequest(&'static str),
-    /// The key that the object is encrypted with cannot be had.
+    /// The object's encryption key is unavailable or wrong.
     #[error(transparent)]
     Key(#[from] encryption::Error),
-    /// A retention or a legal hold keeps the version as it is: `AccessDenied`.
+    /// A retention or a legal hold protects the version: `AccessDenied`.
     #[error("the version is locked")]
     Locked,
     /// The versions of the bucket cannot be locked: `InvalidRequest`.
     #[error("the bucket has no object lock")]
     NoObjectLock,
-    /// The object does not have as many bytes as those that were to be appended to it say: `InvalidWriteOffset`.
+    /// The offset of an append differs from the object's size: `InvalidWriteOffset`.
     #[error("the object does not end there")]
     InvalidWriteOffset,
-    /// The object has as many parts as it may: `TooManyParts`.
+    /// The object has the maximum number of parts: `TooManyParts`.
     #[error("the object has as many parts as it may")]
     TooManyParts,
-    /// The object is encrypted in another way than was asked for: `EncryptionTypeMismatch`.
+    /// The object's encryption differs from the requested one: `EncryptionTypeMismatch`.
     #[error("the object is encrypted in another way")]
     EncryptionTypeMismatch,
-    /// Somebody else has changed the object, or what is configured for the bucket, meanwhile: `OperationAborted`, try
-    /// again.
+    /// A concurrent request has changed the object or the bucket's configuration: `OperationAborted`. The client can
+    /// retry.
     #[error("it has changed meanwhile")]
     ConcurrentChange,
     /// The client has used its token for another request: `IdempotencyParameterMismatch`.
     #[error("the token was used for another request")]
     TokenReused,
-    /// The bucket would hold more than it may: `XMinioAdminBucketQuotaExceeded`.
+    /// The write would exceed the bucket's quota: `XMinioAdminBucketQuotaExceeded`.
     #[error("the quota of the bucket is exceeded")]
     QuotaExceeded,
     /// The version has no annotation of this name: `NoSuchAnnotation`.
     #[error("the annotation does not exist")]
     NoSuchAnnotation,
-    /// The version has as many annotations as it may: `AnnotationLimitExceeded`.
+    /// The version has the maximum number of annotations: `AnnotationLimitExceeded`.
     #[error("the object has as many annotations as it may")]
     TooManyAnnotations,
     /// The annotation is not UTF-8: `UnsupportedMediaType` (415).
     #[error("the annotation is not text")]
     NotText,
-    /// What else the bucket does forbids it: `InvalidBucketState` with this reason.
+    /// The state of the bucket forbids the operation: `InvalidBucketState` with this reason.
     #[error("{0}")]
     InvalidBucketState(&'static str),
-    /// It needs a level that the cluster does not have before its upgrade is finished: `NotImplemented` (501).
+    /// The operation needs a feature level that the cluster reaches only when its upgrade is finished: `NotImplemented`
+    /// (501).
     #[error("{}", meta::Error::UpgradeUnfinished)]
     UpgradeUnfinished,
     /// The body failed.
     #[error(transparent)]
     Body(#[from] BodyError),
-    /// A copy from the old store of a shadow is not needed any more. No client meets it.
+    /// A copy from the migration source is no longer needed. This error never reaches a client.
     #[error("the copy from the old store is not needed any more")]
     Superseded,
-    /// The old store of a shadow does not answer as it should: `ServiceUnavailable`.
+    /// The migration source failed or sent an invalid response: `ServiceUnavailable`.
     #[error("the old store fails: {0}")]
     OldStore(String),
     /// Too many requests at once: `SlowDown`, try again later.
     #[error("overloaded")]
     SlowDown,
-    /// The disks are full: `XMinioStorageFull` (507). Reads and deletes go on.
+    /// The disks are full: `XMinioStorageFull` (507). Reads and deletes still work.
     #[error("no space left for new objects")]
     DiskFull,
-    /// Too few disks take new shards for a stripe: `ServiceUnavailable`, with what is missing.
+    /// Too few disks accept new shards for a write quorum: `ServiceUnavailable`, with the counts.
     #[error("{}", cluster::too_few(*taking, *needed))]
     TooFewDisks {
-        /// Disks that take some.
+        /// Disks that accept new shards.
         taking: usize,
-        /// Disks that have to.
+        /// Disks that a write quorum needs.
         needed: usize,
     },
-    /// Too few disks answer to read or to write: `ServiceUnavailable`, try again later.
+    /// Too few disks respond, or the metadata is unavailable: `ServiceUnavailable`. The client can retry later.
     #[error("unavailable: {reason}")]
     Unavailable {
-        /// What is missing.
+        /// The cause.
         reason: String,
     },
 }
 
 impl Error {
-    /// The state machine answered a command with another command's reply.
+    /// Returns the error for a reply of the state machine that does not match the command.
     pub(crate) fn unexpected_reply() -> Self {
         Self::Unavailable { reason: "the metadata gave an unexpected reply".to_owned() }
     }
 
-    /// What is wrong with the metadata itself.
+    /// Logs a failure of the metadata and converts it to `Unavailable`.
     pub(crate) fn metadata(error: &dyn std::error::Error) -> Self {
         tracing::error!(%error, "metadata is unavailable");
         Self::Unavailable { reason: error.to_string() }
     }
 }
 
-/// Why nothing is appended in a bucket that has, or had, versioning.
+/// The error message for an append in a bucket that has, or had, versioning.
 pub(crate) const NO_APPENDING_TO_VERSIONS: &str =
     "Data can only be appended to objects of buckets whose versioning was never enabled";
 
-/// Why a command was not carried out.
+/// The reason why a proposal failed.
 #[derive(Debug)]
 pub(crate) enum ProposeError {
-    /// The state forbids it: it has had no effect and never will.
+    /// The state machine rejected the command. It has had no effect and never will.
     Refused(Refusal),
-    /// There is no space for it: it has had no effect and never will.
+    /// The metadata has no space for the command. It has had no effect and never will.
     Full,
-    /// The cluster's upgrade has to be finished first: it has had no effect and never will.
+    /// The command needs a higher feature level. It has had no effect and never will.
     UpgradeUnfinished,
-    /// It may or may not have taken effect.
+    /// The command may or may not have taken effect.
     Unknown(Error),
 }
 
 impl ProposeError {
-    /// The error of an operation that wrote under `condition`.
+    /// Converts the error of a write with the precondition `condition`, naming the header that failed.
     pub(crate) fn under(self, condition: &Precondition) -> Error {
         match Error::from(self) {
             Error::PreconditionFailed { .. } if condition.if_match.is_some() => {
@@ -235,7 +236,7 @@ impl ProposeError {
 }
 
 impl ProposeError {
-    /// The error of appending to an object that had `size` bytes.
+    /// Converts the error of an append to an object that had `size` bytes.
     pub(crate) fn of_append(self, size: u64) -> Error {
         match self {
             Self::Refused(Refusal::BaseChanged { size: now }) if now != Some(size) => Error::InvalidWriteOffset,
@@ -256,7 +257,7 @@ impl From<ProposeError> for Error {
 }
 
 impl From<meta::Error> for Error {
-    /// Of metadata that cannot be read or reached, or does not have what is asked for yet.
+    /// Converts every failure except a missing feature level to `Unavailable`.
     fn from(error: meta::Error) -> Self {
         match error {
             meta::Error::UpgradeUnfinished => Self::UpgradeUnfinished,
@@ -313,7 +314,7 @@ impl From<Refusal> for Error {
             Refusal::VersioningLocked => Self::InvalidBucketState(
                 "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.",
             ),
-            // The state has moved on under the write: writing again will do.
+            // The state changed during the write, so a retry can succeed.
             Refusal::IntentEpochPassed { .. }
             | Refusal::WriteIdUsed
             | Refusal::StaleGroup { .. }

@@ -2,8 +2,8 @@
 
 pub use meta::record::Etag;
 
-/// The tag of a multipart object from those of its parts, in order. `None` unless there are 1 to 10,000 parts and all
-/// their tags are MD5s.
+/// Computes the ETag of a multipart object from the ETags of its parts, in order. Returns `None` if there are no parts
+/// or more than 65,535, or if a part's ETag is not an MD5.
 pub(crate) fn of_parts<'a>(parts: impl IntoIterator<Item = &'a Etag>) -> Option<Etag> {
     let mut hasher = md5_many::Md5State::new();
     let mut part_count = 0u16;

@@ -11,49 +11,49 @@ use crate::bucket::Bucket;
 use crate::error::{ProposeError, Result};
 use crate::store::Store;
 
-/// How many days a feed keeps its events, and goes on without a reader: enough for one who comes once a week.
+/// Days for which a feed retains its events, and stays open without a reader. This is enough for a weekly reader.
 const FEED_DAYS: u64 = 8;
-/// How many events it keeps.
+/// Maximum number of events that a feed retains.
 const FEED_LENGTH_MAX: u64 = 10_000_000;
-/// How often a day readers note that they are there.
+/// How many times a day readers renew a feed.
 const RENEWALS_A_DAY: u64 = 24;
-/// Keys of a restore that one command compares, while all other commands wait.
+/// Keys of a restore that one command compares. All other commands wait for it.
 const RESTORE_STEP: u16 = 250;
 
-/// Where to read a feed.
+/// The position at which to start reading a feed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// At the oldest event that it has.
+    /// At the oldest retained event.
     Oldest,
-    /// Behind all that has happened so far.
+    /// After all events so far.
     Now,
-    /// Behind this position.
+    /// After this position.
     After(Position),
 }
 
-/// Events of a feed.
+/// A page of events from a feed.
 #[derive(Clone, Debug)]
 pub struct FeedPage {
-    /// In order.
+    /// The events, in order.
     pub events: Vec<(Position, Event)>,
-    /// Where to go on.
+    /// The position from which to continue.
     pub cursor: Position,
-    /// Whether this read has begun the feed.
+    /// Whether this read opened the feed.
     pub has_begun: bool,
 }
 
-/// What waits for a target.
+/// The undelivered events of a notification target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
-    /// How many events.
+    /// The number of events.
     pub count: u64,
-    /// The date of the first.
+    /// The timestamp of the oldest event.
     pub oldest: Option<UnixMillis>,
-    /// Why the last attempt to deliver has failed.
+    /// The error of the last delivery attempt.
     pub error: Option<String>,
 }
 
-/// Reads and trims queues. What changes anything fails with `UpgradeUnfinished` below level 5.
+/// Reads and trims event queues. Below feature level 5, all changes fail with `UpgradeUnfinished`.
 #[derive(Clone, Copy)]
 pub struct Events<'a> {
     pub(crate) store: &'a Store,
@@ -74,7 +74,8 @@ impl Events<'_> {
         Ok(self.propose(QueueCommand::SetRules { bucket: bucket.id, document, rules }).await?)
     }
 
-    /// Reads the feed of a bucket, which begins now if it has none. `None` if it has not all changes since `start`.
+    /// Reads the feed of a bucket, and opens it if necessary. Returns `None` if the feed does not have all changes
+    /// since `start`.
     ///
     /// # Errors
     ///
@@ -97,7 +98,7 @@ impl Events<'_> {
         self.store.metadata().query(read).await
     }
 
-    /// Returns whether the feed was closed.
+    /// Opens or renews the feed as needed. Returns whether it was closed.
     async fn keep_open(self, bucket: &Bucket) -> Result<bool> {
         let (metadata, queue) = (self.store.metadata(), Queue::Feed(bucket.id));
         let reading = metadata.read_since(bucket.found_at).await?;
@@ -109,17 +110,18 @@ impl Events<'_> {
         Ok(renewed.is_none())
     }
 
-    /// On the leader, a number that changes with the metadata; `None` on other nodes.
+    /// Returns the applied log index on the leader, which changes with the metadata. Returns `None` on other nodes.
     pub fn leader_index(self) -> Option<u64> {
         let cluster = self.store.cluster();
         cluster.is_leader().then(|| cluster.consensus().newest().index)
     }
 
-    /// The oldest events that wait for a target: `limit` at most, and no more than can be acknowledged at once.
+    /// Returns the oldest undelivered events of a target: at most `limit`, and no more than one command can
+    /// acknowledge.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn waiting(self, target: &str, limit: usize) -> Result<Vec<(Position, Event)>> {
         let queue = Queue::Target(target.to_owned());
         let read = move |view: &dyn View| {
@@ -129,29 +131,29 @@ impl Events<'_> {
         self.store.metadata().query(read).await
     }
 
-    /// Removes the events of a target up to one that [`Events::waiting`] has returned.
+    /// Removes the events of a target through a position that [`Events::waiting`] has returned.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn acknowledge(self, target: &str, through: Position) -> Result<()> {
         Ok(self.propose(QueueCommand::Trim { queue: Queue::Target(target.to_owned()), through }).await?)
     }
 
-    /// Notes why a target takes no events, until some are acknowledged.
+    /// Records the delivery error of a target. The next acknowledgement clears it.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn set_error(self, target: &str, error: String) -> Result<()> {
         Ok(self.propose(QueueCommand::SetError { target: target.to_owned(), error }).await?)
     }
 
-    /// The targets for which events wait, by the newest state that this node has.
+    /// Returns the targets that have undelivered events, according to this node's newest view.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn backlogs(self) -> Result<Vec<(String, Backlog)>> {
         self.ask_newest(|view| {
             let mut found = Vec::new();
@@ -167,7 +169,8 @@ impl Events<'_> {
         .await
     }
 
-    /// Enters further events of restored buckets; returns whether there were any restores. The leader's work.
+    /// Generates the next batch of events for each restored bucket. Returns whether any restore was pending. The leader
+    /// calls this.
     ///
     /// # Errors
     ///
@@ -180,12 +183,12 @@ impl Events<'_> {
         .await
     }
 
-    /// Removes some old events of each feed, and closes those without bucket or reader; returns whether there was
-    /// anything to do. The leader's work.
+    /// Removes a batch of old events from each feed, and closes feeds that have no bucket or no reader. Returns whether
+    /// there was any work. The leader calls this.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn trim_feeds(self) -> Result<bool> {
         let expired = UnixMillis(self.store.cluster().proven_time().0.saturating_sub(FEED_DAYS * self.day_millis()));
         let plan = move |view: &dyn View| {
@@ -206,7 +209,8 @@ impl Events<'_> {
         self.store.metadata().ask(self.store.cluster().consensus().newest(), question).await
     }
 
-    /// Returns whether there were any. What is refused has changed meanwhile, and is looked at again.
+    /// Proposes the commands and returns whether there were any. A refusal means that the state has changed, and the
+    /// next round plans again.
     async fn propose_all(self, commands: Vec<QueueCommand>) -> Result<bool> {
         let has_work = !commands.is_empty();
         for command in commands {
@@ -223,7 +227,7 @@ impl Events<'_> {
     }
 }
 
-/// The next step for a feed, in which all before `expired` is too old.
+/// Returns the next trim or close command for a feed. Events and renewals before `expired` are too old.
 fn plan_trim(
     view: &dyn View,
     queue: Queue,

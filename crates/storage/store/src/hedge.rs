@@ -3,13 +3,13 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Tokens that a further read or write costs; every one that was asked for earns one.
+/// Tokens that a hedged read or write costs. Each regular one earns one token.
 const PRICE: u64 = 10;
 
-/// Tokens that may be saved up: what a second of requests needs until a node that has died is known to be dead.
+/// The capacity of the token bucket. It covers one second of requests, until a failed node is detected.
 const TOKENS_MAX: u64 = 1024 * PRICE;
 
-/// The further reads that reads have earned, or writes that writes have.
+/// A token bucket for either hedged reads or hedged writes.
 pub(crate) struct HedgeBudget {
     tokens: AtomicU64,
 }
@@ -21,13 +21,13 @@ impl Default for HedgeBudget {
 }
 
 impl HedgeBudget {
-    /// Notes that so many shards are read or written because they were asked for.
+    /// Adds the tokens for `shards` regular reads or writes.
     pub(crate) fn earn(&self, shards: usize) {
         let earned = |tokens: u64| Some((tokens + shards as u64).min(TOKENS_MAX));
         let _before = self.tokens.fetch_update(Ordering::Relaxed, Ordering::Relaxed, earned);
     }
 
-    /// Pays for so many further shards; false when it cannot.
+    /// Takes the tokens for `shards` hedged reads or writes. Returns `false` if there are too few.
     pub(crate) fn spend(&self, shards: usize) -> bool {
         let spent = |tokens: u64| tokens.checked_sub(shards as u64 * PRICE);
         self.tokens.fetch_update(Ordering::Relaxed, Ordering::Relaxed, spent).is_ok()

@@ -15,31 +15,31 @@ use crate::write::encrypt::{ObjectEncryptor, record_of};
 /// How an object is encrypted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectEncryption {
-    /// What the client asked for.
+    /// The encryption method that the client requested.
     pub method: Method,
     envelope: Envelope,
     bucket: BucketId,
 }
 
 impl ObjectEncryption {
-    /// Reads what a record of `bucket` says.
+    /// Decodes the encryption record of an object whose keys are bound to `bucket`.
     pub(crate) fn of(record: &EncryptionRecord, bucket: BucketId) -> Result<Self> {
         let envelope = Envelope::decode(&record.envelope)?;
         Ok(Self { method: envelope.method.clone(), envelope, bucket })
     }
 }
 
-/// The keys of encrypted objects: made, unwrapped and checked by the envelopes that the server has.
+/// Creates, unwraps and checks the data keys of encrypted objects (envelope encryption).
 #[derive(Default)]
 pub struct ObjectKeys {
     envelopes: OnceLock<Arc<Envelopes>>,
 }
 
 impl ObjectKeys {
-    /// Sets what wraps the keys of encrypted objects. Without it they can be neither read nor written; a
-    /// second time it changes nothing.
+    /// Sets the provider that wraps data keys. Until then, encrypted objects can be neither read nor written. Later
+    /// calls have no effect.
     pub fn unlock(&self, envelopes: Arc<Envelopes>) {
-        // The first ones stay, which is what the caller was told.
+        // Ignoring a second value is the documented behavior.
         let _ = self.envelopes.set(envelopes);
     }
 
@@ -49,7 +49,7 @@ impl ObjectKeys {
         envelopes.map(AsRef::as_ref).ok_or_else(missing)
     }
 
-    /// Fresh keys for an object in `bucket`, if it is to be encrypted.
+    /// Creates fresh keys for an object in `bucket`. Returns `None` if the object is not to be encrypted.
     pub(crate) async fn new_encryptor(
         &self,
         protection: Option<&Protection>,
@@ -60,7 +60,7 @@ impl ObjectKeys {
         Ok(Some(ObjectEncryptor::new(keys, envelope)))
     }
 
-    /// The keys for a part of an upload that is encrypted as `record` says.
+    /// Returns the encryptor for a part of an upload with the encryption `record`.
     pub(crate) async fn part_encryptor(
         &self,
         record: Option<&EncryptionRecord>,
@@ -72,11 +72,11 @@ impl ObjectKeys {
         Ok(encryption.zip(keys).map(|(encryption, keys)| ObjectEncryptor::new(keys, encryption.envelope)))
     }
 
-    /// The keys that an object was encrypted with, if it was.
+    /// Unwraps the data keys of an object. Returns `None` if it is unencrypted.
     ///
     /// # Errors
     ///
-    /// `Key`, also when `customer` is there and should not be.
+    /// `Key`, also when `customer` is given for an object without SSE-C.
     pub(crate) async fn decrypt_keys(
         &self,
         encryption: Option<&ObjectEncryption>,
@@ -91,8 +91,8 @@ impl ObjectKeys {
         }
     }
 
-    /// Checks that `customer` is the key that an object needs, or that there is none where it needs none: what may be
-    /// told about an object that is encrypted with its customer's key is told to whoever has it.
+    /// Checks that `customer` is the object's SSE-C key, or is absent for an object without SSE-C. The metadata of an
+    /// SSE-C object is disclosed only to callers that have its key.
     ///
     /// # Errors
     ///
@@ -107,7 +107,8 @@ impl ObjectKeys {
         }
     }
 
-    /// Returns the keys that the `envelopes` of one version need, and for each whether it opens all of them.
+    /// Returns the names of the keys that the `envelopes` of one version need, and whether each key opens all of its
+    /// envelopes.
     pub(crate) async fn check(
         &self,
         check: &KeyCheck,
@@ -123,7 +124,7 @@ impl ObjectKeys {
         Ok(keys)
     }
 
-    /// Wraps the keys of an object as `protection` says; returns what its record is to say instead.
+    /// Rewraps the data keys of an object according to `protection`, and returns the change to its record.
     ///
     /// # Errors
     ///

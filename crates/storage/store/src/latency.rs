@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The share by which one sample may move the estimate.
+/// The maximum fraction by which one sample moves the estimate.
 const STEP_SHARE: f64 = 0.1;
 
 /// Estimates one quantile of recent samples in constant space: each sample moves the estimate up or down by steps whose
@@ -14,7 +14,7 @@ pub(crate) struct Latency {
 }
 
 impl Latency {
-    /// Estimates `quantile`, from `initial` on.
+    /// Creates an estimator of `quantile` that starts at `initial`.
     pub(crate) fn new(quantile: f64, initial: Duration) -> Self {
         let initial = u64::try_from(initial.as_nanos()).unwrap_or(u64::MAX);
         Self { quantile, estimate_nanos: AtomicU64::new(initial) }
@@ -27,11 +27,11 @@ impl Latency {
         let step = before * STEP_SHARE;
         let above = before < sample.as_nanos() as f64;
         let after = if above { before + step * self.quantile } else { before - step * (1.0 - self.quantile) };
-        // A concurrent sample may be lost; the estimate does not mind.
+        // A concurrent sample may be lost, which is harmless for an estimate.
         self.estimate_nanos.store((after as u64).max(1_000), Ordering::Relaxed);
     }
 
-    /// The estimate.
+    /// Returns the current estimate.
     pub(crate) fn quantile(&self) -> Duration {
         Duration::from_nanos(self.estimate_nanos.load(Ordering::Relaxed))
     }
@@ -44,7 +44,7 @@ mod tests {
     #[test]
     fn the_estimate_settles_near_the_quantile() {
         let latency = Latency::new(0.95, Duration::from_secs(1));
-        // 0 to 100 ms evenly, in an order without pattern.
+        // Uniform samples from 0 to 100 ms, in scrambled order.
         for turn in 0..20_000u64 {
             latency.record(Duration::from_millis(turn * 37 % 101));
         }

@@ -16,7 +16,7 @@ pub(crate) struct Layout {
     unit: usize,
 }
 
-/// Some consecutive bytes of one stripe.
+/// A byte range of one stripe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StripeRange {
     /// Number of the stripe in its segment.
@@ -27,7 +27,7 @@ pub(crate) struct StripeRange {
     pub(crate) shard_size: usize,
 }
 
-/// Some consecutive bytes of one shard.
+/// A byte range of one shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ShardRange {
     /// Index of the shard in its stripe.
@@ -37,24 +37,24 @@ pub(crate) struct ShardRange {
 }
 
 impl Layout {
-    /// Shape of a segment of `size` bytes in data shards of up to `unit` bytes, `data_count` to a stripe.
+    /// Returns the layout of a segment of `size` bytes, with `data_count` data shards of up to `unit` bytes per stripe.
     pub(crate) fn new(size: u64, data_count: usize, unit: usize) -> Self {
         assert!(0 < data_count && 0 < unit, "a stripe holds something");
         Self { size, data_count, unit }
     }
 
-    /// Shape of a segment that has been written.
+    /// Returns the layout of a stored segment.
     pub(crate) fn of(segment: &Segment) -> Self {
         let unit = usize::try_from(segment.shard_size).expect("a shard fits into memory");
         Self::new(segment.size, usize::from(segment.data), unit)
     }
 
-    /// Length of each shard of stripe `number`.
+    /// Returns the length of each shard of stripe `number`.
     pub(crate) fn shard_size(&self, number: u32) -> usize {
         shard_size(self.stripe_size(number), self.data_count)
     }
 
-    /// The stripes that hold the bytes `range` of the segment, in order.
+    /// Splits the bytes `range` of the segment into stripe ranges, in order.
     pub(crate) fn stripes(self, range: Range<u64>) -> impl Iterator<Item = StripeRange> {
         assert!(range.start <= range.end && range.end <= self.size, "the caller has clamped the range");
         let capacity = self.stripe_capacity();
@@ -81,14 +81,14 @@ impl Layout {
     }
 }
 
-/// Length of each shard of a stripe that holds `stripe_size` bytes.
+/// Returns the length of each shard of a stripe that holds `stripe_size` bytes.
 pub(crate) fn shard_size(stripe_size: usize, data_count: usize) -> usize {
     stripe_size.div_ceil(data_count)
 }
 
 impl StripeRange {
-    /// Leaves out what is behind the last whole block of `block_size` bytes, unless nothing would be left: shards are
-    /// read by blocks, and the next range begins with that one.
+    /// Rounds the end down to a block boundary of its shard, unless that would empty the range. Shards are read in
+    /// whole blocks, so the partial block is left to the next range.
     pub(crate) fn end_with_a_block(&mut self, block_size: usize) {
         let in_shard = self.bytes.end % self.shard_size;
         let end = self.bytes.end - in_shard % block_size;
@@ -97,7 +97,7 @@ impl StripeRange {
         }
     }
 
-    /// The bytes as parts of data shards, in order.
+    /// Splits the range into ranges of data shards, in order.
     pub(crate) fn shards(&self) -> impl Iterator<Item = ShardRange> + use<> {
         let Self { bytes, shard_size, .. } = self.clone();
         let first = bytes.start / shard_size;

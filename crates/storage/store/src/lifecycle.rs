@@ -7,7 +7,7 @@ use meta::lifecycle::DAY_MILLIS;
 pub use meta::lifecycle::{Facts, LifecycleRule, LifecycleRules};
 use meta::record::UnknownFields;
 
-/// Rules as they are followed, with days of this length.
+/// Returns the stored form of `rules`, in which a day lasts `day`.
 pub fn rules(day: Duration, rules: Vec<LifecycleRule>) -> LifecycleRules {
     let day_millis = u64::try_from(day.as_millis()).unwrap_or(DAY_MILLIS);
     LifecycleRules { day_millis, rules, unknown: UnknownFields::default() }

@@ -11,17 +11,18 @@ use crate::error::{Error, Result};
 use crate::etag::Etag;
 use crate::store::Store;
 
-/// What to list.
+/// The parameters of an object listing.
 #[derive(Clone, Debug, Default)]
 pub struct ListRequest {
     /// Only keys that start with it.
     pub prefix: String,
-    /// Rolls keys up to the first delimiter behind the prefix; never empty.
+    /// Groups keys into common prefixes at the first delimiter after the prefix. Never empty.
     pub delimiter: Option<String>,
-    /// Only entries above it, and no common prefix that it starts with: a marker, a start-after key, or
-    /// [`ListPage::next`]. Empty for the first page.
+    /// Lists only entries that sort after this value, and omits any common prefix that it starts with. It is a marker,
+    /// a start-after key, or [`ListPage::next`]. Empty for the first page.
     pub after: String,
-    /// Most entries (objects and common prefixes together). 0 gives an empty page that is not truncated.
+    /// Maximum number of entries, counting both objects and common prefixes. 0 gives an empty page that is not
+    /// truncated.
     pub limit: usize,
 }
 
@@ -34,7 +35,7 @@ pub struct ListedObject {
     pub size: u64,
     /// When it was committed.
     pub modified: UnixMillis,
-    /// Its entity tag.
+    /// Its ETag.
     pub etag: Etag,
     /// Algorithm and kind of its checksum.
     pub checksum: Option<(ChecksumAlgorithm, ChecksumKind)>,
@@ -67,7 +68,7 @@ impl ListedObject {
 }
 
 impl ListPage {
-    /// The page as one state has it.
+    /// Reads a page from one view.
     pub(crate) fn read(view: &dyn View, bucket: BucketId, request: &ListRequest) -> meta::Result<Self> {
         let request = query::ListObjects {
             prefix: &request.prefix,
@@ -87,14 +88,14 @@ impl ListPage {
     }
 }
 
-/// Lists what is in a bucket, in order and a page at a time.
+/// Lists the contents of a bucket in order, a page at a time.
 #[derive(Clone, Copy)]
 pub struct Listings<'a> {
     pub(crate) store: &'a Store,
 }
 
 impl Listings<'_> {
-    /// Lists the objects of a bucket at one moment that is not before the call.
+    /// Lists a page of objects from one view that is at least as new as the lookup of `bucket`.
     ///
     /// # Errors
     ///

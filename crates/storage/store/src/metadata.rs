@@ -12,19 +12,19 @@ use meta::{Command, InMemory, Reading, Refusal, Reply, View, query};
 use crate::active::{ActiveRead, ActiveReads, ActiveWrite, ActiveWrites};
 use crate::error::{Error, ProposeError, Result};
 
-/// The metadata of the cluster. Everything that is asked of it or changed in it passes through here, so that it is
-/// known how new a state this process has read.
+/// The metadata of the cluster. All queries and proposals pass through this type, so that it can track the newest view
+/// that this process has read.
 pub(crate) struct Metadata {
     env: Env,
     cluster: Arc<Cluster>,
     writes: ActiveWrites,
     reads: ActiveReads,
-    /// Index of the newest state that was read.
+    /// The log index of the newest view that was read.
     read_index: AtomicU64,
 }
 
 impl Metadata {
-    /// The metadata of `cluster`. Other nodes learn from now on what this process may still read.
+    /// Opens the metadata of `cluster`, and starts to report this process's read watermark to other nodes.
     ///
     /// # Errors
     ///
@@ -38,16 +38,16 @@ impl Metadata {
         Ok(metadata)
     }
 
-    /// The writes of this process that go on.
+    /// Returns the active writes of this process.
     pub(crate) fn writes(&self) -> &ActiveWrites {
         &self.writes
     }
 
-    /// Asks a state that is not older than this call.
+    /// Runs a linearizable query, on a view that is not older than this call.
     ///
     /// # Errors
     ///
-    /// `Unavailable` when the metadata cannot be read, or not linearizably.
+    /// `Unavailable` when the metadata cannot be read linearizably.
     pub(crate) async fn query<T: Send + 'static>(
         &self,
         question: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
@@ -56,7 +56,7 @@ impl Metadata {
         self.ask(reading, question).await
     }
 
-    /// Asks one state.
+    /// Runs a query on the given view, off the reactor.
     ///
     /// # Errors
     ///
@@ -70,8 +70,8 @@ impl Metadata {
         answer.map_err(Error::from)
     }
 
-    /// As [`Metadata::ask`], for questions of a few single records: answered at once when they are in memory, which
-    /// saves the way to another thread and back, several times the cost of the answer.
+    /// Like [`Metadata::ask`], for lookups of a few records. If they are in memory, the query runs on the calling
+    /// thread, because a round trip to another thread would cost several times more than the lookup.
     pub(crate) async fn ask_little<T: Send + 'static>(
         &self,
         reading: Reading,
@@ -84,7 +84,7 @@ impl Metadata {
         answer.map_err(Error::from)
     }
 
-    /// A state that is not older than this call. Notes how new it is.
+    /// Returns a view that is not older than this call, and records its index.
     ///
     /// # Errors
     ///
@@ -94,16 +94,17 @@ impl Metadata {
         Ok(self.noted(reading))
     }
 
-    /// A state that is not older than that of `index`, which this or another process has read. A request that has read
-    /// one since it came in, to find its bucket or its sender, sees thereby all that was answered before it, and asks
-    /// the cluster only once how far that is.
+    /// Returns a view that is not older than `index`, which this or another process has read.
+    ///
+    /// A request gets a read index once, when it looks up its bucket or its sender. Any view at least that new includes
+    /// all writes that were acknowledged before the request arrived, so no further round trip is needed.
     ///
     /// # Errors
     ///
     /// As [`Metadata::query`].
     pub(crate) async fn read_since(&self, index: u64) -> Result<Reading> {
         let newest = self.cluster.consensus().newest();
-        // It is only older where another process has read that state.
+        // The local view can be older only if another process read `index`.
         if newest.index < index { self.read().await } else { Ok(self.noted(newest)) }
     }
 
@@ -112,13 +113,13 @@ impl Metadata {
         reading
     }
 
-    /// Has a command applied.
+    /// Proposes a command and waits until it is applied.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
         match self.cluster.consensus().propose(command).await {
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(refusal)) => {
                 if let Refusal::IntentEpochPassed { minimum } = refusal {
-                    // This node has missed some: what it begins from now on can be committed.
+                    // This node has missed some epochs. Catch up, so that new writes can be committed.
                     self.writes.advance(minimum);
                 }
                 Err(ProposeError::Refused(refusal))
@@ -129,39 +130,39 @@ impl Metadata {
         }
     }
 
-    /// A write id never used before. It begins with the time, so that the index by write grows at its end.
+    /// Returns a unique write id. It starts with a timestamp, so that the write index grows at its end.
     pub(crate) fn new_write_id(&self) -> WriteId {
         const RANDOM_BITS: u32 = 80;
         let millis = u128::from(self.env.clock.now().0) << RANDOM_BITS;
         WriteId(millis | self.env.random_u128() >> (u128::BITS - RANDOM_BITS))
     }
 
-    /// Begins a write: until the returned value is dropped, its shards are not taken for orphans.
+    /// Starts a write. Its shards are safe from orphan collection until the returned guard is dropped.
     pub(crate) fn begin_write(&self) -> ActiveWrite {
         self.writes.begin(self.new_write_id())
     }
 
-    /// Begins a read: until the returned value is dropped, the shards of any state taken from now on stay.
+    /// Starts a read. Until the returned guard is dropped, the shards of every view taken from now on are not freed.
     pub(crate) fn begin_read(&self) -> ActiveRead {
         self.reads.begin(self.read_index())
     }
 
-    /// The read watermark: the oldest state that a reader of this process may still read from. Readers that begin from
-    /// now on see the newest state that it has read, or a newer one, and therefore none of the segments that were
-    /// retired up to it.
+    /// Returns the read watermark: the index of the oldest view that a reader in this process can still use. New
+    /// readers see at least the newest view that the process has read. No reader can therefore see a segment that was
+    /// retired at or before the watermark.
     pub(crate) fn read_watermark(&self) -> u64 {
         let newest = self.read_index();
         self.reads.oldest().map_or(newest, |oldest| oldest.min(newest))
     }
 
-    /// Has other nodes learn this process's read watermark as long as it is there.
+    /// Registers the callback through which other nodes query this process's read watermark.
     fn tell_read_watermark(self: &Arc<Self>) {
         let metadata = Arc::downgrade(self);
         let oldest = move || {
             let metadata = metadata.upgrade();
             async move {
                 let metadata = metadata?;
-                // A node that reads little would hold up the others: it looks at what is newest now.
+                // Refresh the view first, or an idle node would hold back garbage collection.
                 metadata.read().await.ok()?;
                 Some(metadata.read_watermark())
             }
@@ -170,7 +171,7 @@ impl Metadata {
         self.cluster.tell_read_watermark(Arc::new(oldest));
     }
 
-    /// The newest state that this process has read: later reads see this one or a newer one.
+    /// Returns the index of the newest view that this process has read. Later reads see at least this view.
     fn read_index(&self) -> u64 {
         self.read_index.load(Ordering::Acquire)
     }

@@ -17,14 +17,14 @@ use crate::shadow::Route;
 use crate::store::Store;
 use crate::version::{DeleteMarker, VersionName};
 
-/// What is known about an object without its bytes: the answer to HEAD.
+/// The metadata of an object, as returned by HEAD.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Object {
     /// Size of the whole object.
     pub size: u64,
     /// When it was committed.
     pub modified: UnixMillis,
-    /// Entity tag.
+    /// ETag.
     pub etag: Etag,
     /// The stored checksum of the whole object.
     pub checksum: Option<Checksum>,
@@ -32,19 +32,19 @@ pub struct Object {
     pub headers: BTreeMap<String, String>,
     /// User metadata, names in lower case and without `x-amz-meta-`.
     pub user_metadata: BTreeMap<String, String>,
-    /// Storage class as the client named it; `None` is `STANDARD`.
+    /// Storage class as the client specified it; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Tags.
     pub tags: BTreeMap<String, String>,
-    /// Access control list as it was put; `None`: the object is the bucket's owner's alone.
+    /// Access control list as it was put. `None` means that the object is private to the bucket's owner.
     pub acl: Option<String>,
-    /// What keeps it from being removed.
+    /// Its Object Lock retention and legal hold.
     pub lock: VersionLock,
     /// Number of parts of a multipart object; `None` for an object that was put whole.
     pub part_count: Option<u16>,
-    /// How requests name this version; `None` in a bucket whose objects never had versions.
+    /// The version id. `None` in a bucket that has never had versioning.
     pub version: Option<VersionName>,
-    /// How it is encrypted; `None`: it is not.
+    /// Its encryption, or `None` if unencrypted.
     pub encryption: Option<ObjectEncryption>,
     /// How many annotations it has.
     pub annotations: u64,
@@ -61,12 +61,12 @@ pub struct PartSummary {
     pub checksum: Option<Checksum>,
 }
 
-/// The answer to GetObjectAttributes.
+/// The result of GetObjectAttributes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attributes {
     /// The object.
     pub object: Object,
-    /// The asked-for page of its parts; empty for an object that was put whole.
+    /// The requested page of its parts; empty for an object that was put whole.
     pub parts: Vec<PartSummary>,
     /// Whether parts follow the last of `parts`.
     pub truncated: bool,
@@ -80,11 +80,11 @@ impl PartSummary {
 }
 
 impl Object {
-    /// Describes an object that was found.
+    /// Extracts the metadata from the record of an object.
     ///
     /// # Errors
     ///
-    /// `Key` when its record does not tell how it is encrypted.
+    /// `Key` when its encryption envelope cannot be decoded.
     pub(crate) fn of(found: &Found) -> Result<Self> {
         let Found { record, key_scope, .. } = found;
         let part_count = u16::try_from(record.parts.len()).unwrap_or(PART_NUMBER_MAX);
@@ -109,7 +109,7 @@ impl Object {
 }
 
 impl Store {
-    /// Describes a version of an object, the current one if none is named.
+    /// Returns the metadata of a version of an object, by default the current one.
     ///
     /// # Errors
     ///
@@ -122,8 +122,8 @@ impl Store {
         }
     }
 
-    /// Describes an object, its current version if none is named, and at most `part_limit` of its parts with numbers
-    /// above `part_marker`.
+    /// Returns the metadata of a version, by default the current one, and at most `part_limit` of its parts with
+    /// numbers above `part_marker`.
     ///
     /// # Errors
     ///
@@ -150,7 +150,7 @@ impl Store {
         Ok(Attributes { object: Object::of(&found)?, parts, truncated })
     }
 
-    /// The record of an object, with its body if that is small.
+    /// Looks up the record of an object, including its inline body if it has one.
     pub(crate) async fn object_with_body(
         &self,
         bucket: &Bucket,
@@ -160,7 +160,7 @@ impl Store {
         self.find_object(bucket, key, version, (query::object, query::version)).await
     }
 
-    /// The record of an object, whose body may be apart.
+    /// Looks up the record of an object, without loading an inline body that is stored separately.
     pub(crate) async fn object_without_body(
         &self,
         bucket: &Bucket,
@@ -170,7 +170,7 @@ impl Store {
         self.find_object(bucket, key, version, (query::object_without_body, query::version_without_body)).await
     }
 
-    /// Looks up a version, the current one if none is named.
+    /// Looks up a version, by default the current one.
     async fn find_object(
         &self,
         bucket: &Bucket,
@@ -186,7 +186,7 @@ impl Store {
     }
 }
 
-/// Looks up a version in one state, the current one if none is named; its body may be apart.
+/// Looks up a version in one view, by default the current one, without loading a separately stored inline body.
 pub(crate) fn find_without_body(
     view: &dyn View,
     bucket: BucketId,
@@ -222,25 +222,25 @@ fn find(
     Ok(Err(marker.map_or(Error::NoSuchKey, |marker| Error::KeyDeleted(DeleteMarker::of(&marker)))))
 }
 
-/// The record of an object.
+/// The result of an object lookup.
 pub(crate) struct Found {
     /// The record.
     pub(crate) record: ObjectRecord,
     /// Whether its bucket was ever versioned.
     pub(crate) is_versioned: bool,
-    /// The bucket that its keys are bound to.
+    /// The bucket that its encryption keys are bound to.
     pub(crate) key_scope: BucketId,
 }
 
 impl Found {
-    /// How requests name its version; `None` in a bucket whose objects never had versions.
+    /// Returns the version id, or `None` in a bucket that has never had versioning.
     pub(crate) fn version(&self) -> Option<VersionName> {
         self.is_versioned.then(|| self.record.version.into())
     }
 }
 
-/// One of the two ways to look up the current version.
+/// A lookup of the current version, with or without its body.
 type CurrentLookup = fn(&dyn View, BucketId, &str) -> meta::Result<Option<ObjectRecord>>;
 
-/// One of the two ways to look up a version by name.
+/// A lookup of a version by id, with or without its body.
 type VersionLookup = fn(&dyn View, BucketId, &str, VersionName) -> meta::Result<Option<VersionRecord>>;

@@ -12,17 +12,17 @@ use crate::object::{Governance, LegalHold, Retention};
 use crate::store::Store;
 use crate::version::VersionName;
 
-/// How often a change of keys is begun again because the object was replaced meanwhile.
+/// Maximum number of attempts to rewrap the keys of an object that is replaced concurrently.
 const ATTEMPTS_MAX: usize = 5;
 
-/// Changes the tags, access control lists, locks and keys of objects.
+/// Changes the tags, access control lists, locks and encryption keys of objects.
 #[derive(Clone, Copy)]
 pub struct ObjectSettings<'a> {
     pub(crate) store: &'a Store,
 }
 
 impl ObjectSettings<'_> {
-    /// Replaces the tags of a version, the current one if none is named; none removes them.
+    /// Replaces the tags of a version, by default the current one. An empty map removes them.
     ///
     /// # Errors
     ///
@@ -37,7 +37,7 @@ impl ObjectSettings<'_> {
         self.set_detail(bucket, key, version, ObjectDetail::Tags(tags)).await
     }
 
-    /// Replaces the access control list of a version, the current one if none is named.
+    /// Replaces the access control list of a version, by default the current one.
     ///
     /// # Errors
     ///
@@ -52,7 +52,7 @@ impl ObjectSettings<'_> {
         self.set_detail(bucket, key, version, ObjectDetail::Acl(acl)).await
     }
 
-    /// Replaces the retention of a version, the current one if none is named; `None` removes it.
+    /// Replaces the retention of a version, by default the current one. A `retention` of `None` removes it.
     ///
     /// # Errors
     ///
@@ -68,7 +68,7 @@ impl ObjectSettings<'_> {
         self.set_detail(bucket, key, version, ObjectDetail::Retention { retention, governance }).await
     }
 
-    /// Sets or lifts the legal hold of a version, the current one if none is named.
+    /// Sets or lifts the legal hold of a version, by default the current one.
     ///
     /// # Errors
     ///
@@ -96,12 +96,12 @@ impl ObjectSettings<'_> {
         Ok(())
     }
 
-    /// Wraps the keys of an object, a version if one is named, as `protection` says. Its bytes and its tag stay.
+    /// Rewraps the data keys of a version, by default the current one, according to `protection`. Its data and its ETag
+    /// do not change.
     ///
     /// # Errors
     ///
-    /// Those of [`Store::head_object`], `Key`, and `InvalidRequest` for an object that is not encrypted under one key
-    /// of this server or of its key service.
+    /// Those of [`Store::head_object`], `Key`, and `InvalidRequest` unless the object uses SSE-S3 or SSE-KMS.
     pub async fn set_encryption(
         self,
         bucket: &Bucket,

@@ -13,23 +13,23 @@ use placement::{DiskId, Slot};
 
 use crate::shards::{Shards, Stripe};
 
-/// What the disks' indexes say of one shard.
+/// The state of one shard according to the disk indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Presence {
-    /// Some disk holds it, undamaged as far as anyone knows.
+    /// A disk holds the shard, with no known corruption.
     Present,
-    /// Every disk that may hold it answers, and none has it undamaged.
+    /// All disks that may hold the shard respond, and none has an intact copy.
     Lost,
-    /// A disk that may hold it does not answer.
+    /// A disk that may hold the shard does not respond.
     Unknown,
 }
 
-/// Questions to disks: where the answers belong, and what is asked.
+/// Pending lookups by disk: the position of each result, and the shard to look up.
 type Open = BTreeMap<DiskId, Vec<(usize, ShardIdentity)>>;
 
 impl Shards {
-    /// What the disks' indexes say of each of `shards`. Those of this node are asked first, others about the shards
-    /// that were not found here; each once.
+    /// Looks up each of `shards` in the disk indexes. Local disks are queried first, and remote disks only for the
+    /// shards that were not found. Each disk receives one batch.
     pub(crate) async fn presences(&self, topology: &Topology, shards: &[(&Stripe, u8)]) -> Vec<Presence> {
         let mut presences = vec![Presence::Lost; shards.len()];
         for is_near in [true, false] {
@@ -57,7 +57,7 @@ impl Shards {
         presences
     }
 
-    /// Whether a shard is there, as far as can be told without asking another node.
+    /// Returns whether a shard appears to be present, without contacting another node.
     pub(crate) async fn seems_present(&self, topology: &Topology, stripe: &Stripe, index: u8) -> bool {
         let slot = stripe.slot(topology.table(), index);
         for disk in stripe.locations(topology.table(), index) {
@@ -73,13 +73,13 @@ impl Shards {
         false
     }
 
-    /// Whether the disk that a shard's slot names is one of this node's.
+    /// Returns whether a shard's slot is on a disk of this node.
     pub(crate) fn is_near(&self, topology: &Topology, stripe: &Stripe, index: u8) -> bool {
         let target = stripe.target(topology.table(), index).and_then(|disk| topology.disk(disk));
         target.is_some_and(|disk| disk.local().is_some())
     }
 
-    /// Whether the index of a disk of this node, which the shard's slot names, has it.
+    /// Returns whether a shard's slot is on a local disk whose index lists the shard as intact.
     pub(crate) async fn is_at_own_slot(&self, topology: &Topology, stripe: &Stripe, index: u8) -> bool {
         match stripe.target(topology.table(), index).and_then(|disk| topology.disk(disk)?.local()) {
             Some(disk) => has_whole(disk, stripe, index).await,
@@ -87,7 +87,7 @@ impl Shards {
         }
     }
 
-    /// Which of `shards` the disks that their slots name have, as far as those answer.
+    /// Returns, for each of `shards`, whether its slot's disk confirms that it has the shard.
     pub(crate) async fn are_at_slots(&self, topology: &Topology, shards: &[(Stripe, u8)]) -> Vec<bool> {
         let mut open = Open::new();
         for (position, (stripe, index)) in shards.iter().enumerate() {
@@ -104,7 +104,7 @@ impl Shards {
         there
     }
 
-    /// Whether this node takes care of the shards that belong on `target`.
+    /// Returns whether this node is responsible for the shards that belong on `target`.
     pub(crate) fn cares_for(&self, topology: &Topology, target: Option<DiskId>) -> bool {
         match target.and_then(|disk| topology.members().get(&disk)) {
             Some(member) if member.node == self.cluster().node() => true,
@@ -114,13 +114,13 @@ impl Shards {
     }
 }
 
-/// Names the disks that may hold a shard; `false` if one of them does not answer.
+/// Calls `ask` for each reachable disk that may hold a shard. Returns `false` if any such disk is unreachable.
 fn ask_disks(topology: &Topology, stripe: &Stripe, index: u8, mut ask: impl FnMut(DiskId, &DiskHandle)) -> bool {
     let mut all_answer = true;
     for disk in stripe.locations(topology.table(), index) {
         match topology.disk(disk) {
             Some(handle) => ask(disk, handle),
-            // It left the cluster, or was declared lost, after a shard was put there in place of another disk.
+            // A handoff disk that has since left the cluster or been declared lost cannot have the shard.
             None if !topology.members().contains_key(&disk) && stripe.is_at(index, disk) => {}
             None => all_answer = false,
         }
@@ -128,19 +128,19 @@ fn ask_disks(topology: &Topology, stripe: &Stripe, index: u8, mut ask: impl FnMu
     all_answer
 }
 
-/// Whether the index of a disk has a shard, undamaged as far as anyone knows. One that cannot say has not.
+/// Returns whether a disk's index lists a shard as intact. A failed lookup counts as absent.
 async fn has_whole(disk: &Disk, stripe: &Stripe, index: u8) -> bool {
     let entry = disk.lookup(&stripe.identity(index)).await.ok().flatten();
     entry.is_some_and(|entry| !entry.damaged)
 }
 
-/// Asks all disks side by side.
+/// Queries all disks concurrently.
 async fn ask_all(topology: &Topology, open: Open) -> Vec<(Vec<usize>, Vec<Presence>)> {
     let asked = open.into_iter().filter_map(|(disk, questions)| Some((topology.disk(disk)?.clone(), questions)));
     join_all(asked.map(|(disk, questions)| ask(disk, questions))).await
 }
 
-/// Asks one disk; returns where the answers belong, and the answers.
+/// Queries one disk. Returns the positions of the results, and the results.
 async fn ask(disk: DiskHandle, questions: Vec<(usize, ShardIdentity)>) -> (Vec<usize>, Vec<Presence>) {
     let (positions, shards): (Vec<usize>, Vec<ShardIdentity>) = questions.into_iter().unzip();
     let found = match disk.lookup(&shards).await {

@@ -26,19 +26,19 @@ use crate::store::StoreConfig;
 use crate::write::shard_targets::ShardTargets;
 use crate::write::stripe_writer::WrittenStripe;
 
-/// Hedging starts no earlier than this: below, the scheduler's noise would trigger it.
+/// Minimum hedge delay for reads. Scheduler noise would trigger a shorter one.
 const HEDGE_DELAY_MIN: Duration = Duration::from_millis(20);
 
-/// A disk slower than this is hedged whatever the others do.
+/// Maximum adaptive hedge delay, regardless of recent latencies.
 const HEDGE_DELAY_MAX: Duration = Duration::from_secs(1);
 
-/// A stripe that cannot be read or written within this time is given up.
+/// Timeout for reading or writing one stripe.
 const STRIPE_DEADLINE: Duration = Duration::from_secs(30);
 
-/// How long a node may take to learn of a placement table that another one knows.
+/// Timeout for this node to receive a placement table that another node already has.
 const TABLE_PATIENCE: Duration = Duration::from_secs(2);
 
-/// Resolves at some time.
+/// A future that resolves after a delay.
 pub(crate) type Timer = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// One stripe as its manifest describes it.
@@ -52,7 +52,7 @@ pub(crate) struct Stripe {
     exception: StripeException,
 }
 
-/// What all stripes of one write have in common.
+/// The parameters that all stripes of one write share.
 #[derive(Clone, Debug)]
 pub(crate) struct WriteTicket {
     pub(crate) write_id: WriteId,
@@ -64,11 +64,11 @@ pub(crate) struct WriteTicket {
 /// Why a shard cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ShardFault {
-    /// Its disk answers and does not have it.
+    /// Its disk responds and does not have it.
     Absent,
-    /// Its disk has it, damaged.
+    /// Its disk has a corrupt copy.
     Corrupt,
-    /// No disk that may hold it answers.
+    /// No disk that may hold it responds.
     Unreachable,
 }
 
@@ -97,13 +97,13 @@ impl Effort {
 pub(crate) enum AppendFault {
     /// The disk has no space.
     Full,
-    /// The disk does not work, or there is none.
+    /// The disk has failed, is unreachable or does not exist.
     Unavailable,
     /// The disk has lost the slot in the placement table of this version.
     Stale(Epoch),
 }
 
-/// A stripe that a read found shards of to be missing or damaged.
+/// A stripe in which a read found missing or corrupt shards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FaultyStripe {
     pub(crate) write_id: WriteId,
@@ -111,7 +111,7 @@ pub(crate) struct FaultyStripe {
     pub(crate) indices: BTreeSet<u8>,
 }
 
-/// The shards of all stripes.
+/// Shard I/O on the disks of the cluster, with the shared cache, latency estimates and hedge budgets.
 pub(crate) struct Shards {
     env: Env,
     cluster: Arc<Cluster>,
@@ -126,7 +126,7 @@ pub(crate) struct Shards {
 }
 
 impl Stripe {
-    /// Stripe `number` of `segment`.
+    /// Returns stripe `number` of `segment`.
     pub(crate) fn of(segment: &Segment, number: u32) -> Self {
         let slot = segment.slots[number as usize];
         Self {
@@ -139,65 +139,66 @@ impl Stripe {
         }
     }
 
-    /// Stripe `number` of a write that no manifest names yet, as it came to lie.
+    /// Returns stripe `number` of an uncommitted write, with the locations where its shards were stored.
     pub(crate) fn written(ticket: &WriteTicket, number: u32, written: WrittenStripe) -> Self {
         let WrittenStripe { group, epoch, missing, overrides, .. } = written;
         let exception = StripeException { missing, since: Hlc::ZERO, overrides };
         Self { write_id: ticket.write_id, number, geometry: ticket.geometry, group, epoch, exception }
     }
 
-    /// The indices of its shards.
+    /// Returns the indices of its shards.
     pub(crate) fn indices(&self) -> impl Iterator<Item = u8> + use<> {
         indices(self.geometry.shard_count())
     }
 
-    /// Whether the manifest says that the shard is absent.
+    /// Returns whether the manifest marks the shard as missing.
     pub(crate) fn is_missing(&self, index: u8) -> bool {
         self.exception.missing.contains(&index)
     }
 
-    /// Names a shard.
+    /// Returns the identity of a shard.
     pub(crate) fn identity(&self, index: u8) -> ShardIdentity {
         ShardIdentity { write_id: self.write_id.0, stripe: self.number, index }
     }
 
-    /// The group that holds the stripe now.
+    /// Returns the group that currently holds the stripe.
     pub(crate) fn group(&self, table: &Table) -> GroupId {
         let stripe = StripeId { write_id: self.write_id.0, number: self.number };
         table.resolve(stripe, self.group, self.epoch)
     }
 
-    /// Whether the manifest says that the shard lies elsewhere than on its slot's disk.
+    /// Returns whether the manifest places the shard on a disk other than its slot's (a handoff disk).
     pub(crate) fn is_elsewhere(&self, index: u8) -> bool {
         self.exception.overrides.contains_key(&index)
     }
 
-    /// Whether both manifests say that its shards are in the same places.
+    /// Returns whether both descriptions give the same shard locations.
     pub(crate) fn is_where(&self, other: &Self) -> bool {
         (&self.exception, self.group, self.epoch) == (&other.exception, other.group, other.epoch)
     }
 
-    /// Whether the manifest says that the shard lies on `disk`, whatever its slot is.
+    /// Returns whether the manifest records `disk` as the shard's handoff disk.
     pub(crate) fn is_at(&self, index: u8, disk: DiskId) -> bool {
         self.exception.overrides.get(&index) == Some(&disk)
     }
 
-    /// The slot of a shard.
+    /// Returns the slot of a shard.
     pub(crate) fn slot(&self, table: &Table, index: u8) -> Option<Slot> {
         table.group(self.group(table))?.slots.get(usize::from(index)).copied()
     }
 
-    /// Whether whoever holds the slot of a shard looks for what it lacks there: then nobody else needs to note it.
+    /// Returns whether the shard's slot is being rebuilt. The rebuild finds missing shards itself, so they need not be
+    /// reported.
     pub(crate) fn is_being_rebuilt(&self, table: &Table, index: u8) -> bool {
         matches!(self.slot(table, index), Some(Slot::Rebuilding(_)))
     }
 
-    /// The disk that a shard's slot names.
+    /// Returns the disk of a shard's slot.
     pub(crate) fn target(&self, table: &Table, index: u8) -> Option<DiskId> {
         self.slot(table, index)?.write_target()
     }
 
-    /// The disks that may hold a shard, in the order in which to ask them.
+    /// Returns the disks that may hold a shard, in the order in which to try them.
     pub(crate) fn locations(&self, table: &Table, index: u8) -> Vec<DiskId> {
         let elsewhere = self.exception.overrides.get(&index).copied();
         let at_slot = self.slot(table, index).into_iter().flat_map(Slot::read_sources);
@@ -210,8 +211,8 @@ fn indices(count: usize) -> impl Iterator<Item = u8> {
 }
 
 impl Shards {
-    /// Reaches the shards on the disks of `cluster`. Faults that reads find are sent to `faults`, as far as it has
-    /// space; scrubbing and the census find the others again.
+    /// Creates the shard I/O for `cluster`. Faults that reads detect are sent to `faults`. If that queue is full,
+    /// scrubbing and the shard audit find them later.
     pub(crate) fn new(
         env: Env,
         cluster: Arc<Cluster>,
@@ -240,54 +241,55 @@ impl Shards {
         &self.cluster
     }
 
-    /// The codec of a geometry; cheap.
+    /// Returns the cached codec of a geometry.
     pub(crate) fn codec(&self, geometry: Geometry) -> Codec {
         self.codecs.lock().entry(geometry).or_insert_with(|| Codec::new(geometry)).clone()
     }
 
-    /// Resolves when a stripe has taken longer than any working disks need.
+    /// Returns a timer for the timeout of a stripe, which is longer than any working disk needs.
     pub(crate) fn stripe_deadline(&self) -> Timer {
         self.env.clock.sleep(STRIPE_DEADLINE)
     }
 
-    /// Resolves when reads should have come by now: in twice the recent 95th percentile.
+    /// Returns a timer for hedging reads: twice the recent 95th percentile latency, within limits.
     pub(crate) fn hedge_delay(&self) -> Timer {
         let delay = (self.reads.quantile() * 2).clamp(HEDGE_DELAY_MIN, HEDGE_DELAY_MAX);
         self.env.clock.sleep(delay)
     }
 
-    /// What clients read often.
+    /// Returns the read cache.
     pub(crate) fn cache(&self) -> &ShardCache {
         &self.cache
     }
 
-    /// What may be read in place of slow shards.
+    /// Returns the budget for hedged reads.
     pub(crate) fn read_hedges(&self) -> &HedgeBudget {
         &self.read_hedges
     }
 
-    /// Shards that may be written to other disks because theirs are slow.
+    /// Returns the budget for hedged writes.
     pub(crate) fn write_hedges(&self) -> &HedgeBudget {
         &self.write_hedges
     }
 
-    /// Resolves when writes should have come by now: in four times the recent 99th percentile. What goes to another
-    /// disk is written twice.
+    /// Returns a timer for hedging writes: four times the recent 99th percentile latency, within limits. It is longer
+    /// than for reads, because a hedged shard is written twice.
     pub(crate) fn write_hedge_delay(&self) -> Timer {
         let delay = (self.appends.quantile() * 4).min(HEDGE_DELAY_MAX).max(self.patience * 4);
         self.env.clock.sleep(delay)
     }
 
-    /// How long the last shards of a stripe may take once enough of them are durable: twice the recent 99th percentile.
+    /// Returns a timer for the remaining shards once a write quorum is durable: twice the recent 99th percentile
+    /// latency, but at least `patience`.
     pub(crate) fn straggler_patience(&self) -> Timer {
         self.env.clock.sleep((self.appends.quantile() * 2).max(self.patience))
     }
 
-    /// Picks the group of a new stripe by jump hash over the groups that can be written to.
+    /// Picks the group of a new stripe by jump hash over the writable groups.
     ///
     /// # Errors
     ///
-    /// `DiskFull` or `Unavailable` when there is none.
+    /// `DiskFull` or `TooFewDisks` when there is none. `Unavailable` when the table lacks the chosen group.
     pub(crate) fn choose_targets(&self, ticket: &WriteTicket, number: u32) -> Result<ShardTargets> {
         let topology = self.cluster.topology();
         let stripe = StripeId { write_id: ticket.write_id.0, number };
@@ -302,12 +304,12 @@ impl Shards {
             .ok_or_else(|| Error::Unavailable { reason: "the placement table lacks a group".to_owned() })
     }
 
-    /// Waits for a while until this node's topology is as `wanted`: another node knows a newer placement table.
+    /// Waits, with a timeout, until this node's topology satisfies `wanted`. Used when another node has a newer table.
     pub(crate) async fn wait_for_topology(&self, wanted: impl Fn(&Topology) -> bool) {
         let mut topologies = self.cluster.subscribe();
         tokio::select! {
             biased;
-            // Closed only when the node stops.
+            // The channel closes only when the node stops.
             _ = topologies.wait_for(|topology| wanted(topology)) => {}
             () = self.env.clock.sleep(TABLE_PATIENCE) => {}
         }
@@ -331,7 +333,7 @@ impl Shards {
             Err(ShardError::Full) => Err(AppendFault::Full),
             Err(ShardError::StaleEpoch { epoch }) => Err(AppendFault::Stale(epoch)),
             Err(error) => {
-                // Whoever watches disks and nodes says once what is wrong with them; this is once a shard.
+                // This occurs once per shard, so it is logged at debug level. Health monitoring reports the cause once.
                 tracing::debug!(%error, "a shard could not be written");
                 metrics::counter!("stonecrop_shard_writes_failed_total").increment(1);
                 Err(AppendFault::Unavailable)
@@ -339,7 +341,7 @@ impl Shards {
         }
     }
 
-    /// Reads bytes of a shard from whichever disk has it. They have been verified.
+    /// Reads and verifies a range of a shard, from any of its expected locations.
     pub(crate) async fn read(&self, stripe: &Stripe, index: u8, bytes: Range<usize>) -> Result<Bytes, ShardFault> {
         self.read_with(stripe, index, bytes, Effort::Normal).await
     }
@@ -355,7 +357,7 @@ impl Shards {
         let topology = self.cluster.topology();
         match self.read_by(&topology, stripe, index, &bytes, effort).await {
             Err(ShardFault::Absent) => {
-                // It may have been moved meanwhile, and deleted where it was.
+                // The shard may have been moved in the meantime, and deleted from its old disk.
                 let newer = self.cluster.topology();
                 let moved = newer.table().version() != topology.table().version();
                 if moved { self.read_by(&newer, stripe, index, &bytes, effort).await } else { Err(ShardFault::Absent) }
@@ -389,8 +391,8 @@ impl Shards {
         Err(fault)
     }
 
-    /// Reads a whole shard from any disk of the cluster that has it, though nobody expects it there. Asks them all: for
-    /// when the stripe is lost otherwise.
+    /// Searches all disks of the cluster for a whole shard, regardless of its expected locations. This is expensive,
+    /// and meant for stripes that would otherwise be lost.
     pub(crate) async fn read_anywhere(&self, stripe: &Stripe, index: u8, size: usize) -> Option<Bytes> {
         let topology = self.cluster.topology();
         for disk in topology.members().values().filter_map(|member| member.disk()) {
@@ -402,7 +404,7 @@ impl Shards {
         None
     }
 
-    /// Reads a whole shard from the disk that its slot names, and from no other.
+    /// Reads a whole shard from its slot's disk only.
     pub(crate) async fn read_at_slot(&self, stripe: &Stripe, index: u8, size: usize) -> Result<Bytes, ShardFault> {
         let disk = self.disk_at_slot(stripe, index).ok_or(ShardFault::Unreachable)?;
         match disk.read(&stripe.identity(index), 0..size as u64).await {
@@ -413,13 +415,13 @@ impl Shards {
         }
     }
 
-    /// Whether a shard could be written to the disk that its slot names.
+    /// Returns whether the disk of a shard's slot is writable.
     pub(crate) fn can_write_at_slot(&self, stripe: &Stripe, index: u8) -> bool {
         let topology = self.cluster.topology();
         stripe.target(topology.table(), index).is_some_and(|disk| topology.is_writable(disk))
     }
 
-    /// Stores a rebuilt shard on the disk that its slot names. Durable on return.
+    /// Stores a rebuilt shard on its slot's disk. Durable on return.
     pub(crate) async fn place(
         &self,
         stripe: &Stripe,
@@ -443,7 +445,7 @@ impl Shards {
         topology.disk(stripe.target(topology.table(), index)?).cloned()
     }
 
-    /// What the stripes of a write that begins now have in common.
+    /// Returns the shared stripe parameters for a write that starts now.
     pub(crate) fn ticket(&self, write: &ActiveWrite) -> WriteTicket {
         let profile = self.cluster.topology().table().profile();
         WriteTicket {
@@ -454,7 +456,7 @@ impl Shards {
         }
     }
 
-    /// Tells the repair of what a read found out.
+    /// Queues for repair the corrupt shards that a read found, and the missing ones that were not already known.
     pub(crate) fn report_faults(&self, stripe: &Stripe, faults: &[(u8, ShardFault)]) {
         let topology = self.cluster.topology();
         let new = faults.iter().filter(|(index, fault)| {

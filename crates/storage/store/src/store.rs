@@ -27,50 +27,50 @@ use crate::shards::Shards;
 use crate::snapshot::{HeldCache, Past, Schedule};
 use crate::write::etag_hasher::EtagHasher;
 
-/// Requests to repair or to discard that may wait; the rest is found again by census and orphan collection.
+/// Capacity of the repair and discard queues. The shard audit and orphan collection find whatever overflows.
 const QUEUE_SIZE: usize = 4096;
 
-/// The memory holds at least so many stripes, and one copy for each time that it does.
+/// The memory budget holds at least this many stripes. Each multiple of that size allows one concurrent copy.
 const STRIPES_MIN: usize = 8;
 
 /// Settings of a store.
 #[derive(Clone, Debug)]
 pub struct StoreConfig {
-    /// Bodies up to this size travel inside the metadata, in bytes.
+    /// Bodies up to this size are stored inline in the metadata, in bytes.
     pub inline_size_max: usize,
     /// Size of the data shards of a full stripe, in bytes.
     pub shard_unit: usize,
     /// Memory that all bodies in flight may use together, in bytes.
     pub memory_size_max: usize,
-    /// Memory for what clients read often, in bytes.
+    /// Size of the read cache, in bytes.
     pub cache_size_max: usize,
-    /// How long a new request may wait for its share of that memory. An upload in progress may wait twice as long.
+    /// How long a new request may wait for memory. An upload in progress may wait twice as long.
     pub patience: Duration,
-    /// How long a disk may take at least to write a shard before it counts as slow: before a write ends without the
-    /// last shards that it does not need, and four times as long before other disks are asked for those that it needs.
+    /// The minimum time before a shard write counts as slow. A write that has its quorum waits at least this long for
+    /// the remaining shards. A write without its quorum waits at least four times as long before it hedges.
     pub shard_patience: Duration,
-    /// Threads that hash entity tags. One serves 16 uploads at 8 GB/s; more threads share the uploads and leave lanes
-    /// empty, at several times the CPU time.
+    /// Threads that compute ETags. One serves 16 uploads at 8 GB/s. More threads divide the uploads among them and
+    /// leave lanes empty, at several times the CPU time.
     pub etag_threads: usize,
-    /// How long an intent epoch lasts: shards of writes that failed are found after two of them.
+    /// Duration of an intent epoch. The shards of failed writes are collected after two epochs.
     pub epoch_period: Duration,
-    /// How long one pass of scrubbing over a disk may take.
+    /// Interval between scrub passes over a disk, and the target duration of a pass.
     pub scrub_period: Duration,
-    /// How often all manifests are compared with the disks' inventories.
+    /// Interval between routine shard audits, which compare all manifests with the disk indexes.
     pub census_period: Duration,
-    /// How long the rules of lifecycles take a day for: their indexes are looked at ten times a day at least.
+    /// Length of a day in lifecycle rules. Their indexes are checked at least ten times per such day.
     pub lifecycle_day: Duration,
     /// How far a version id from another cluster or a backup may be ahead of this cluster's clock.
     pub version_id_lead_max: Duration,
-    /// Most bytes a second that repair reads and writes while stripes can still lose a shard.
+    /// Rate limit of repair I/O, in bytes per second. It does not apply to stripes without a spare shard.
     pub repair_rate: u64,
-    /// The schedule of snapshots for buckets that have none of their own, forks excepted.
+    /// The default snapshot schedule, for buckets that have none of their own. It does not apply to forks.
     pub snapshots: Option<Schedule>,
     /// The age at which a backup is overdue, if the operator has set one.
     pub backup_age_max: Option<Duration>,
-    /// Records that the walk over all names reads in one step.
+    /// Records that the garbage collection scan reads in one step.
     pub walk_step_size: usize,
-    /// How long it rests after each step, at least.
+    /// Minimum sleep after each step of that scan.
     pub walk_rest_min: Duration,
 }
 
@@ -99,8 +99,8 @@ impl Default for StoreConfig {
     }
 }
 
-/// Objects of one cluster: puts, reads, copies and deletes them. What else there is has a type of its own: buckets,
-/// uploads, annotations, listings, the settings of objects, and their keys. Clones share everything.
+/// Puts, reads, copies and deletes the objects of one cluster. Buckets, uploads, annotations, listings, object settings
+/// and encryption keys each have their own handle. Clones share their state.
 #[derive(Clone)]
 pub struct Store {
     shared: Arc<Shared>,
@@ -119,8 +119,8 @@ struct Shared {
 }
 
 impl Store {
-    /// Opens the objects of `cluster`. The rest is for [`crate::Background::start`]; without it nothing is repaired or
-    /// collected.
+    /// Opens the store of `cluster`. Pass the other two results to [`crate::Background::start`]; without it, nothing is
+    /// repaired or collected.
     ///
     /// # Errors
     ///
@@ -150,33 +150,33 @@ impl Store {
         Ok((store, maintenance, Queues { faults, discarded }))
     }
 
-    /// Where buckets are made, found, configured and removed.
+    /// Returns the handle for creating, finding, configuring and deleting buckets.
     pub fn buckets(&self) -> Buckets<'_> {
         Buckets { metadata: self.metadata(), cluster: self.cluster() }
     }
 
-    /// Where snapshots are taken, and buckets are restored, forked, compared and merged.
+    /// Returns the handle for snapshots, restores, forks, diffs and merges.
     pub fn past(&self) -> Past<'_> {
         let default_schedule = self.config().snapshots.as_ref();
         Past { store: self, metadata: self.metadata(), default_schedule, held: &self.shared.held, keys: self.keys() }
     }
 
-    /// Where the keys and the versions of a bucket are listed.
+    /// Returns the handle for listing keys and versions.
     pub fn listings(&self) -> Listings<'_> {
         Listings { store: self }
     }
 
-    /// Where notification rules are set, and the events of buckets are read.
+    /// Returns the handle for notification rules and bucket events.
     pub fn events(&self) -> Events<'_> {
         Events { store: self }
     }
 
-    /// Where buckets are made to shadow those of other stores.
+    /// Returns the handle for online migration from other stores.
     pub fn shadows(&self) -> Shadows<'_> {
         Shadows { store: self }
     }
 
-    /// Checks that the data has the level of replicas and shadows.
+    /// Checks that the feature level supports replicas and online migration.
     ///
     /// # Errors
     ///
@@ -185,7 +185,7 @@ impl Store {
         self.require_level(level::REPLICAS)
     }
 
-    /// Checks that the data has at least this level.
+    /// Checks that the feature level is at least `level`.
     ///
     /// # Errors
     ///
@@ -194,47 +194,47 @@ impl Store {
         Ok(level::require(self.cluster().consensus().newest().view.as_ref(), level)?)
     }
 
-    /// Whether this node takes itself for the leader. For a moment, two may.
+    /// Returns whether this node considers itself the leader. Two nodes can briefly both do so.
     pub fn is_leader(&self) -> bool {
         self.cluster().is_leader()
     }
 
-    /// Where multipart uploads are begun, filled, completed and aborted.
+    /// Returns the handle for multipart uploads.
     pub fn uploads(&self) -> Uploads<'_> {
         Uploads { store: self }
     }
 
-    /// Where the tags, access control lists, locks and keys of objects are changed.
+    /// Returns the handle for changing the tags, access control lists, locks and encryption keys of objects.
     pub fn object_settings(&self) -> ObjectSettings<'_> {
         ObjectSettings { store: self }
     }
 
-    /// Where annotations are put, read, listed and removed.
+    /// Returns the handle for annotations.
     pub fn annotations(&self) -> Annotations<'_> {
         Annotations { store: self }
     }
 
-    /// The keys of encrypted objects.
+    /// Returns the key provider for encrypted objects.
     pub fn keys(&self) -> &ObjectKeys {
         &self.shared.keys
     }
 
-    /// What can be served now, and what may still be lost.
+    /// Returns the health status: which requests can be served, and which further failures are tolerated.
     pub fn verdict(&self) -> Verdict {
         self.cluster().verdict()
     }
 
-    /// What could be served if this node were stopped now.
+    /// Returns the health status that would result from stopping this node now.
     pub fn verdict_without_this_node(&self) -> Verdict {
         self.cluster().verdict_without(self.cluster().node())
     }
 
-    /// Disks of the cluster that answer, as far as anyone knows.
+    /// Returns the number of disks in the cluster that are believed to be reachable.
     pub(crate) fn disks_in_service(&self) -> usize {
         self.cluster().topology().members().values().filter(|member| member.answers()).count()
     }
 
-    /// This node's disks that answer.
+    /// Returns this node's open disks.
     pub(crate) fn local_disks(&self) -> Vec<Arc<Disk>> {
         self.cluster().topology().local_disks().cloned().collect()
     }
@@ -271,8 +271,8 @@ impl Store {
         &self.shared.bodies.shards
     }
 
-    /// Waits for its turn to copy. A copy holds memory as a reader while it waits for more as a writer; so many at once
-    /// leave half of the memory to the writing sides, and can therefore not wait for each other.
+    /// Waits for a permit to copy. A copy holds memory for reading while it waits for more for writing. The limit on
+    /// concurrent copies leaves half of the memory to their writes, which prevents deadlock.
     pub(crate) async fn begin_copy(&self) -> Result<SemaphorePermit<'_>> {
         tokio::select! {
             biased;

@@ -13,45 +13,45 @@ use crate::list::{ListedObject, Listings};
 /// A version that makes its key look deleted while it is the newest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeleteMarker {
-    /// How requests name it.
+    /// Its version id.
     pub version: VersionName,
     /// When it was committed.
     pub modified: UnixMillis,
 }
 
-/// What a deletion did.
+/// The result of a deletion.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Deleted {
-    /// The delete marker that was made, or the version that was asked for; `None` where the only version was deleted.
+    /// The id of the new delete marker, or of the requested version. `None` if the key's only version was deleted.
     pub version: Option<VersionName>,
     /// Whether that is, or was, a delete marker.
     pub is_marker: bool,
 }
 
-/// What to list.
+/// The parameters of a version listing.
 #[derive(Clone, Debug, Default)]
 pub struct ListVersionsRequest {
     /// Only keys that start with it.
     pub prefix: String,
-    /// Rolls keys up to the first delimiter behind the prefix; never empty.
+    /// Groups keys into common prefixes at the first delimiter after the prefix. Never empty.
     pub delimiter: Option<String>,
-    /// Only keys above it, and no common prefix that it starts with.
+    /// Lists only keys that sort after this value, and omits any common prefix that it starts with.
     pub key_marker: String,
-    /// Also the versions of the key marker that are older than this one.
+    /// Also lists the versions of the key marker that are older than this one.
     pub version_marker: Option<VersionName>,
-    /// Most entries (versions, delete markers and common prefixes together). 0 gives an empty page that is not
-    /// truncated.
+    /// Maximum number of entries, counting versions, delete markers and common prefixes. 0 gives an empty page that is
+    /// not truncated.
     pub limit: usize,
 }
 
 /// One version in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Listed {
-    /// Of an object.
+    /// A version of an object.
     Object {
         /// The object.
         object: ListedObject,
-        /// How requests name it.
+        /// Its version id.
         version: VersionName,
         /// Whether it is the newest of its key.
         is_latest: bool,
@@ -112,7 +112,7 @@ impl VersionPage {
 }
 
 impl Listings<'_> {
-    /// Lists the versions and delete markers of a bucket at one moment that is not before the call.
+    /// Lists a page of versions and delete markers from one view that is at least as new as the lookup of `bucket`.
     ///
     /// # Errors
     ///
@@ -126,7 +126,7 @@ impl Listings<'_> {
         self.own_versions(bucket, request).await
     }
 
-    /// The same of what this store has.
+    /// Lists only the versions in this cluster, ignoring any migration source.
     pub(crate) async fn own_versions(self, bucket: &Bucket, request: &ListVersionsRequest) -> Result<VersionPage> {
         let metadata = self.store.metadata();
         let (id, request, reading) = (bucket.id, request.clone(), metadata.read_since(bucket.found_at).await?);
