@@ -1,4 +1,4 @@
-//! Large buffers that are used again and again, at addresses that direct transfers accept.
+//! A pool of large, reusable buffers that are aligned for direct I/O.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -7,17 +7,17 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-/// Alignment of addresses, offsets and sizes of direct transfers, in bytes: the largest sector of current devices.
+/// Alignment of addresses, offsets and sizes in direct I/O, in bytes. It is the largest sector size of current devices.
 pub const DIRECT_ALIGNMENT: usize = 4096;
 
-/// Sizes of buffers are multiples of this, in bytes, so that those of one size serve many transfers.
+/// Buffer sizes are rounded up to a multiple of this, in bytes, so that one size serves many transfers.
 const SIZE_STEP: usize = 64 * 1024;
 
-/// Bytes of buffers that are kept to be used again: fresh memory costs a page fault for every 4 KiB, which is more than
-/// reading them.
+/// Maximum total size of the idle buffers, in bytes. Fresh memory costs a page fault per 4 KiB, which is more than
+/// reading that data costs.
 const FREE_SIZE_MAX: usize = 32 * 1024 * 1024;
 
-/// Hands out buffers, and keeps those that nobody uses at present. Clones share them.
+/// A buffer pool. Clones share the same idle buffers.
 #[derive(Clone, Default)]
 pub struct Buffers {
     free: Arc<Mutex<Free>>,
@@ -25,23 +25,23 @@ pub struct Buffers {
 
 #[derive(Default)]
 struct Free {
-    /// The one used last at the back.
+    /// Idle buffers, with the most recently used at the back.
     buffers: VecDeque<Vec<u8>>,
     size: usize,
 }
 
-/// A buffer, given back on drop. It holds at first what its last use left there, which must not get out: whoever takes
-/// it writes every byte that is read later.
+/// A buffer that returns to its pool when dropped. It initially holds data from its previous use, which must not leak.
+/// The caller must overwrite every byte that is later read.
 pub struct Buffer {
     memory: Vec<u8>,
-    /// Where the first aligned byte is.
+    /// Offset of the first aligned byte.
     start: usize,
     size: usize,
     home: Buffers,
 }
 
 impl Buffers {
-    /// A buffer of `size` bytes, which begins at a multiple of [`DIRECT_ALIGNMENT`].
+    /// Returns a buffer of `size` bytes whose address is a multiple of [`DIRECT_ALIGNMENT`].
     pub fn take(&self, size: usize) -> Buffer {
         let capacity = size.next_multiple_of(SIZE_STEP) + DIRECT_ALIGNMENT;
         let memory = self.free.lock().take(capacity).unwrap_or_else(|| vec![0; capacity]);
@@ -52,14 +52,14 @@ impl Buffers {
 }
 
 impl Free {
-    /// The buffer of this capacity that was used last: its bytes are the likeliest to be in the CPU's caches.
+    /// Takes the most recently used buffer of this capacity, which is the most likely to be in the CPU caches.
     fn take(&mut self, capacity: usize) -> Option<Vec<u8>> {
         let position = self.buffers.iter().rposition(|buffer| buffer.len() == capacity)?;
         self.size -= capacity;
         self.buffers.remove(position)
     }
 
-    /// Keeps `buffer`; returns those that were not used for longest, as many as are too much.
+    /// Adds `buffer` to the pool. Evicts and returns the least recently used buffers while the pool exceeds its limit.
     fn keep(&mut self, buffer: Vec<u8>) -> Vec<Vec<u8>> {
         self.size += buffer.len();
         self.buffers.push_back(buffer);
@@ -75,11 +75,12 @@ impl Free {
 }
 
 impl Buffer {
-    /// Bytes `range` of the buffer. It is given back when the last clone of them is dropped.
+    /// Converts the buffer into a handle to the bytes in `range`. The buffer returns to the pool when the last clone of
+    /// the handle is dropped.
     ///
     /// # Panics
     ///
-    /// Panics unless the buffer has these bytes.
+    /// Panics if `range` is out of bounds.
     pub fn into_bytes(self, range: Range<usize>) -> Bytes {
         Bytes::from_owner(self).slice(range)
     }
@@ -101,7 +102,7 @@ impl Drop for Buffer {
     fn drop(&mut self) {
         let memory = std::mem::take(&mut self.memory);
         let excess = self.home.free.lock().keep(memory);
-        // Freed after the lock.
+        // Free the memory after the lock is released.
         drop(excess);
     }
 }

@@ -15,34 +15,34 @@ use crate::task::executor;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct UnixMillis(pub u64);
 
-/// Tells the time and waits.
+/// A source of time and timers.
 pub trait Clock: Send + Sync + 'static {
-    /// The wall clock. May jump in either direction; never use it to measure a span.
+    /// Returns the wall-clock time. It may jump in either direction; never use it to measure a duration.
     fn now(&self) -> UnixMillis;
 
-    /// Time since an arbitrary start. Never goes backwards.
+    /// Returns the time since an arbitrary start. It never goes backwards.
     fn monotonic(&self) -> Duration;
 
     /// Resolves once `span` has passed on the monotonic clock. Cancel safe.
     fn sleep(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>>;
 
-    /// Time since the machine started, sleep included; whatever happens to the wall clock.
+    /// Returns the time since boot, including suspension. Changes to the wall clock do not affect it.
     fn boot_time(&self) -> Duration {
         self.monotonic()
     }
 
-    /// Which start of the machine this is; `None` where nobody knows.
+    /// Returns the id of the current boot, or `None` if it is unknown.
     fn boot_id(&self) -> Option<u128> {
         None
     }
 
-    /// The wall clock, if the kernel says that a time service keeps it right.
+    /// Returns the wall-clock time if the kernel reports that a time service (such as NTP) keeps it synchronized.
     fn kernel_time(&self) -> Option<UnixMillis> {
         None
     }
 }
 
-/// The machine's clocks; tokio's timer in tasks, the thread's own in workers.
+/// The system clocks. Tasks use tokio's timers, and workers use those of their own thread.
 pub struct RealClock {
     started: Instant,
 }
@@ -93,7 +93,7 @@ impl Clock for RealClock {
     }
 }
 
-/// A clock that a test moves by hand. Its timers resolve at once after moving the clock by their span.
+/// A clock that tests advance manually. Its timers advance the clock by their duration and resolve immediately.
 pub struct ManualClock {
     start_millis: u64,
     elapsed_millis: AtomicU64,

@@ -1,15 +1,15 @@
-//! How many files and sockets the process may have open.
+//! The process's limit on open files and sockets.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// What a process may have open at least where nothing else is known (POSIX gives it 20).
+/// The limit assumed if the system reports none. POSIX guarantees only 20.
 const UNKNOWN: u64 = 256;
 
-/// Raises the limit of open files as far as the system lets this process do it; returns what it is then. Shells and
-/// service managers start processes with 1,024, for the sake of programs that use `select`.
+/// Raises the limit on open files as far as permitted, and returns the resulting limit. Shells and service managers
+/// start processes with 1,024, for the sake of programs that use `select`.
 pub fn raise_open_files() -> u64 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    // Without a maximum the kernel still has one (`fs.nr_open`), which it does not accept to be exceeded.
+    // Even without a hard limit the kernel rejects values above `fs.nr_open`, so lower values are tried too.
     for wanted in [maximum, Some(1 << 20), Some(1 << 16)] {
         let is_higher = wanted.is_none_or(|wanted| current.is_some_and(|current| current < wanted));
         if is_higher && setrlimit(Resource::Nofile, Rlimit { current: wanted, maximum }).is_ok() {

@@ -1,4 +1,4 @@
-//! Unpredictable bytes.
+//! Sources of random bytes.
 
 use parking_lot::Mutex;
 
@@ -18,7 +18,7 @@ impl Entropy for RealEntropy {
     }
 }
 
-/// A generator whose whole output follows from one seed (SplitMix64; Steele et al., OOPSLA 2014).
+/// A deterministic generator with a seed (SplitMix64; Steele et al., OOPSLA 2014).
 ///
 /// For tests and simulation only: its output is predictable.
 pub struct SeededEntropy {
@@ -26,7 +26,7 @@ pub struct SeededEntropy {
 }
 
 impl SeededEntropy {
-    /// Starts the sequence that belongs to `seed`.
+    /// Creates a generator from `seed`.
     pub fn new(seed: u64) -> Self {
         Self { state: Mutex::new(seed) }
     }

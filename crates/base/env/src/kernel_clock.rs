@@ -1,13 +1,14 @@
-//! What the kernel knows of the wall clock: whether a time service keeps it right, and which boot this is.
+//! Queries the kernel for the wall clock's synchronization status and for the boot id.
 
 use crate::clock::UnixMillis;
 
-/// A clock whose error the kernel says to be larger is vouched for by nobody, in microseconds. It says so after each
-/// boot and each time that somebody sets the clock, until a time service corrects it. The flag `STA_UNSYNC` is no
-/// measure: `chrony` may leave it set.
+/// The clock is treated as unsynchronized if the kernel's maximum error reaches this many microseconds. The kernel
+/// reports such an error after each boot and whenever the clock is set, until a time service corrects it. The flag
+/// `STA_UNSYNC` is unreliable, because `chrony` may leave it set.
 const ERROR_MICROS_MAX: i64 = 16_000_000;
 
-/// The wall clock, if a time service keeps it right. Needs no privilege; a container may forbid it.
+/// Returns the wall-clock time if a time service keeps it synchronized. Needs no privilege, but a container may forbid
+/// the system call.
 #[expect(
     unsafe_code,
     reason = "neither `rustix` nor `nix` has `adjtimex`, which alone says how wrong the clock may be"
@@ -18,14 +19,14 @@ pub(crate) fn synchronised() -> Option<UnixMillis> {
     let mut clock: libc::timex = unsafe { std::mem::zeroed() };
     // SAFETY: the pointer is to a `timex` of our own, and with `modes` 0 the call only fills it.
     let state = unsafe { libc::adjtimex(&raw mut clock) };
-    // Time and error are from the same moment, so nobody has set the clock between them.
+    // The time and its error come from the same call, so the clock cannot have been set in between.
     let is_vouched = state != -1 && i64::from(clock.maxerror) < ERROR_MICROS_MAX;
     let fraction_per_milli = if clock.status & libc::STA_NANO == 0 { 1000 } else { 1_000_000 };
     let millis = i64::from(clock.time.tv_sec) * 1000 + i64::from(clock.time.tv_usec) / fraction_per_milli;
     u64::try_from(millis).ok().filter(|_| is_vouched).map(UnixMillis)
 }
 
-/// A number that the kernel draws at each boot.
+/// Returns the random id that the kernel generates at each boot.
 #[expect(clippy::disallowed_methods, reason = "no file of a disk")]
 pub(crate) fn boot_id() -> Option<u128> {
     let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;

@@ -1,4 +1,4 @@
-//! Everything the outside world decides: time, randomness, tasks, files and sockets, as traits.
+//! Traits for all sources of nondeterminism: time, randomness, tasks, files and sockets.
 //!
 //! The rest of the workspace reaches the wall clock, OS randomness, threads and the file system only
 //! through an [`Env`]; clippy's disallowed lists enforce it. The same code therefore runs on the real
@@ -44,7 +44,7 @@ use tokio::sync::oneshot;
 
 type Erased = Box<dyn Any + Send>;
 
-/// The outside world, as one value that `server` builds and every crate receives.
+/// The process's environment. `server` builds it and passes it to the other crates.
 #[derive(Clone)]
 pub struct Env {
     /// Wall clock, monotonic clock and timers.
@@ -62,7 +62,7 @@ pub struct Env {
 }
 
 impl Env {
-    /// The real machine. Tasks need a running tokio runtime at the time of the call that spawns them.
+    /// Returns the environment of the real machine. Spawning a task requires a running tokio runtime.
     pub fn real() -> Self {
         let buffers = Buffers::default();
         Self {
@@ -75,7 +75,7 @@ impl Env {
         }
     }
 
-    /// A fresh 128-bit random number, for identities that must never collide.
+    /// Returns a random 128-bit number, for ids that must never collide.
     pub fn random_u128(&self) -> u128 {
         let mut bytes = [0; 16];
         self.entropy.fill(&mut bytes);
@@ -96,7 +96,7 @@ impl Env {
 
     /// Runs `work` where blocking is allowed (off the reactor) and waits for its result.
     ///
-    /// Not cancel safe in one sense: dropped before it resolves, `work` still runs to its end.
+    /// If the future is dropped before it resolves, `work` still runs to completion.
     ///
     /// # Panics
     ///
@@ -111,7 +111,7 @@ impl Env {
     fn start_blocking(&self, work: Box<dyn FnOnce() -> Erased + Send>) -> oneshot::Receiver<Erased> {
         let (sender, receiver) = oneshot::channel();
         self.spawn.blocking(Box::new(move || {
-            // A caller that went away needs no result.
+            // The caller may have stopped waiting.
             let _ = sender.send(work());
         }));
         receiver

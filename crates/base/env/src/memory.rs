@@ -1,28 +1,28 @@
-//! How much memory the process may have.
+//! The memory limit of the process, and the machine's installed memory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Where control groups are mounted: version 2, the same beside version 1, and the memory controller of version 1.
+/// Cgroup mount points and their limit files: version 2, version 2 in hybrid mode, and version 1's memory controller.
 const MOUNTS: [(&str, &str); 3] = [
     ("sys/fs/cgroup", "memory.max"),
     ("sys/fs/cgroup/unified", "memory.max"),
     ("sys/fs/cgroup/memory", "memory.limit_in_bytes"),
 ];
 
-/// What the control groups of this process allow it, in bytes; `None` where they set no limit. That of a container
-/// counts, of a service, and of every group around them.
+/// Returns the cgroup memory limit of this process in bytes, or `None` if there is none. It is the lowest limit of the
+/// process's own group (its container or service) and all enclosing groups.
 pub fn memory_allowed() -> Option<u64> {
     allowed(Path::new("/"))
 }
 
-/// What the machine has, in bytes; `None` where the system does not say.
+/// Returns the machine's installed memory in bytes, or `None` if the system does not report it.
 #[expect(clippy::disallowed_methods, reason = "files of the kernel, not of a disk")]
 pub fn memory_installed() -> Option<u64> {
     installed(&fs::read_to_string("/proc/meminfo").ok()?)
 }
 
-/// `MemTotal:       24576000 kB`, among other lines.
+/// Parses the line `MemTotal: 24576000 kB` of `/proc/meminfo` into bytes.
 fn installed(lines: &str) -> Option<u64> {
     let total = lines.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     total.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
@@ -41,16 +41,16 @@ fn allowed(root: &Path) -> Option<u64> {
         let mounts = MOUNTS.into_iter().filter(move |(_, file)| (*file == "memory.max") == is_version_2);
         mounts.flat_map(move |(mount, file)| limits(root.join(mount), path, file))
     });
-    // Version 1 says "none" with a number near 2^63.
+    // Version 1 represents "no limit" as a number near 2^63.
     limits.min().filter(|limit| *limit < 1 << 62)
 }
 
-/// The limits in `file` of the group at `path` and of those around it. In a container the path may be that of the host,
-/// and only the container's own group is there: at the mount itself.
+/// Returns the limits in `file` for the group at `path` and its ancestors. In a container, `path` may be the host's
+/// path, while only the container's own group is visible, at the mount point itself.
 #[expect(clippy::disallowed_methods, reason = "files of the kernel, not of a disk")]
 fn limits(mount: PathBuf, path: &str, file: &'static str) -> impl Iterator<Item = u64> {
     let ancestors: Vec<PathBuf> = Path::new(path.trim_start_matches('/')).ancestors().map(Path::to_path_buf).collect();
-    // Version 2 says "max" where there is no limit.
+    // Version 2 represents "no limit" as "max", which does not parse.
     ancestors
         .into_iter()
         .filter_map(move |group| fs::read_to_string(mount.join(group).join(file)).ok()?.trim().parse().ok())
@@ -61,7 +61,7 @@ fn limits(mount: PathBuf, path: &str, file: &'static str) -> impl Iterator<Item 
 mod tests {
     use super::*;
 
-    /// What a process is allowed that sees these files.
+    /// Returns the memory limit of a process that sees these files.
     fn allowed_with(files: &[(&str, &str)]) -> Option<u64> {
         let root = tempfile::tempdir().unwrap();
         for (path, content) in files {

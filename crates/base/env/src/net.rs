@@ -10,7 +10,7 @@ use rustix::net::sockopt;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 
-/// What the methods of [`Net`] and [`Listener`] return, so that both can be used as `dyn`.
+/// The boxed future returned by the methods of [`Net`] and [`Listener`], so that both can be used as `dyn`.
 pub type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// A connection: bytes in both directions, in order.
@@ -18,46 +18,45 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Stream for T {}
 
-/// Opens connections, and waits for those of others.
+/// Opens outgoing connections and listens for incoming ones.
 pub trait Net: Send + Sync + 'static {
-    /// The addresses of `host`, which is a name or an address itself, each with `port`, in the order to try them. Has
-    /// no deadline of its own. Cancel safe.
+    /// Resolves `host`, a name or an IP address, to socket addresses with `port`, in the order in which to try them.
+    /// Has no timeout of its own. Cancel safe.
     fn resolve(&self, host: String, port: u16) -> NetFuture<'static, Vec<SocketAddr>>;
 
-    /// Connects to `address`, `HOST:PORT`. Small writes leave at once (no Nagle delay). Has no deadline of its own.
-    /// Cancel safe.
+    /// Connects to `address`, `HOST:PORT`, with Nagle's algorithm disabled. Has no timeout of its own. Cancel safe.
     fn connect(&self, address: String) -> NetFuture<'static, Box<dyn Stream>>;
 
-    /// Takes connections to `address`, `IP:PORT`; port 0 chooses a free one.
+    /// Listens on `address`, `IP:PORT`. Port 0 selects a free port.
     fn listen(&self, address: String) -> NetFuture<'static, Box<dyn Listener>>;
 }
 
-/// A socket that others connect to.
+/// A listening socket.
 pub trait Listener: Send + 'static {
-    /// Waits for the next connection; says who made it. Cancel safe.
+    /// Waits for the next connection, and returns it with the peer's address. Cancel safe.
     fn accept(&mut self) -> NetFuture<'_, (Box<dyn Stream>, SocketAddr)>;
 
-    /// Where it listens.
+    /// Returns the address on which the socket listens.
     ///
     /// # Errors
     ///
-    /// What the system says.
+    /// Any operating system error.
     fn local_address(&self) -> io::Result<SocketAddr>;
 }
 
-/// How long a connection is silent before the system asks whether the peer is still there.
+/// Idle time before the first TCP keepalive probe.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// How often it asks then, and how long it waits between.
+/// The number of keepalive probes, and the interval between them.
 const PROBES: (u32, Duration) = (4, Duration::from_secs(15));
 
-/// Has the system end the connection `socket` once its peer has vanished without a word: a machine that lost its power,
-/// an address that moved. A peer that is there and takes nothing keeps it, which is why this sets no
-/// `TCP_USER_TIMEOUT`.
+/// Enables TCP keepalive on `socket`, so that the connection closes if the peer vanishes, for example after a power
+/// failure or an address change. `TCP_USER_TIMEOUT` is not set, because a live peer that is not reading must keep its
+/// connection.
 ///
 /// # Errors
 ///
-/// What the system says.
+/// Any operating system error.
 pub fn keep_alive(socket: &impl AsFd) -> io::Result<()> {
     let (count, interval) = PROBES;
     sockopt::set_socket_keepalive(socket, true)?;

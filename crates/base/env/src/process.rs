@@ -1,49 +1,49 @@
-//! What the process takes of the machine, as the kernel counts it.
+//! The resource usage of this process, as reported by `/proc`.
 
 use std::fs;
 
-/// Ticks a second in which the kernel tells times to programs (`USER_HZ`): 100 on every architecture that we build for.
+/// Clock ticks per second in `/proc` (`USER_HZ`). It is 100 on every supported architecture.
 const TICKS: f64 = 100.0;
 
-/// What this process takes of the machine.
+/// The resource usage of this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct ProcessUsage {
-    /// When it began, in seconds since 1970.
+    /// Start time, in seconds since 1970.
     pub started: f64,
-    /// Seconds of processors that it has used.
+    /// User and system CPU time, in seconds.
     pub cpu_seconds: f64,
-    /// Memory that it holds, in bytes.
+    /// Resident memory, in bytes.
     pub resident: u64,
-    /// Its threads.
+    /// Number of threads.
     pub threads: u64,
-    /// Files and sockets that it has open.
+    /// Number of open files and sockets.
     pub open_files: u64,
-    /// How many it may have open.
+    /// Limit on open files and sockets.
     pub open_files_max: u64,
-    /// Bytes that it has read, from files, sockets and caches alike.
+    /// Bytes read from files and sockets, including page cache hits.
     pub read_bytes: u64,
-    /// Bytes that it has written.
+    /// Bytes written.
     pub written_bytes: u64,
-    /// How often it has read.
+    /// Number of read system calls.
     pub reads: u64,
-    /// How often it has written.
+    /// Number of write system calls.
     pub writes: u64,
 }
 
 impl ProcessUsage {
-    /// As it is now; `None` where `/proc` does not tell.
+    /// Reads the current usage. Returns `None` if `/proc` does not provide it.
     #[expect(clippy::disallowed_methods, reason = "files of the kernel, not of a disk")]
     pub fn read() -> Option<Self> {
         let own = |name: &str| fs::read_to_string(format!("/proc/self/{name}")).ok();
         let machine = fs::read_to_string("/proc/stat").ok()?;
-        // Kernels may be built without this one.
+        // Kernels may be built without I/O accounting.
         let io = own("io").unwrap_or_default();
         let usage = Self::parse(&own("stat")?, &own("status")?, &own("limits")?, &io, &machine)?;
         Some(Self { open_files: fs::read_dir("/proc/self/fd").ok()?.count() as u64, ..usage })
     }
 
     fn parse(stat: &str, status: &str, limits: &str, io: &str, machine: &str) -> Option<Self> {
-        // The name of the program may have spaces and brackets in it. Behind it is the third field.
+        // The program name may contain spaces and parentheses. Field 3 is the first one after it.
         let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
         let ticks = |number: usize| fields.get(number - 3)?.parse::<f64>().ok();
         let booted: f64 = value(machine, "btime")?.parse().ok()?;
@@ -64,7 +64,7 @@ impl ProcessUsage {
     }
 }
 
-/// The first word behind `name` at the beginning of a line.
+/// Returns the first word after `name` on the first line that starts with it.
 fn value<'a>(lines: &'a str, name: &str) -> Option<&'a str> {
     lines.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()
 }

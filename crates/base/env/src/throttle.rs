@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use crate::Clock;
 
-/// Lets through so many bytes a second, in bursts of at most one second's worth.
+/// A rate limiter in bytes per second, with bursts of at most one second's worth.
 pub struct Throttle {
     clock: Arc<dyn Clock>,
     rate: u64,
@@ -21,14 +21,15 @@ struct Bucket {
 }
 
 impl Throttle {
-    /// Lets through `rate` bytes a second, at least 1.
+    /// Creates a limiter for `rate` bytes per second, at least 1.
     pub fn new(clock: Arc<dyn Clock>, rate: u64) -> Self {
         let rate = rate.max(1);
         let state = Mutex::new(Bucket { tokens: i128::from(rate), refilled: clock.monotonic() });
         Self { clock, rate, state }
     }
 
-    /// Waits until `bytes` may pass. A request larger than a burst passes alone and is paid off afterwards.
+    /// Waits until `bytes` may pass. A request larger than the available tokens puts the bucket into debt, and waits
+    /// until that is repaid.
     pub async fn pass(&self, bytes: u64) {
         let wait = self.take(bytes);
         if !wait.is_zero() {

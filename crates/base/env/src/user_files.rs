@@ -1,7 +1,7 @@
-//! [`UserFiles`]: the files of whoever runs a command.
+//! [`UserFiles`]: access to the files of the user who runs a command.
 //!
-//! The server's own files are for nobody else and have names that it chose ([`crate::Files`]). Those of people have the
-//! permissions that their umask gives, dates that matter, and names of any bytes. All calls block.
+//! The server's own files ([`crate::Files`]) are private and have names that it chose. Users' files have permissions
+//! from the umask, significant modification times, and names of arbitrary bytes. All calls block.
 
 use std::ffi::OsString;
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
@@ -12,7 +12,7 @@ use std::time::UNIX_EPOCH;
 
 use crate::UnixMillis;
 
-/// What a name stands for.
+/// The type of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
     /// A regular file.
@@ -23,26 +23,26 @@ pub enum FileKind {
     Other,
 }
 
-/// What is known of a file without opening it.
+/// The metadata of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileStat {
-    /// What it is.
+    /// The file's type.
     pub kind: FileKind,
     /// Length in bytes.
     pub size: u64,
-    /// When its content was changed last.
+    /// The modification time of the contents.
     pub modified: UnixMillis,
-    /// File system and number there: two names with the same are one file.
+    /// Device and inode number. Two paths with equal values are the same file.
     pub identity: (u64, u64),
 }
 
-/// The files of whoever runs a command.
+/// Access to the files of the user who runs a command.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct UserFiles;
 
 #[expect(clippy::disallowed_methods, reason = "one of the places that may touch the file system")]
 impl UserFiles {
-    /// What `path` stands for, behind symbolic links.
+    /// Returns the metadata of `path`, following symbolic links.
     ///
     /// # Errors
     ///
@@ -51,8 +51,8 @@ impl UserFiles {
         Ok(stat(&fs::metadata(path)?))
     }
 
-    /// What is in directory `path`, in no order. Links are followed, and those that lead nowhere are an error of their
-    /// own.
+    /// Returns the entries of directory `path` with their metadata, in no particular order. Symbolic links are
+    /// followed, and a dangling one yields an error for its entry only.
     ///
     /// # Errors
     ///
@@ -77,7 +77,7 @@ impl UserFiles {
         File::open(path)
     }
 
-    /// Opens a file to read and write it, and makes an empty one if there is none.
+    /// Opens a file for reading and writing, creating it if it does not exist.
     ///
     /// # Errors
     ///
@@ -86,7 +86,7 @@ impl UserFiles {
         OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
     }
 
-    /// Makes a file that must not exist.
+    /// Creates a file. Fails if it already exists.
     ///
     /// # Errors
     ///
@@ -103,7 +103,7 @@ impl UserFiles {
     /// As `fchmod(2)`.
     pub fn copy_permissions(self, source: &Path, target: &File) -> io::Result<()> {
         let Ok(wanted) = fs::metadata(source) else { return Ok(()) };
-        // Only a member may set the group, and only root the owner.
+        // Errors are ignored: only a member of the group may set it, and only root may set the owner.
         let _ = fchown(target, None, Some(wanted.gid()));
         let mode = wanted.mode() & 0o777;
         if target.metadata()?.mode() & 0o777 != mode {
@@ -123,7 +123,7 @@ impl UserFiles {
     }
 }
 
-/// What is known of an open file.
+/// Reads the metadata of an open file.
 impl TryFrom<&File> for FileStat {
     type Error = io::Error;
 
@@ -138,7 +138,7 @@ fn stat(found: &Metadata) -> FileStat {
         kind if kind.is_dir() => FileKind::Directory,
         _ => FileKind::Other,
     };
-    // What is older than 1970 is as old as that.
+    // Times before 1970 are clamped to 1970.
     let modified = found.modified().ok().and_then(|modified| modified.duration_since(UNIX_EPOCH).ok());
     let modified = modified.map_or(0, |modified| u64::try_from(modified.as_millis()).unwrap_or(u64::MAX));
     FileStat { kind, size: found.len(), modified: UnixMillis(modified), identity: (found.dev(), found.ino()) }

@@ -1,4 +1,4 @@
-//! What every implementation of `Files` does, checked against the machine's file system and the simulated one.
+//! Contract tests for `Files`, run against the real file system and the simulated one.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

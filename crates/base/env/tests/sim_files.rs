@@ -1,4 +1,4 @@
-//! What the simulated file system does beyond the contract: it loses power, fails and rots.
+//! Tests the faults of the simulated file system: power failures, I/O errors and bit rot.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -11,7 +11,7 @@ fn root() -> &'static Path {
     Path::new("/disk")
 }
 
-/// A file system with a durable directory and, in it, a durable empty file.
+/// Returns a file system with a durable directory that contains a durable empty file.
 fn prepared() -> (SimFiles, Arc<dyn File>) {
     let files = SimFiles::new(1);
     files.create_directories(root()).unwrap();

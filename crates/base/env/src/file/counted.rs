@@ -1,4 +1,4 @@
-//! A file system that counts what it is asked to make durable.
+//! A file system wrapper that counts syncs and written bytes.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::{DirectoryId, File, FileLock, Files, OpenMode, Space};
 
-/// Counts of a [`CountedFiles`], since it was made.
+/// The counters of a [`CountedFiles`], cumulative since its creation.
 #[derive(Debug, Default)]
 pub struct FileCounts {
     syncs: AtomicU64,
@@ -17,18 +17,18 @@ pub struct FileCounts {
 }
 
 impl FileCounts {
-    /// Syncs of files and directories that were asked for, failed ones included.
+    /// Returns the number of file and directory syncs, including failed ones.
     pub fn syncs(&self) -> u64 {
         self.syncs.load(Ordering::Relaxed)
     }
 
-    /// Bytes that were written, failed writes included.
+    /// Returns the bytes written, including those of failed writes.
     pub fn bytes_written(&self) -> u64 {
         self.bytes_written.load(Ordering::Relaxed)
     }
 }
 
-/// Passes everything on to another file system, and counts.
+/// Delegates to another file system, and counts syncs and written bytes.
 pub struct CountedFiles {
     inner: Arc<dyn Files>,
     counts: Arc<FileCounts>,
@@ -40,12 +40,12 @@ struct CountedFile {
 }
 
 impl CountedFiles {
-    /// Counts what `inner` is asked for.
+    /// Wraps `inner`.
     pub fn new(inner: Arc<dyn Files>) -> Self {
         Self { inner, counts: Arc::new(FileCounts::default()) }
     }
 
-    /// The counts, which go on while the files are used.
+    /// Returns the live counters.
     pub fn counts(&self) -> Arc<FileCounts> {
         self.counts.clone()
     }

@@ -1,7 +1,7 @@
-//! Files whose bytes pass by the kernel's page cache (`O_DIRECT`).
+//! Direct I/O: files that bypass the kernel's page cache (`O_DIRECT`).
 //!
-//! Object bytes are written once, checked by us and rarely read soon: keeping them in the page cache costs a copy, the
-//! cache's bookkeeping and the pages of everything else (`docs/decisions/0003-direct-io.md`).
+//! Object data is written once, has our own checksums and is rarely read soon. Caching it costs a copy and the cache's
+//! bookkeeping, and evicts other pages (`docs/decisions/0003-direct-io.md`).
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -14,10 +14,10 @@ use rustix::fs::OFlags;
 use super::{File, real};
 use crate::buffer::{Buffer, Buffers, DIRECT_ALIGNMENT};
 
-/// Bytes that one call writes at most: what fits a core's cache beside its source.
+/// Maximum bytes per write call. A staging buffer of this size fits in a core's cache together with its source.
 const WRITE_SIZE_MAX: usize = 1024 * 1024;
 
-/// Bytes of writes that use a small buffer.
+/// Writes up to this size, in bytes, use a small staging buffer.
 const WRITE_SIZE_SMALL: usize = 64 * 1024;
 
 pub(super) struct DirectFile {
@@ -26,8 +26,8 @@ pub(super) struct DirectFile {
 }
 
 impl DirectFile {
-    /// Opens the existing file at `path` as `options` say, past the page cache. `None` if the file system knows no such
-    /// way.
+    /// Opens the existing file at `path` with `options` and `O_DIRECT`. Returns `None` if the file system does not
+    /// support direct I/O.
     #[expect(clippy::disallowed_methods, reason = "a part of the one place that may touch the file system")]
     pub(super) fn open(options: &mut OpenOptions, path: &Path, buffers: &Buffers) -> io::Result<Option<Self>> {
         match options.custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path) {
@@ -37,7 +37,7 @@ impl DirectFile {
         }
     }
 
-    /// Reads the aligned range around `size` bytes from `offset`; returns where in the buffer they begin.
+    /// Reads the aligned range that covers `size` bytes at `offset`. Returns the buffer and their position in it.
     fn read_around(&self, offset: u64, size: usize) -> io::Result<(Buffer, usize)> {
         let start = offset / DIRECT_ALIGNMENT as u64 * DIRECT_ALIGNMENT as u64;
         let skipped = usize::try_from(offset - start).expect("less than the alignment");
@@ -50,7 +50,7 @@ impl DirectFile {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
-            // Only the end of the file gives less than was asked for.
+            // An unaligned short read occurs only at the end of the file.
             let is_end = !filled.is_multiple_of(DIRECT_ALIGNMENT);
             if is_end && filled < skipped + size {
                 return Err(io::ErrorKind::UnexpectedEof.into());
@@ -91,7 +91,7 @@ impl File for DirectFile {
     fn write_all_at(&self, buffers: &[&[u8]], mut offset: u64) -> io::Result<()> {
         let mut left: usize = buffers.iter().map(|buffer| buffer.len()).sum();
         super::assert_direct(offset, left);
-        // One of two sizes, so that the buffer of the last write fits this one.
+        // Only two buffer sizes are used, so that the pool can reuse the buffer of an earlier write.
         let mut staging = self.buffers.take(if left <= WRITE_SIZE_SMALL { WRITE_SIZE_SMALL } else { WRITE_SIZE_MAX });
         let mut sources = buffers.iter().copied();
         let mut source: &[u8] = &[];

@@ -1,9 +1,9 @@
-//! Names that file systems, NAS boxes and desktops put into directories on their own.
+//! System files ("furnishings"): directory entries that file systems, NAS devices and desktops create automatically.
 //!
-//! Nobody can remove some of them, and others come back. They say nothing about whether a directory is in use, and are
-//! never ours to touch.
+//! Some cannot be removed, and others reappear. They do not indicate that a directory is in use, and Stonecrop never
+//! modifies them.
 
-/// Whole names, by who makes them.
+/// Exact names, grouped by origin.
 const NAMES: [&str; 37] = [
     // File systems: ext and others, ZFS, NetApp, GPFS and btrfs tools, UFS, GlusterFS, Lustre, disk quotas, fscrypt.
     "lost+found",
@@ -48,11 +48,10 @@ const NAMES: [&str; 37] = [
     "Thumbs.db",
 ];
 
-/// How names begin whose rest differs: a user's trash, removed files that somebody has open on NFS and FUSE, and the
-/// attributes that macOS keeps beside a file.
+/// Name prefixes: a user's trash, deleted files that are still open on NFS and FUSE, and macOS attribute files.
 const PREFIXES: [&str; 4] = [".Trash-", ".nfs", ".fuse_hidden", "._"];
 
-/// Whether `name` is such a name.
+/// Returns whether `name` is that of a system file.
 pub(super) fn is_furnishing(name: &str) -> bool {
     NAMES.contains(&name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }

@@ -1,7 +1,7 @@
 //! The file system as a trait.
 //!
-//! All calls block; callers run them on threads that may. A name is durable only after
-//! [`Files::sync_directory`] on its directory, bytes only after [`File::sync_data`].
+//! All calls block, so run them on threads where blocking is allowed. A directory entry is durable only after
+//! [`Files::sync_directory`] on its directory. File contents are durable only after [`File::sync_data`].
 
 mod counted;
 mod direct;
@@ -21,19 +21,19 @@ use bytes::Bytes;
 
 use crate::buffer::DIRECT_ALIGNMENT;
 
-/// How [`Files::open`] treats the name.
+/// The access and creation mode for [`Files::open`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
     /// The file exists; open it for reading.
     Read,
-    /// As `Read`, past the page cache where the file system knows how to.
+    /// Like `Read`, with direct I/O if the file system supports it.
     ReadDirect,
     /// The file exists; open it for reading and writing.
     ReadWrite,
     /// The file must not exist; create it for reading and writing.
     CreateNew,
-    /// As `CreateNew`, past the page cache where the file system knows how to. Writes begin at multiples of
-    /// [`DIRECT_ALIGNMENT`] and have such sizes.
+    /// Like `CreateNew`, with direct I/O if the file system supports it. The offset and size of each write must be
+    /// multiples of [`DIRECT_ALIGNMENT`].
     CreateNewDirect,
     /// Open for reading and writing, creating an empty file when there is none.
     CreateOrOpen,
@@ -44,14 +44,14 @@ pub enum OpenMode {
 pub struct Space {
     /// Size of the file system.
     pub total: u64,
-    /// What an unprivileged process may still write.
+    /// Free space available to an unprivileged process.
     pub available: u64,
 }
 
-/// Identity of the file system (device) that holds a directory; tells a mounted disk from its empty mount point.
+/// Identifies the file system that holds a directory. It distinguishes a mounted disk from its empty mount point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DirectoryId {
-    /// Device number of the file system; the same for all subvolumes of one.
+    /// Device number of the file system. All its subvolumes have the same number.
     pub device: u64,
     /// Whether the directory is the root of its file system (its parent is on another device).
     pub is_mount_point: bool,
@@ -83,8 +83,8 @@ pub trait Files: Send + Sync + 'static {
     /// As `fsync(2)`.
     fn sync_directory(&self, path: &Path) -> io::Result<()>;
 
-    /// Names (not paths) in directory `path`, sorted. Those that file systems, NAS boxes and desktops put everywhere,
-    /// such as `lost+found` and `@eaDir`, are left out: a directory with nothing else is empty.
+    /// Returns the sorted names (not paths) in directory `path`. System files such as `lost+found` and `@eaDir` are
+    /// omitted, so a directory that contains nothing else is empty.
     ///
     /// # Errors
     ///
@@ -105,28 +105,28 @@ pub trait Files: Send + Sync + 'static {
     /// As `unlink(2)`.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Whether anything exists at `path`.
+    /// Returns whether anything exists at `path`.
     ///
     /// # Errors
     ///
     /// As `stat(2)`, except that a missing name is `Ok(false)`.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
-    /// Space on the file system that holds `path`; a tebibyte where it does not know its own size.
+    /// Returns the space on the file system that holds `path`, or 1 TiB if the file system reports no size.
     ///
     /// # Errors
     ///
     /// As `statvfs(3)`.
     fn space(&self, path: &Path) -> io::Result<Space>;
 
-    /// Which file system holds directory `path`.
+    /// Returns the identity of the file system that holds directory `path`.
     ///
     /// # Errors
     ///
     /// As `stat(2)`.
     fn directory_id(&self, path: &Path) -> io::Result<DirectoryId>;
 
-    /// `path` made absolute, with symbolic links resolved.
+    /// Returns the absolute form of `path`, with symbolic links resolved.
     ///
     /// # Errors
     ///
@@ -175,29 +175,30 @@ pub trait File: Send + Sync + 'static {
     /// As `fdatasync(2)`. After an error the state of the bytes is unknown; never call it again on this file.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// Length in bytes.
+    /// Returns the file's length in bytes.
     ///
     /// # Errors
     ///
     /// As `fstat(2)`.
     fn size(&self) -> io::Result<u64>;
 
-    /// Cuts or extends (with zeros) the file to `size` bytes.
+    /// Truncates the file, or extends it with zeros, to `size` bytes.
     ///
     /// # Errors
     ///
     /// As `ftruncate(2)`.
     fn set_size(&self, size: u64) -> io::Result<()>;
 
-    /// Reserves blocks so that the file is `size` bytes of zeros that later writes cannot fail for lack of space.
+    /// Preallocates the first `size` bytes, extending the file with zeros, so that writes there cannot run out of
+    /// space.
     ///
     /// # Errors
     ///
-    /// As `fallocate(2)`; `Unsupported` where the file system reserves nothing (ramfs, 9p, NFS before 4.2).
+    /// As `fallocate(2)`; `Unsupported` if the file system cannot preallocate (ramfs, 9p, NFS before 4.2).
     fn allocate(&self, size: u64) -> io::Result<()>;
 
-    /// As [`File::allocate`], by writing zeros behind the end where the file system reserves nothing. For small files
-    /// whose writes must not fail; it costs as much as the bytes do.
+    /// Works like [`File::allocate`], but appends zeros if the file system cannot preallocate. The fallback costs as
+    /// much as writing the data, so use it for small files whose writes must not fail.
     ///
     /// # Errors
     ///
@@ -213,7 +214,7 @@ pub trait File: Send + Sync + 'static {
     fn drop_cache(&self);
 }
 
-/// Extends `file` to `size` bytes with zeros that have their place.
+/// Extends `file` to `size` bytes by writing zeros, which allocates their blocks.
 fn write_zeros<F: File + ?Sized>(file: &F, size: u64) -> io::Result<()> {
     static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
     let mut end = file.size()?;
@@ -225,7 +226,7 @@ fn write_zeros<F: File + ?Sized>(file: &F, size: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// Checks what [`OpenMode::CreateNewDirect`] asks of a write of `size` bytes at `offset`.
+/// Asserts that a write of `size` bytes at `offset` has the alignment that [`OpenMode::CreateNewDirect`] requires.
 fn assert_direct(offset: u64, size: usize) {
     let alignment = DIRECT_ALIGNMENT as u64;
     let aligned = offset.is_multiple_of(alignment) && (size as u64).is_multiple_of(alignment);

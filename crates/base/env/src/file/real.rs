@@ -16,10 +16,10 @@ use crate::buffer::Buffers;
 /// The most buffers one `pwritev(2)` takes (Linux `IOV_MAX`).
 const VECTORED_BUFFERS_MAX: usize = 1024;
 
-/// What a file system that does not tell its size is taken for, in bytes.
+/// The size assumed for a file system that reports none, in bytes.
 const UNKNOWN_SIZE: u64 = 1 << 40;
 
-/// The type of btrfs, as `statfs(2)` has it.
+/// The `statfs(2)` magic number of btrfs.
 const BTRFS: rustix::fs::FsWord = 0x9123_683E;
 
 /// Permissions of files we create: other users of the machine can read neither objects nor credentials.
@@ -42,14 +42,14 @@ struct RealFileLock {
 impl FileLock for RealFileLock {}
 
 impl RealFiles {
-    /// The machine's file system, with buffers for direct transfers.
+    /// Creates a handle to the real file system that uses `buffers` for direct I/O.
     pub fn new(buffers: Buffers) -> Self {
         Self { buffers }
     }
 }
 
-/// The device of the file system that `path` is on, if files there have numbers of their own for it: each subvolume of
-/// btrfs has one, and all of them are lost together. The list of mounts has that of the whole.
+/// Returns the device of the whole file system if `path` is on btrfs. Each subvolume has its own device number, but all
+/// of them fail together. The mount table has the number of the whole file system.
 #[expect(clippy::disallowed_methods, reason = "the one place that may touch the file system")]
 fn file_system(path: &Path) -> Option<u64> {
     if rustix::fs::statfs(path).ok()?.f_type != BTRFS {
@@ -59,7 +59,7 @@ fn file_system(path: &Path) -> Option<u64> {
     mounted_device(&fs::read_to_string("/proc/self/mountinfo").ok()?, found.stx_mnt_id)
 }
 
-/// The device of a mount in the form of `proc_pid_mountinfo(5)`.
+/// Returns the device of mount `id` from `mounts`, which has the format of `proc_pid_mountinfo(5)`.
 fn mounted_device(mounts: &str, id: u64) -> Option<u64> {
     let fields = mounts.lines().map(|line| line.split(' ').collect::<Vec<_>>());
     let mount = fields.into_iter().find(|fields| fields[0].parse() == Ok(id))?;
@@ -86,7 +86,7 @@ impl Files for RealFiles {
         }
         let file = options.open(path)?;
         let direct = match mode {
-            // A second open: one that both creates and is refused as direct would leave the file behind.
+            // Open again for direct I/O. A single open could create the file, then fail and leave it behind.
             OpenMode::ReadDirect | OpenMode::CreateNewDirect => {
                 DirectFile::open(options.create_new(false), path, &self.buffers)?
             }
@@ -101,7 +101,7 @@ impl Files for RealFiles {
 
     fn sync_directory(&self, path: &Path) -> io::Result<()> {
         match fs::File::open(path)?.sync_all() {
-            // Linux says so of file systems that have no such call: they keep names in their own way.
+            // Linux returns `EINVAL` for file systems without directory sync. They persist entries by other means.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
             result => result,
         }
@@ -133,7 +133,7 @@ impl Files for RealFiles {
     fn space(&self, path: &Path) -> io::Result<Space> {
         let stat = rustix::fs::statvfs(path)?;
         if stat.f_blocks == 0 {
-            // ramfs and some that are served by programs. A write that finds no space says so.
+            // ramfs and some FUSE file systems report no size. Writes still fail when they are full.
             return Ok(Space { total: UNKNOWN_SIZE, available: UNKNOWN_SIZE });
         }
         Ok(Space { total: stat.f_blocks * stat.f_frsize, available: stat.f_bavail * stat.f_frsize })
@@ -212,7 +212,7 @@ pub(super) fn allocate(file: &fs::File, size: u64) -> io::Result<()> {
     Ok(rustix::fs::fallocate(file, FallocateFlags::empty(), 0, size)?)
 }
 
-/// Lets the kernel forget what it has cached of `file`.
+/// Advises the kernel to evict the cached pages of `file`.
 pub(super) fn drop_cache(file: &fs::File) {
     // A hint: the data is already durable, so a refusal costs memory only.
     let _ = rustix::fs::fadvise(file, 0, None, Advice::DontNeed);

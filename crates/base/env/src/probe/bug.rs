@@ -1,29 +1,29 @@
-//! Bugs that the simulator must find: if it did not find these, nobody could believe that there are no others.
+//! Injected bugs that the simulator must detect. They show that its checks are effective (mutation testing).
 
-/// A mistake, made at one place of the product.
+/// A bug that can be injected into the product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
     /// A disk acknowledges shards that it has not synced.
     DiskSkipsSync,
-    /// The metadata's log acknowledges entries that it has not synced.
+    /// The metadata log acknowledges entries that it has not synced.
     LogSkipsSync,
-    /// The metadata's log takes what the kernel shows after a failed sync for durable.
+    /// The metadata log treats the page cache's contents as durable after a failed sync.
     LogTrustsCache,
     /// Blocks of shards are not verified when they are read.
     ReadsUnverified,
-    /// Shards count as written before the disks say so.
+    /// Shards are treated as written before the disks acknowledge them.
     WritesUnawaited,
-    /// What is reconstructed of other shards is zeros.
+    /// Reconstructed shards contain only zeros.
     ReconstructsNothing,
     /// Listings lack their last key.
     ListingsEndEarly,
-    /// `If-Match` is not looked at when the command is applied.
+    /// `If-Match` is ignored when the command is applied.
     IfMatchIgnored,
-    /// `If-None-Match` is not looked at when the command is applied.
+    /// `If-None-Match` is ignored when the command is applied.
     IfNoneMatchIgnored,
-    /// A command that is proposed twice is carried out twice.
+    /// A command that is proposed twice is executed twice.
     OutcomesForgotten,
-    /// A name is dropped as if the same command had not given the write another.
+    /// Dropping a reference to a write ignores a new reference that the same command has added.
     DropDecidedAtOnce,
     /// CopyObject does not mark the write as shared.
     CopyUnmarked,
@@ -31,92 +31,92 @@ pub enum Bug {
     RestoredKeysUnmarked,
     /// UploadPartCopy does not mark the write as shared.
     PartCopyUnmarked,
-    /// That a write is shared is not looked at when a name is dropped.
+    /// A write's shared mark is ignored when a reference is dropped.
     MarksIgnored,
-    /// A fork does not count as copied.
+    /// A new fork does not record its copy timestamp.
     ForkWithoutTime,
-    /// A bucket that is forked does not count as copied.
+    /// The source bucket of a fork does not record its copy timestamp.
     SourceWithoutTime,
-    /// A restored bucket keeps the time at which it was copied before.
+    /// A restored bucket keeps its previous copy timestamp.
     RestoreTimeForgotten,
-    /// A write counts as first named by a clock that is ahead.
+    /// The timestamp of a write's first reference comes from a clock that is ahead.
     ProposerClock,
-    /// A bucket that loses a snapshot counts as never copied, though it has another.
+    /// Deleting a snapshot marks its bucket as never copied, although another snapshot remains.
     AloneAfterCopy,
-    /// A bucket without snapshots counts as never copied, though there are forks.
+    /// A bucket without snapshots is marked as never copied, although forks exist.
     RelativesForgotten,
-    /// The walk over all names leaves out the parts of uploads.
+    /// The garbage collection scan omits the parts of multipart uploads.
     UploadsNotWalked,
-    /// The walk over all names leaves out annotations.
+    /// The garbage collection scan omits annotations.
     AnnotationsNotWalked,
-    /// The walk reads the names in one state, and the writes in a later one.
+    /// The garbage collection scan reads the references in one state, and the writes in a later one.
     WalkOfTwoMoments,
-    /// What a walk finds is not retired.
+    /// Unreferenced writes found by the garbage collection scan are not retired.
     NeverWalked,
-    /// Repair changes the manifest in the record that names a write, not in the index by write.
+    /// Repair updates the manifest in the record that references a write, not in the index of writes.
     RepairInRecord,
-    /// A start forgets where the pages of emptied packs went.
+    /// Startup loses the forwarding addresses of pages from emptied packs.
     EmptiedAddressLost,
-    /// Writes whose shards may have been collected are committed.
+    /// Writes whose shards may have been garbage collected are committed.
     IntentEpochIgnored,
-    /// Shards of writes under way count as orphans.
+    /// Shards of writes in progress are treated as orphans.
     ActiveWritesCollected,
-    /// Shards of writes that outlive their epoch count as orphans.
+    /// Shards of pinned writes, which outlive their intent epoch, are treated as orphans.
     PinsIgnored,
-    /// What was changed during a flush is dropped after it.
+    /// Changes applied during a flush are dropped when it ends.
     FlushDropsChanges,
     /// Deletions do not reach the trees.
     FlushDropsDeletions,
-    /// What a flush is folding into the trees cannot be read meanwhile.
+    /// Reads ignore the frozen overlay while a flush is folding it into the trees.
     FrozenUnread,
-    /// What a node makes of an entry depends on its clock.
+    /// The result of applying an entry depends on the node's clock.
     ClockInState,
-    /// Reads ask nobody what they must see.
+    /// Reads skip the request for the read index, the log position that they must observe.
     ReadsWithoutRound,
-    /// Reads do not wait until what they must see is applied.
+    /// Reads do not wait until the read index is applied.
     ReadsBeforeApplied,
-    /// A leader that starts again takes what was flushed for all that was committed.
+    /// A restarted leader assumes that its flushed state includes all committed entries.
     InheritedIgnored,
-    /// The commands of a batch get each other's answers.
+    /// The commands of a batch receive each other's responses.
     AnswersSwapped,
-    /// A node that starts again has not voted.
+    /// A restarted node forgets its vote.
     VotesForgotten,
-    /// The repair index forgets stripes that are not repaired.
+    /// Stripes are removed from the repair index without being repaired.
     RepairedUnrestored,
     /// Segments of completed uploads are retired.
     PartsRetired,
-    /// The level of the data rises though a node does not reach it.
+    /// The feature level is raised although a node does not support it.
     LevelUnasked,
-    /// A refusal is final although an attempt before it may still be taken.
+    /// A rejection is reported as final although an earlier attempt may still be committed.
     RefusalsFinal,
-    /// An entry that a leader has lost to another leader's counts as never decided.
+    /// An entry that another leader has overwritten is assumed never to be committed.
     LostEntriesForgotten,
-    /// What the clock of a node says has certainly passed, whatever the others' say.
+    /// A node treats its own clock as confirmed time, regardless of the other nodes' clocks.
     OwnClockProven,
-    /// Another start of the process confirms a clock as another boot does.
+    /// A process restart confirms the clock as if it were a reboot.
     RestartIsBoot,
-    /// A deletion leaves no mark in a shadow, so the object of the old store shows again.
+    /// A deletion in a shadow bucket leaves no tombstone, so the migration source's object reappears.
     ShadowForgetsDeletions,
-    /// The conditions of writes do not see what only the old store of a shadow has.
+    /// Conditional writes ignore objects that exist only in the migration source.
     ShadowConditionsLocal,
-    /// What a shadow copies replaces what was written meanwhile.
+    /// A copy from the migration source overwrites a concurrent write.
     ShadowOverwrites,
-    /// Events leave their queue before the target has them. Found by the tests of `notify`.
+    /// Events are dequeued before the target has received them. The tests of `notify` detect this bug.
     CursorBeforeSend,
-    /// A version of the other site replaces whatever a paired bucket has by then.
+    /// Two-way replication overwrites a version without its compare-and-swap check.
     SwapUnchecked,
-    /// A pass that is repeated writes a version again.
+    /// A repeated replication pass writes a version again.
     ReceiptsIgnored,
-    /// What has failed in a pass counts as taken in.
+    /// Keys that failed in a replication pass are treated as replicated.
     FailuresForgotten,
-    /// The base is trusted although the site was restored from old disks.
+    /// The merge base is trusted although the other site was restored from old disks.
     OldSiteTrusted,
-    /// The status of a replication does not ask whether the site has changed.
+    /// The replication status does not check whether the other site has changed.
     SiteUnasked,
 }
 
 impl Bug {
-    /// All that simulated worlds find.
+    /// All bugs that simulation runs must detect.
     pub const ALL: [Self; 54] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
@@ -174,20 +174,20 @@ impl Bug {
         Self::SiteUnasked,
     ];
 
-    /// Whether this bug is in the program, from [`Bug::plant`] on.
+    /// Returns whether this bug has been injected with [`Bug::plant`].
     #[cfg(feature = "probes")]
     pub fn is_planted(self) -> bool {
         planted::get() == Some(self)
     }
 
-    /// No bug is.
+    /// Returns false, because bugs can be injected only with the `probes` feature.
     #[cfg(not(feature = "probes"))]
     #[inline(always)]
     pub const fn is_planted(self) -> bool {
         false
     }
 
-    /// Plants this bug, and no other. Only the first call counts.
+    /// Injects this bug. Only the first call in a process has an effect.
     #[cfg(feature = "probes")]
     pub fn plant(self) {
         planted::set(self);

@@ -1,7 +1,6 @@
-//! What the simulator looks at inside the product: bugs that it must find, and moments that must have come.
+//! The simulator's hooks in the product: injected bugs that it must detect, and coverage points that it must reach.
 //!
-//! Both are there with the feature `probes` alone, which nothing but `sim` turns on. Without it the compiler removes
-//! every trace.
+//! Both are active only with the `probes` feature, which only `sim` enables. Without it, they compile to nothing.
 
 mod bug;
 mod moment;

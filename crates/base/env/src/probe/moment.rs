@@ -1,56 +1,56 @@
-//! Moments that simulations must come to: what never happens in them is not tested by them.
+//! Coverage points ("moments"): rare events that simulation runs must reach in order to test them.
 
-/// Something that happens seldom, and that the product must be ready for.
+/// A coverage point: a rare event that the product must handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
-    /// A leader that started again leads on in its term.
+    /// A restarted leader continues to lead in the same term.
     LeaderResumed,
-    /// A node that was far behind has taken over a state.
+    /// A lagging node has installed a snapshot.
     StateTakenOver,
-    /// A command whose fate was unknown is proposed again.
+    /// A command with an unknown outcome is proposed again.
     ProposedAgain,
-    /// A leader has lost an entry to another leader's.
+    /// A leader's entry was overwritten by that of another leader.
     EntryLost,
-    /// The one who applies waits for a flush.
+    /// Applying an entry waits for a flush.
     FlushAwaited,
-    /// A disk of the metadata is filled anew.
+    /// A metadata mirror is replaced and refilled.
     MirrorReplaced,
-    /// A commit is refused: its group has moved on.
+    /// A commit is rejected because its group epoch is stale.
     StaleGroupRefused,
-    /// A commit is refused: its epoch has passed.
+    /// A commit is rejected because its intent epoch has passed.
     PassedEpochRefused,
-    /// Further shards are read because some are slow.
+    /// A hedged read: additional shards are read because some are slow.
     ReadHedged,
-    /// Shards are written to other disks, too, because theirs are slow.
+    /// A hedged write: shards are also written to other disks because their own are slow.
     WriteHedged,
-    /// Shards are computed from others.
+    /// Shards are reconstructed from other shards.
     Reconstructed,
-    /// A shard goes to a disk that is not its own.
+    /// A shard is sent to a handoff disk.
     Substituted,
-    /// A shard is found on a disk where nobody expects it.
+    /// A shard is found on an unexpected disk.
     FoundElsewhere,
-    /// A read starts again because the object was replaced.
+    /// A read restarts because the object was replaced.
     ReadRestarted,
-    /// A slot has all its shards.
+    /// A rebuild has filled a slot with all its shards.
     SlotSettled,
-    /// A stripe of the repair index is whole again.
+    /// A stripe in the repair index is fully repaired.
     StripeRepaired,
-    /// A shard that nothing names is deleted.
+    /// An unreferenced shard is deleted.
     OrphanDeleted,
-    /// A shard that lies on its former disk is deleted.
+    /// A leftover copy of a shard is deleted from its former disk.
     StrayDeleted,
-    /// Segments that nobody reads any more are freed.
+    /// Retired segments that no reader uses are freed.
     RetiredFreed,
     /// An extent is emptied and removed.
     ExtentCompacted,
     /// A disk is taken out of service.
     DiskTakenOut,
-    /// The level of the data rises.
+    /// The feature level is raised.
     LevelRaised,
 }
 
 impl Moment {
-    /// All of them.
+    /// All coverage points.
     pub const ALL: [Self; 22] = [
         Self::LeaderResumed,
         Self::StateTakenOver,
@@ -76,18 +76,18 @@ impl Moment {
         Self::LevelRaised,
     ];
 
-    /// Notes that the moment has come.
+    /// Records that this coverage point was reached.
     #[cfg(feature = "probes")]
     pub fn note(self) {
         CAME[self as usize].store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// Nobody wants to know.
+    /// Does nothing, because coverage is recorded only with the `probes` feature.
     #[cfg(not(feature = "probes"))]
     #[inline(always)]
     pub const fn note(self) {}
 
-    /// Whether the moment has come in this process.
+    /// Returns whether this coverage point was reached in this process.
     #[cfg(feature = "probes")]
     pub fn has_come(self) -> bool {
         CAME[self as usize].load(std::sync::atomic::Ordering::Relaxed)

@@ -1,7 +1,7 @@
-//! Runs one future on one thread, and its timers.
+//! A minimal executor that runs one future and its timers on one thread.
 //!
-//! The thread parks while the future waits; a park costs what waiting for a condition variable does. Timers are the
-//! thread's own, so a worker needs no runtime and outlives any.
+//! The thread parks while the future waits, which costs as much as waiting on a condition variable. The thread has its
+//! own timers, so a worker needs no runtime and can outlive one.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ thread_local! {
     static TIMERS: RefCell<Option<Timers>> = const { RefCell::new(None) };
 }
 
-/// Whom to wake, in order of time.
+/// The wakers of the pending timers, ordered by deadline.
 #[derive(Default)]
 struct Timers {
     pending: BTreeMap<(Instant, u64), Waker>,
@@ -38,7 +38,7 @@ impl Wake for Unparker {
     }
 }
 
-/// Runs `work` to its end on this thread.
+/// Runs `work` to completion on this thread.
 pub(super) fn run(mut work: Work) {
     TIMERS.set(Some(Timers::default()));
     let waker = Waker::from(Arc::new(Unparker(std::thread::current())));
@@ -52,7 +52,7 @@ pub(super) fn run(mut work: Work) {
     }
 }
 
-/// A timer of this thread, if it is a worker's.
+/// Creates a timer on this thread. Returns `None` if the thread is not a worker's.
 pub(crate) fn sleep(span: Duration) -> Option<Sleep> {
     TIMERS.with_borrow_mut(|timers| {
         let timers = timers.as_mut()?;
@@ -61,7 +61,7 @@ pub(crate) fn sleep(span: Duration) -> Option<Sleep> {
     })
 }
 
-/// Resolves at a moment. Stays on the worker that made it.
+/// A timer that resolves at its deadline. It must stay on the worker that created it.
 pub(crate) struct Sleep {
     key: (Instant, u64),
 }
@@ -80,7 +80,7 @@ impl Future for Sleep {
 
 impl Drop for Sleep {
     fn drop(&mut self) {
-        // Not at the end of the thread, when its timers are gone.
+        // At thread exit the timers may already have been destroyed.
         let _ = TIMERS.try_with(|timers| timers.borrow_mut().as_mut().map(|timers| timers.pending.remove(&self.key)));
     }
 }

@@ -35,7 +35,7 @@ pub struct Task {
 pub struct TaskFailed {
     /// Name given at the start of the task.
     pub name: &'static str,
-    /// What the runtime says of it.
+    /// The runtime's description of the failure.
     pub reason: String,
 }
 
@@ -48,7 +48,7 @@ impl std::fmt::Display for TaskFailed {
 impl std::error::Error for TaskFailed {}
 
 impl Task {
-    /// Waits for the task's end.
+    /// Waits for the task to finish.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! Tasks in place of threads, for simulations.
+//! A spawner for simulations, which runs workers and blocking work as tasks instead of threads.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -9,24 +9,24 @@ use std::time::Duration;
 use super::{Spawn, Task, Work, Worker};
 use crate::Clock;
 
-/// How long a simulated machine takes before a worker gets on.
+/// The latency model for simulated workers.
 pub trait Pace: Send + Sync + 'static {
-    /// The pause before worker `name` does what it was woken for; it stands for the time of the I/O that follows.
-    /// `None` for no pause at all.
+    /// Returns the delay before the woken worker `name` runs, or `None` for no delay. The delay represents the time of
+    /// the I/O that follows.
     fn pause(&self, name: &str) -> Option<Duration>;
 }
 
-/// Everything as tasks of the current runtime: on a runtime of one thread and with a simulated clock, a run repeats
-/// exactly.
+/// Runs everything as tasks of the current runtime. With a single-threaded runtime and a simulated clock, a run is
+/// deterministic.
 ///
-/// Whatever a worker or blocking work does between two awaits takes no time; instead, a worker pauses before it.
+/// Code between two awaits takes no simulated time. Instead, a worker is delayed before it runs.
 pub struct SimSpawn {
     clock: Arc<dyn Clock>,
     pace: Arc<dyn Pace>,
 }
 
 impl SimSpawn {
-    /// Pauses workers by `clock`, as long as `pace` says.
+    /// Creates a spawner that delays workers on `clock` by the durations from `pace`.
     pub fn new(clock: Arc<dyn Clock>, pace: Arc<dyn Pace>) -> Self {
         Self { clock, pace }
     }
@@ -48,7 +48,7 @@ impl Spawn for SimSpawn {
     }
 }
 
-/// A worker that pauses between being woken and getting on.
+/// A worker that is delayed after each wakeup.
 struct Paced {
     name: String,
     work: Work,
@@ -66,7 +66,7 @@ impl Future for Paced {
             this.pause = this.pace.pause(&this.name).map(|span| this.clock.sleep(span));
         }
         if let Some(pause) = &mut this.pause {
-            // Woken again meanwhile, it still gets on but once: it finds everything it was woken for.
+            // Wakeups during the delay are coalesced. The single poll afterwards sees all pending work.
             ready!(pause.as_mut().poll(context));
             this.pause = None;
         }

@@ -8,10 +8,10 @@ use tokio::sync::oneshot;
 
 use super::executor;
 
-/// What a worker does, from its start to its end.
+/// The future that a worker runs.
 ///
-/// It may block its thread for as long as the machine takes: for I/O, for hashing. It must never block to wait for
-/// another worker or for a task, only await them: a simulation runs all of them on one thread.
+/// It may block its thread for I/O or computation. It must never block on another worker or task, only await them,
+/// because a simulation runs them all on one thread.
 pub type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A running worker; detaches when dropped.
@@ -39,12 +39,12 @@ impl Worker {
         Self(Running::Thread { thread, ended })
     }
 
-    /// A worker that runs as a task.
+    /// Wraps a worker that runs as a task.
     pub(super) fn of_task(handle: tokio::task::JoinHandle<()>) -> Self {
         Self(Running::Task(handle))
     }
 
-    /// Waits for the worker's end.
+    /// Waits for the worker to finish.
     ///
     /// # Panics
     ///

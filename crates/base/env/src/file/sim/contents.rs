@@ -1,10 +1,10 @@
-//! The bytes of one simulated file: what is visible, what is durable, what lies between.
+//! The contents of one simulated file: visible bytes, durable bytes and unsynced changes.
 
 use std::io;
 
 use super::dice::Dice;
 
-/// The unit a device writes whole or not at all.
+/// The device's unit of atomic writes, in bytes.
 const SECTOR_SIZE: usize = 512;
 
 /// One file's bytes.
@@ -15,7 +15,7 @@ pub(super) struct Contents {
     /// Changes of `visible` that no sync has covered yet, oldest first.
     pending: Vec<Change>,
     allocated: u64,
-    /// The start (see `SimFiles::start`) whose process holds the advisory lock.
+    /// The start number (see `SimFiles::start`) of the process that holds the advisory lock.
     locked_by: Option<u64>,
 }
 
@@ -30,7 +30,7 @@ enum Change {
     Allocate(u64),
 }
 
-/// What a power cut or a failed sync makes of a file's pending changes.
+/// Which of a file's pending changes survive a power failure or a failed sync.
 #[derive(Clone, Copy)]
 enum Fate {
     Nothing,
@@ -39,7 +39,7 @@ enum Fate {
 }
 
 impl Contents {
-    /// A copy of what is durable.
+    /// Returns a copy of the durable contents.
     pub(super) fn image(&self) -> Self {
         let durable = self.durable.clone();
         Self { visible: durable.clone(), durable, allocated: self.allocated, ..Self::default() }
@@ -93,12 +93,12 @@ impl Contents {
         }
     }
 
-    /// A sync that failed: some changes reached the device, none of them is pending any more.
+    /// Simulates a failed sync: some pending changes reach the device, and none remains pending.
     pub(super) fn fail_sync(&mut self, dice: &mut Dice) {
         self.settle(dice);
     }
 
-    /// Power is cut: some pending changes reached the device; what is visible afterwards is what is durable.
+    /// Simulates a power failure: some pending changes reach the device, and only durable bytes remain visible.
     pub(super) fn power_cut(&mut self, dice: &mut Dice) {
         self.settle(dice);
         self.visible.clone_from(&self.durable);
@@ -144,7 +144,7 @@ impl Contents {
         }
     }
 
-    /// Takes the advisory lock for the process of `start`; whether it was free.
+    /// Tries to take the advisory lock for the process of `start`. Returns whether it succeeded.
     pub(super) fn lock_for(&mut self, start: u64) -> bool {
         let free = self.locked_by.is_none();
         if free {
@@ -183,7 +183,7 @@ fn apply(target: &mut Vec<u8>, change: &Change) {
     }
 }
 
-/// Cuts `bytes`, which lie at `offset`, at the sector borders of the device.
+/// Splits `bytes`, which start at `offset`, at sector boundaries.
 fn sectors(offset: u64, bytes: &[u8]) -> Vec<(u64, &[u8])> {
     let mut pieces = Vec::new();
     let mut position = offset;

@@ -1,4 +1,4 @@
-//! The handles a test turns: power, faults, capacity, rot.
+//! Fault injection for tests: power failures, I/O errors, capacity limits and bit rot.
 
 use std::path::{Path, PathBuf};
 
@@ -16,11 +16,11 @@ pub struct Flip {
     pub bit: u8,
 }
 
-/// Controls. Each works on any clone, whatever start it belongs to.
+/// The controls work on any clone, including handles from an earlier start.
 impl SimFiles {
-    /// Cuts the power and starts the machine again; `seed` decides which unsynced bytes and names survive.
+    /// Simulates a power failure and a reboot. `seed` decides which unsynced bytes and directory entries survive.
     ///
-    /// Every other handle, open file and lock belongs to the run that ended: their calls fail from now on.
+    /// All earlier handles, open files and locks become invalid, and their calls fail.
     #[must_use = "only the returned handle belongs to the new start"]
     pub fn power_cut(&self, seed: u64) -> Self {
         let mut state = self.world.state.lock();
@@ -31,10 +31,10 @@ impl SimFiles {
         Self { world: self.world.clone(), start: state.start }
     }
 
-    /// Kills the process and starts another: unsynced bytes and names stay, as the kernel keeps them, and stay
-    /// unsynced.
+    /// Simulates killing and restarting the process. Unsynced bytes and directory entries remain in the kernel's cache,
+    /// still unsynced.
     ///
-    /// Every other handle, open file and lock belongs to the process that ended: their calls fail from now on.
+    /// All earlier handles, open files and locks become invalid, and their calls fail.
     #[must_use = "only the returned handle belongs to the new start"]
     pub fn kill(&self) -> Self {
         let mut state = self.world.state.lock();
@@ -45,7 +45,7 @@ impl SimFiles {
         Self { world: self.world.clone(), start: state.start }
     }
 
-    /// Another file system with what is durable in this one now, as a snapshot of its devices has it.
+    /// Returns an independent file system with the current durable state, like a snapshot of the devices.
     #[must_use]
     pub fn image(&self, seed: u64) -> Self {
         let image = Self::new(seed);
@@ -53,7 +53,7 @@ impl SimFiles {
         image
     }
 
-    /// Number of calls made so far, by anyone.
+    /// Returns the number of calls made so far through all handles.
     pub fn calls(&self) -> u64 {
         self.world.state.lock().faults.calls()
     }
@@ -63,28 +63,28 @@ impl SimFiles {
         self.world.state.lock().faults.plan(call, failure);
     }
 
-    /// Whether a planned [`Failure::Crash`] has happened since the start.
+    /// Returns whether a scheduled [`Failure::Crash`] has happened since the last start.
     pub fn has_crashed(&self) -> bool {
         self.world.state.lock().faults.has_crashed()
     }
 
-    /// Takes back what [`SimFiles::fail_call`] planned and has not happened yet.
+    /// Cancels the pending failures scheduled by [`SimFiles::fail_call`].
     pub fn cancel_failures(&self) {
         self.world.state.lock().faults.cancel();
     }
 
-    /// Makes every sync of a file fail until the process ends, while writes go on: the kernel takes what its devices do
-    /// not.
+    /// Makes every file sync fail until the process ends. Writes still succeed, because they only reach the page cache.
     pub fn fail_syncs(&self) {
         self.world.state.lock().faults.fail_syncs();
     }
 
-    /// Makes every call on `prefix` and below fail until [`SimFiles::heal_path`]: a dead device. Outlives power cuts.
+    /// Simulates a dead device: every call on `prefix` and below fails until [`SimFiles::heal_path`], even after a
+    /// power failure.
     pub fn fail_path(&self, prefix: &Path, failure: Failure) {
         self.world.state.lock().faults.fail_path(prefix, failure);
     }
 
-    /// Ends what [`SimFiles::fail_path`] began.
+    /// Undoes [`SimFiles::fail_path`].
     pub fn heal_path(&self, prefix: &Path) {
         self.world.state.lock().faults.heal_path(prefix);
     }
@@ -94,45 +94,45 @@ impl SimFiles {
         self.world.state.lock().faults.hang(prefix);
     }
 
-    /// Ends what [`SimFiles::hang`] began.
+    /// Undoes [`SimFiles::hang`].
     pub fn release(&self, prefix: &Path) {
         self.world.state.lock().faults.release(prefix);
         self.world.released.notify_all();
     }
 
-    /// Makes `prefix` a device of `bytes` bytes. What it already holds stays, even if that is more.
+    /// Limits `prefix` to a capacity of `bytes`. Existing files remain, even if they exceed it.
     pub fn set_capacity(&self, prefix: &Path, bytes: u64) {
         self.world.state.lock().faults.set_capacity(prefix, bytes);
     }
 
-    /// Makes `prefix` a file system that cannot reserve blocks, as ramfs, 9p and old versions of NFS are.
+    /// Makes `prefix` a file system that cannot preallocate, like ramfs, 9p and old versions of NFS.
     pub fn reserve_nothing(&self, prefix: &Path) {
         self.world.state.lock().faults.reserve_nothing(prefix);
     }
 
-    /// Bytes that the files below `prefix` take.
+    /// Returns the bytes allocated to the files below `prefix`.
     pub fn used(&self, prefix: &Path) -> u64 {
         self.world.state.lock().names.allocated_below(prefix, None)
     }
 
-    /// Takes `path` and all below it away, as `rm -rf` does: open files stay usable, names are gone at once.
+    /// Removes `path` and everything below it, like `rm -rf`. Open files remain usable.
     pub fn vanish(&self, path: &Path) {
         self.world.state.lock().names.hide(path);
     }
 
-    /// Puts back what [`SimFiles::vanish`] took, in place of anything made there since.
+    /// Restores the subtree removed by [`SimFiles::vanish`], replacing anything created there since.
     pub fn reattach(&self, path: &Path) {
         self.world.state.lock().names.reattach(path);
     }
 
-    /// Makes directory `path` (created, if need be) the root of a file system of its own.
+    /// Makes directory `path` the root of a separate file system, creating it if necessary.
     pub fn mount(&self, path: &Path) {
         let mut state = self.world.state.lock();
         state.names.add_durable_directory(path);
         state.names.mount(path);
     }
 
-    /// Takes the file system at `path` away and leaves its empty mount point.
+    /// Unmounts the file system at `path`, leaving its empty mount point.
     pub fn unmount(&self, path: &Path) {
         let mut state = self.world.state.lock();
         state.names.hide(path);
@@ -140,7 +140,7 @@ impl SimFiles {
         state.names.add_durable_directory(path);
     }
 
-    /// Mounts what [`SimFiles::unmount`] took away again.
+    /// Undoes [`SimFiles::unmount`].
     pub fn remount(&self, path: &Path) {
         let mut state = self.world.state.lock();
         state.names.reattach(path);
@@ -155,7 +155,7 @@ impl SimFiles {
         }
     }
 
-    /// Flips `count` random bits in the durable bytes of the files below `prefix`, chosen by `seed`, and tells which.
+    /// Flips `count` durable bits, chosen by `seed`, in the files below `prefix`. Returns their positions.
     pub fn flip_bits(&self, prefix: &Path, count: u32, seed: u64) -> Vec<Flip> {
         let mut dice = Dice::new(seed);
         let files = self.world.state.lock().names.files_below(prefix);

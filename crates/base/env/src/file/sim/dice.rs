@@ -1,4 +1,4 @@
-//! Random choices that follow from a seed.
+//! A seeded random number generator (RNG).
 
 use crate::{Entropy, SeededEntropy};
 
@@ -11,7 +11,7 @@ impl Dice {
         Self { entropy: SeededEntropy::new(seed) }
     }
 
-    /// A number in `0..bound`.
+    /// Returns a number in `0..bound`.
     pub(super) fn below(&mut self, bound: u64) -> u64 {
         let mut bytes = [0; 8];
         self.entropy.fill(&mut bytes);

@@ -1,4 +1,4 @@
-//! What goes wrong, and when.
+//! The schedule of injected faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -44,7 +44,7 @@ impl Faults {
         self.calls
     }
 
-    /// Counts a call on `path`; how it must fail, if it must.
+    /// Counts a call on `path`, and returns the failure to inject, if any.
     pub(super) fn count_call(&mut self, path: &Path) -> Option<Failure> {
         let planned = self.planned.remove(&self.calls);
         self.calls += 1;
@@ -76,7 +76,7 @@ impl Faults {
         self.fails_syncs = true;
     }
 
-    /// How a sync of a file fails that nothing else is wrong with.
+    /// Returns the failure to inject into a file sync that would otherwise succeed.
     pub(super) fn of_sync(&self) -> Option<Failure> {
         self.fails_syncs.then_some(Failure::Io)
     }
@@ -109,14 +109,14 @@ impl Faults {
         self.unreserving.iter().any(|prefix| path.starts_with(prefix))
     }
 
-    /// The limited device that holds `path`: its root and its size.
+    /// Returns the root and capacity of the innermost size-limited device that holds `path`.
     pub(super) fn capacity(&self, path: &Path) -> Option<(&Path, u64)> {
         let holders = self.capacities.iter().filter(|(prefix, _)| path.starts_with(prefix));
         let nearest = holders.max_by_key(|(prefix, _)| prefix.components().count());
         nearest.map(|(prefix, bytes)| (prefix.as_path(), *bytes))
     }
 
-    /// Forgets what ends with the run. Dead paths and capacities belong to the devices and stay.
+    /// Clears the faults that end with the process. Dead paths and capacities are device properties and persist.
     pub(super) fn restart(&mut self) {
         self.cancel();
         self.hanging.clear();

@@ -1,13 +1,12 @@
-//! A file system in memory that loses power, fails on demand and rots.
+//! An in-memory file system that simulates power failures, I/O errors and bit rot.
 //!
-//! Every file has its visible bytes and its durable bytes, every directory its visible names and its durable names.
-//! [`File::sync_data`] and [`Files::sync_directory`] carry the one over to the other; [`SimFiles::power_cut`] keeps a
-//! random part of what was not carried over, torn at sectors, and makes the durable state the visible one. A failed
-//! `sync_data` behaves as Linux does: the pages count as clean afterwards, so that a second call succeeds without the
-//! bytes (Rebello et al., USENIX ATC 2020).
+//! Every file has visible and durable bytes, and every directory has visible and durable entries. [`File::sync_data`]
+//! and [`Files::sync_directory`] make the visible state durable. [`SimFiles::power_cut`] keeps a random part of the
+//! unsynced changes, torn at sector boundaries, and discards the rest. A failed `sync_data` behaves as on Linux: the
+//! pages are marked clean, so a second call succeeds without writing them (Rebello et al., USENIX ATC 2020).
 //!
-//! Clones share one file system: a test keeps one clone and gives another to the code under test. Everything random
-//! follows from the seeds.
+//! Clones share one file system: a test keeps one clone and gives another to the code under test. The seeds determine
+//! all random choices.
 
 mod contents;
 mod control;
@@ -55,7 +54,7 @@ struct State {
     start: u64,
 }
 
-/// Locks are taken in this order: the world's state, then a file's contents.
+/// An open simulated file. The lock order is the file system's state first, then a file's contents.
 struct SimFile {
     files: SimFiles,
     path: PathBuf,
@@ -68,7 +67,7 @@ struct SimFileLock {
     contents: Arc<Mutex<Contents>>,
 }
 
-/// What a call does, as far as faults distinguish it.
+/// The class of a call for fault injection. `Failure::NoSpace` does not affect `Look` calls.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Call {
     Look,
@@ -76,13 +75,13 @@ enum Call {
 }
 
 impl SimFiles {
-    /// An empty file system. `seed` decides how failed writes and failed syncs leave the bytes.
+    /// Creates an empty file system. `seed` decides which bytes failed writes and syncs leave behind.
     pub fn new(seed: u64) -> Self {
         let state = State { names: Names::new(), faults: Faults::default(), dice: Dice::new(seed), start: 0 };
         Self { world: Arc::new(World { state: Mutex::new(state), released: Condvar::new() }), start: 0 }
     }
 
-    /// Counts a call on `path`, lets it wait as the faults say, and tells how it must fail, if it must.
+    /// Counts a call on `path`, blocks while the path hangs, and returns the failure to inject, if any.
     fn arrive(&self, path: &Path) -> io::Result<(MutexGuard<'_, State>, Option<Failure>)> {
         let mut state = self.world.state.lock();
         let verdict = state.faults.count_call(path);
@@ -95,7 +94,7 @@ impl SimFiles {
         Ok((state, verdict))
     }
 
-    /// As `arrive`, for a call that fails without effect.
+    /// Works like `arrive`, for a call that has no effect when it fails.
     fn enter(&self, path: &Path, call: Call) -> io::Result<MutexGuard<'_, State>> {
         match self.arrive(path)? {
             (state, None) => Ok(state),
@@ -110,7 +109,7 @@ impl SimFiles {
 }
 
 impl State {
-    /// Refuses growth of `contents` at `path` to `size` bytes that the capacity of its device does not cover.
+    /// Fails with `ENOSPC` if growing `contents` at `path` to `size` bytes would exceed the device's capacity.
     fn reserve(&self, path: &Path, contents: &Contents, size: u64) -> io::Result<()> {
         let Some((prefix, capacity)) = self.faults.capacity(path) else { return Ok(()) };
         let growth = size.saturating_sub(contents.allocated());
@@ -153,7 +152,7 @@ impl Files for SimFiles {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        // Freeing space needs none: only a failure that is not about space stops it.
+        // Removal needs no space, so only other failures affect it.
         self.enter(path, Call::Look)?.names.remove(path)
     }
 

@@ -1,4 +1,4 @@
-//! The directory tree of the simulated file system: what is visible, what is durable, what lies between.
+//! The directory tree of the simulated file system: visible entries, durable entries and unsynced changes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,7 +14,7 @@ use crate::DirectoryId;
 
 const ROOT_DEVICE: u64 = 1;
 
-/// What a name stands for.
+/// The target of a directory entry.
 #[derive(Clone)]
 pub(super) enum Node {
     File(Arc<Mutex<Contents>>),
@@ -23,7 +23,7 @@ pub(super) enum Node {
 
 type Tree = BTreeMap<PathBuf, Node>;
 
-/// A change of names in one directory, as one journal transaction: it survives a power cut whole or not at all.
+/// A change to the entries of one directory. Like a journal transaction, it is atomic across a power failure.
 struct Change {
     directory: PathBuf,
     removed: Option<PathBuf>,
@@ -59,7 +59,7 @@ impl Names {
         }
     }
 
-    /// A copy of what is durable, which shares nothing with this.
+    /// Returns a deep copy of the durable state.
     pub(super) fn image(&self) -> Self {
         let copy = |node: &Node| match node {
             Node::File(contents) => Node::File(Arc::new(Mutex::new(contents.lock().image()))),
@@ -150,7 +150,7 @@ impl Names {
         Ok(())
     }
 
-    /// Power is cut: a random subset of the unsynced changes survives, then the durable tree is the visible one.
+    /// Simulates a power failure: a random subset of the unsynced changes survives, and the rest is discarded.
     pub(super) fn power_cut(&mut self, dice: &mut Dice) {
         for change in std::mem::take(&mut self.pending) {
             if dice.coin() {
@@ -177,7 +177,7 @@ impl Names {
         }
     }
 
-    /// Ends all advisory locks, as the end of the process that holds them does.
+    /// Releases all advisory locks, as happens when their process exits.
     pub(super) fn unlock_all(&self) {
         for node in self.visible.values() {
             if let Node::File(contents) = node {
@@ -186,7 +186,7 @@ impl Names {
         }
     }
 
-    /// Takes the subtree at `path` away, as `rm -rf` or an unmount does: open files stay usable.
+    /// Detaches the subtree at `path`, like `rm -rf` or an unmount. Open files remain usable.
     pub(super) fn hide(&mut self, path: &Path) {
         let path = normal(path);
         for change in std::mem::take(&mut self.pending) {
@@ -200,7 +200,7 @@ impl Names {
         self.hidden.insert(path, hidden);
     }
 
-    /// Puts back what [`Names::hide`] took, in place of anything made there since.
+    /// Restores the subtree detached by [`Names::hide`], replacing anything created there since.
     pub(super) fn reattach(&mut self, path: &Path) {
         let path = normal(path);
         let Some(hidden) = self.hidden.remove(&path) else { return };
@@ -234,7 +234,7 @@ impl Names {
         Ok(DirectoryId { device, is_mount_point: self.mounts.contains_key(&path) || path == Path::new("/") })
     }
 
-    /// Files at or below `prefix`, by name.
+    /// Returns the files at or below `prefix`, sorted by path.
     pub(super) fn files_below(&self, prefix: &Path) -> Vec<(PathBuf, Arc<Mutex<Contents>>)> {
         let prefix = normal(prefix);
         let below = self.visible.iter().filter(|(path, _)| path.starts_with(&prefix));
@@ -246,7 +246,7 @@ impl Names {
             .collect()
     }
 
-    /// Bytes that the files below `prefix` take, leaving out `except` (whose lock the caller holds).
+    /// Returns the bytes allocated to the files below `prefix`, excluding `except`, whose lock the caller holds.
     pub(super) fn allocated_below(&self, prefix: &Path, except: Option<&Contents>) -> u64 {
         let files = self.files_below(prefix);
         let others =
@@ -283,7 +283,7 @@ fn extract(tree: &mut Tree, path: &Path) -> Tree {
     inside
 }
 
-/// `path` as an absolute path without `.` and `..`. There are no symbolic links here.
+/// Returns `path` as an absolute path without `.` and `..`. The simulation has no symbolic links.
 pub(super) fn normal(path: &Path) -> PathBuf {
     let mut result = PathBuf::from("/");
     for component in path.components() {
