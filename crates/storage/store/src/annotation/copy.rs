@@ -18,23 +18,23 @@ use crate::write::copy::{CopySource, SourceBody};
 use crate::write::put::ExpectedBody;
 use crate::write::retarget::WrittenTargets;
 
-/// Bytes of annotations that one copy commits inside of the metadata; others become stripes, however small they are. A
-/// thousand small ones in one command would keep the log from everybody else.
+/// Maximum bytes of annotations that one copy commits inline. The rest are striped, regardless of their size. A
+/// thousand inline annotations in one command would block the log for other requests.
 const INLINE_TOTAL_MAX: u64 = 1 << 20;
 
-/// Annotations that have been stored and that nothing names yet. Unless they are taken, their shards are deleted.
+/// Stored annotations that are not committed yet. Their shards are deleted on drop unless they were taken.
 pub(crate) struct StoredAnnotations<'a> {
     bodies: &'a BodyStore,
     stored: BTreeMap<String, StoredAnnotation>,
 }
 
 impl<'a> StoredAnnotations<'a> {
-    /// No annotation.
+    /// Returns an empty set.
     pub(crate) fn none(bodies: &'a BodyStore) -> Self {
         Self { bodies, stored: BTreeMap::new() }
     }
 
-    /// Their writes and what to commit of them. Adds the targets that they were written to.
+    /// Returns the writes and the annotations to commit, and adds their disks to `targets`.
     pub(crate) fn take(mut self, targets: &mut WrittenTargets) -> (Vec<ActiveWrite>, BTreeMap<String, NewAnnotation>) {
         let (mut writes, mut annotations) = (Vec::new(), BTreeMap::new());
         for (name, stored) in std::mem::take(&mut self.stored) {
@@ -55,8 +55,8 @@ impl Drop for StoredAnnotations<'_> {
 }
 
 impl<'a> Annotations<'a> {
-    /// Stores copies of the annotations that `source` has at one moment, at which it is still `object`; for an object
-    /// of `bucket`, encrypted as `protection` says.
+    /// Stores copies of the annotations of `source` for an object in `bucket`, encrypted according to `protection`. The
+    /// annotations are listed from one view in which the source is still `object`.
     pub(crate) async fn copy_all(
         self,
         source: &CopySource,
@@ -82,7 +82,7 @@ impl<'a> Annotations<'a> {
         Ok(copies)
     }
 
-    /// The annotations of a source that is still `object`.
+    /// Lists the annotations of `source`. Fails with `ConcurrentChange` if it is no longer `object`.
     async fn of_source(self, source: &CopySource, object: &Object) -> Result<Vec<(String, ObjectRecord)>> {
         let (bucket, key, version) = (source.bucket.id, source.key.clone(), object.version.or(source.version));
         let modified = object.modified;
@@ -102,7 +102,7 @@ impl<'a> Annotations<'a> {
         found.await?
     }
 
-    /// Copies the annotation that was `listed`.
+    /// Copies one annotation. Fails with `ConcurrentChange` if it is no longer the one that was `listed`.
     async fn copy(
         self,
         from: &Bucket,

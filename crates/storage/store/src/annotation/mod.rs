@@ -33,42 +33,42 @@ use crate::write::encrypt::ObjectEncryptor;
 use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, PutResult};
 use crate::write::retarget::WrittenTargets;
 
-/// Most annotations of one version, and so on a page of them.
+/// Maximum number of annotations of one version, and therefore of one page.
 pub const COUNT_MAX: u64 = meta::command::ANNOTATION_COUNT_MAX;
 
-/// Most bytes of an annotation's name.
+/// Maximum length of an annotation's name, in bytes.
 pub const NAME_SIZE_MAX: usize = meta::command::ANNOTATION_NAME_SIZE_MAX;
 
-/// The header of the only condition that there is.
+/// The header of the only supported precondition.
 const CONDITION: &str = "x-amz-object-if-match";
 
-/// Why an object with SSE-C has no annotations.
+/// The error message for annotations on an object with SSE-C.
 const NOT_WITH_CUSTOMER_KEYS: &str =
     "Objects that are encrypted with customer-provided keys (SSE-C) cannot have annotations";
 
-/// Which annotation of which object.
+/// Identifies one annotation of an object.
 #[derive(Clone, Debug)]
 pub struct AnnotationTarget {
     /// The key of the object.
     pub key: String,
     /// Its version; `None` is the current one.
     pub version: Option<VersionName>,
-    /// The name of the annotation. The caller has checked it.
+    /// The name of the annotation. The caller must have validated it.
     pub name: String,
 }
 
-/// What goes with the bytes of an annotation.
+/// The parameters of storing an annotation, other than its body.
 #[derive(Clone, Debug, Default)]
 pub struct AnnotationRequest {
-    /// How to encrypt it if its object is not.
+    /// Its encryption if its object is unencrypted.
     pub protection: Option<Protection>,
-    /// The tag that its object must have.
+    /// The ETag that its object must have.
     pub if_match: Option<EtagCondition>,
-    /// What the bytes must be.
+    /// The declared size and digests of the body.
     pub expected: ExpectedBody,
 }
 
-/// What is known of an annotation without its bytes.
+/// The metadata of an annotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Annotation {
     /// Its name.
@@ -77,7 +77,7 @@ pub struct Annotation {
     pub size: u64,
     /// When it was put.
     pub modified: UnixMillis,
-    /// Entity tag.
+    /// ETag.
     pub etag: Etag,
     /// Stored checksum.
     pub checksum: Option<Checksum>,
@@ -85,13 +85,13 @@ pub struct Annotation {
 
 /// An annotation being read.
 pub struct AnnotationReader {
-    /// What is known about it.
+    /// Its metadata.
     pub annotation: Annotation,
-    /// How it is encrypted; `None`: it is not.
+    /// The encryption method, or `None` if unencrypted.
     pub encryption: Option<Method>,
     /// The version that it belongs to; `None` in a bucket whose objects never had versions.
     pub object_version: Option<VersionName>,
-    /// Its bytes. An error after the first chunk means: abort the connection.
+    /// Its data. After an error that follows the first chunk, the caller must abort the connection.
     pub body: ObjectBody,
 }
 
@@ -100,16 +100,16 @@ pub struct AnnotationReader {
 pub struct ListAnnotations {
     /// Only names that start with it.
     pub prefix: String,
-    /// Only names above it.
+    /// Only names that sort after it.
     pub after: Option<String>,
-    /// Most entries.
+    /// Maximum number of entries.
     pub limit: usize,
 }
 
 /// A page of the annotations of a version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnnotationPage {
-    /// In order of name.
+    /// The annotations, in order of name.
     pub annotations: Vec<Annotation>,
     /// Whether others follow.
     pub truncated: bool,
@@ -131,13 +131,13 @@ pub struct Annotations<'a> {
 }
 
 impl Annotations<'_> {
-    /// Attaches `body` to a version of an object, in place of the annotation that had this name. The result's version
-    /// is that of the object.
+    /// Attaches `body` to a version of an object, replacing any annotation of the same name. The result has the
+    /// object's version id.
     ///
     /// # Errors
     ///
-    /// Those of [`Store::head_object`], `TooManyAnnotations`, `NotText`, `InvalidRequest` for nothing at all and for
-    /// objects with SSE-C, `EntityTooLarge` (1 MiB), `Locked` when it would replace what the object's lock keeps,
+    /// Those of [`Store::head_object`], `TooManyAnnotations`, `NotText`, `InvalidRequest` for an empty body and for
+    /// objects with SSE-C, `EntityTooLarge` (1 MiB), `Locked` when it would replace an annotation of a locked object,
     /// `PreconditionFailed`, `ConcurrentChange` when the object was replaced meanwhile, `BadDigest`,
     /// `ChecksumMismatch`, `Key`, `Body`, `QuotaExceeded`, `SlowDown`, `DiskFull`, `Unavailable`.
     pub async fn put(
@@ -181,7 +181,7 @@ impl Annotations<'_> {
     pub async fn get(self, bucket: &Bucket, target: &AnnotationTarget) -> Result<AnnotationReader> {
         let mut restarts = 0;
         loop {
-            // Registered before the record is read, so that its shards are not freed under the reader.
+            // Register the read before reading the record, so that its shards are not freed in the meantime.
             let reading = self.store.metadata().begin_read();
             let (object, record) = self.find(bucket, target).await?;
             match self.open(bucket, &record, reading).await {
@@ -189,7 +189,7 @@ impl Annotations<'_> {
                     let annotation = Annotation::of(target.name.clone(), &record);
                     return Ok(AnnotationReader { annotation, encryption, object_version: object.version(), body });
                 }
-                // It may have been replaced and its shards freed; if so, read what is there now.
+                // The annotation may have been replaced and its shards freed. If so, read the current one.
                 Err(error) => {
                     self.store.metadata().read().await?;
                     let (_, current) = self.find(bucket, target).await?;
@@ -202,7 +202,7 @@ impl Annotations<'_> {
         }
     }
 
-    /// Lists annotations of a version in order of name. Costs the page.
+    /// Lists the annotations of a version in order of name. The cost is proportional to the page.
     ///
     /// # Errors
     ///
@@ -264,7 +264,7 @@ impl Annotations<'_> {
         }
     }
 
-    /// Stores the bytes of an annotation. Nothing names them yet.
+    /// Stores the body of an annotation without committing it.
     async fn write(
         self,
         encryptor: Option<&ObjectEncryptor>,
@@ -298,7 +298,7 @@ impl Annotations<'_> {
         Ok(StoredAnnotation { annotation: NewAnnotation { record, write_id, intent_epoch }, write, targets })
     }
 
-    /// An annotation, with its bytes if they are few, and the object that it belongs to.
+    /// Looks up an object and one of its annotations, including an inline body.
     async fn find(self, bucket: &Bucket, target: &AnnotationTarget) -> Result<(Found, ObjectRecord)> {
         self.store.shadows().settle(bucket, &target.key).await?;
         let (bucket, target, reading) =
@@ -315,7 +315,7 @@ impl Annotations<'_> {
         found.await?
     }
 
-    /// Starts to read an annotation; tells how it is encrypted as well.
+    /// Starts to read an annotation. Also returns its encryption method.
     async fn open(
         self,
         bucket: &Bucket,
@@ -329,14 +329,14 @@ impl Annotations<'_> {
     }
 }
 
-/// The bytes of an annotation that have been stored and are what the client declared.
+/// A stored annotation that matches the client's declarations and is not committed yet.
 pub(crate) struct StoredAnnotation {
     write: ActiveWrite,
     annotation: NewAnnotation,
     targets: WrittenTargets,
 }
 
-/// How an annotation of an object that is encrypted like this is encrypted; `None` if the object is not.
+/// Returns the encryption that an annotation inherits from its object, or `None` if the object is unencrypted.
 fn inherited(method: Option<Method>) -> Result<Option<Protection>> {
     Ok(Some(match method {
         None => return Ok(None),
@@ -347,7 +347,7 @@ fn inherited(method: Option<Method>) -> Result<Option<Protection>> {
     }))
 }
 
-/// The error of a command under the condition on the object.
+/// Converts the error of a command, naming the header of a failed precondition.
 fn conditional(error: ProposeError) -> Error {
     match error {
         ProposeError::Refused(Refusal::PreconditionFailed) => Error::PreconditionFailed { condition: CONDITION },

@@ -11,20 +11,20 @@ use bytes::Bytes;
 use crate::checksum::Checksum;
 use crate::write::body::{Body, BodyError};
 
-/// Passes UTF-8 on, and fails where it is none.
+/// A body that passes valid UTF-8 through, and fails on invalid input.
 pub(super) struct TextBody {
     inner: Box<dyn Body>,
-    /// The beginning of a character whose rest has not come yet.
+    /// The first bytes of a character that continues in the next chunk.
     begun: Vec<u8>,
     checked: Checked,
 }
 
-/// What was found of a body.
+/// The shared result of the validation.
 #[derive(Clone)]
 pub(super) struct Checked(Arc<AtomicBool>);
 
 impl Checked {
-    /// Whether all that has passed is text.
+    /// Returns whether all bytes so far are valid UTF-8.
     pub(super) fn is_text(&self) -> bool {
         self.0.load(Ordering::Acquire)
     }
@@ -36,7 +36,7 @@ impl TextBody {
         (Self { inner, begun: Vec::new(), checked: checked.clone() }, checked)
     }
 
-    /// Whether `chunk` goes on as text.
+    /// Returns whether `chunk` is a valid continuation of the text.
     fn accepts(&mut self, chunk: &[u8]) -> bool {
         let bytes = if self.begun.is_empty() { Cow::Borrowed(chunk) } else { [&self.begun[..], chunk].concat().into() };
         let rest = match std::str::from_utf8(&bytes) {
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
     use crate::write::body::StreamBody;
 
-    /// Whether the chunks pass, and whether they are found to be text.
+    /// Returns whether the chunks pass without error, and whether they are reported as text.
     fn check(chunks: &[&'static [u8]]) -> (bool, bool) {
         let chunks: Vec<_> = chunks.iter().map(|chunk| Ok(Bytes::from_static(chunk))).collect();
         let (mut body, checked) = TextBody::new(Box::new(StreamBody(stream::iter(chunks))));

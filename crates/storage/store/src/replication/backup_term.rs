@@ -11,21 +11,21 @@ use crate::error::{Error, Result};
 use crate::snapshot::{Snapshot, SnapshotTerm};
 
 const UNCONFIRMED_MILLIS: u64 = BACKUP_HOLD_MILLIS - 1;
-/// A new term counts from the leader's clock, so it may miss its aim by this much.
+/// A new term is relative to the leader's clock, so the resulting expiry can be off by this much.
 const TOLERANCE_MILLIS: u64 = 30 * 60_000;
 
-/// Returns the term of a new hold for which `requested` milliseconds were asked.
+/// Returns the term to grant to a new pinned snapshot for which `requested` milliseconds were requested.
 pub(super) fn initial(requested: u64) -> u64 {
     if requested == BACKUP_HOLD_MILLIS { UNCONFIRMED_MILLIS } else { requested }
 }
 
-/// Returns whether a hold with these times belongs to a restore point.
+/// Returns whether a pinned snapshot with these times belongs to a restore point.
 pub(crate) fn is_confirmed(taken: UnixMillis, expires: UnixMillis) -> bool {
     (BACKUP_HOLD_MILLIS..BACKUP_HOLD_MILLIS + 2 * TOLERANCE_MILLIS).contains(&expires.0.saturating_sub(taken.0))
 }
 
 impl Records<'_> {
-    /// Confirms `snapshot`, if it is an unconfirmed one of a backup.
+    /// Confirms `snapshot` if it is an unconfirmed backup snapshot.
     pub(super) async fn confirm_backup(self, snapshot: &Snapshot) -> Result<()> {
         let taken = snapshot.bucket.created.0;
         if snapshot.expires != Some(UnixMillis(taken + UNCONFIRMED_MILLIS)) {

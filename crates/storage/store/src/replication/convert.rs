@@ -15,7 +15,7 @@ use crate::etag::Etag;
 use crate::multipart::complete_upload::MULTIPART_SIZE_MAX;
 use crate::object::{LegalHold, Retention, RetentionMode, VersionLock};
 
-/// What is answered to a record that no version can have.
+/// The error for an inconsistent record.
 pub(super) const INVALID: Error = Error::InvalidRequest("The record of a version contradicts itself");
 
 pub(super) fn version_key(name: &Name) -> VersionKey {
@@ -27,7 +27,7 @@ pub(super) fn name(key: String, version: VersionName) -> Name {
     Name { key, id: version.id().map(|id| (id.committed.bits(), id.site)) }
 }
 
-/// The canonical record of a version of `key`.
+/// Returns the canonical record of a version of `key`.
 pub(super) fn record(view: &dyn View, bucket: BucketId, key: &str, version: PlacedVersion) -> Result<Record> {
     let name = name(key.to_owned(), version.record.name());
     let place = version.place.filter(|_| name.id.is_none()).map(|place| place.committed.bits());
@@ -107,7 +107,7 @@ pub(super) fn stored_etag(text: &str) -> Result<Etag> {
     Etag::parse(text).filter(|_| text.bytes().all(|byte| byte.is_ascii_graphic())).ok_or(INVALID)
 }
 
-/// The record of an object in the metadata, still without a body.
+/// Validates a canonical object and converts it to a metadata record, still without a body.
 pub(super) fn stored(record: &Record, object: &Object) -> Result<ObjectRecord> {
     let Content { size, etag, checksum, parts, storage_class, headers, metadata } = object.content.clone();
     let fits = parts.is_sorted_by(|first, second| first.number < second.number)

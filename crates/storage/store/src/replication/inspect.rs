@@ -20,11 +20,11 @@ use crate::layout::Layout;
 use crate::presence::Presence;
 use crate::shards::{ShardFault, Stripe};
 
-/// Most versions of a page.
+/// Maximum number of versions in a page.
 const VERSIONS_MAX: usize = 256;
-/// Most stripes of a page whose shards are looked up.
+/// Maximum number of stripes in a page whose shards are looked up in the disk indexes.
 const LOOKED_UP_STRIPES_MAX: usize = 1024;
-/// Most stripes of a page whose shards are read.
+/// Maximum number of stripes in a page whose shards are read.
 const READ_STRIPES_MAX: usize = 128;
 const READS_AT_ONCE: usize = 4;
 
@@ -43,7 +43,7 @@ struct Selected {
 type RefusedKeys = BTreeMap<Vec<String>, Cause>;
 
 impl Records<'_> {
-    /// Inspects the next versions of a bucket. Versions under customers' keys are skipped.
+    /// Inspects the next page of a bucket's versions. Versions with SSE-C are skipped.
     ///
     /// # Errors
     ///
@@ -76,7 +76,7 @@ impl Records<'_> {
             }
         }
         let has_more = has_more || partial.is_some();
-        // One finding decides about the whole version.
+        // One finding makes the whole version unreadable, so its remaining stripes are skipped.
         let partial = partial.filter(|(name, _)| !causes.contains_key(name));
         let finished = versions.iter().rev().nth(usize::from(partial.is_some()));
         let after = finished.map(|(name, _)| name).or(position.after.as_ref()).cloned();
@@ -142,7 +142,7 @@ impl Records<'_> {
         Ok(self.read_shards(stripe, *shard_size).await.into_iter().map(Result::err).collect())
     }
 
-    /// Why a stripe with these shards cannot be read.
+    /// Returns why a stripe with these shards cannot be read, or `None` if it can.
     fn cause(self, stripe: &Stripe, presences: &[Presence]) -> Option<Cause> {
         let count = |wanted| presences.iter().filter(|presence| **presence == wanted).count();
         let needed = stripe.geometry.data_count();
@@ -156,7 +156,7 @@ impl Records<'_> {
         Some(if is_lost && needed <= after_repair.count() { Cause::ShardsLost } else { Cause::Unavailable })
     }
 
-    /// Why the data key of a piece cannot be unwrapped.
+    /// Returns why the data key of a piece cannot be unwrapped, or `None` if it can.
     async fn inspect_key(
         self,
         bucket: &Bucket,
@@ -170,7 +170,8 @@ impl Records<'_> {
         let encryption = ObjectEncryption::of(record, bucket.origin)?;
         let cause = match self.store.keys().decrypt_keys(Some(&encryption), None).await {
             Ok(_) => None,
-            // Another key has this name now. It may unwrap the data keys of newer versions.
+            // A different key has this name now. It may still unwrap the data keys of newer versions, so do not cache
+            // this.
             Err(Error::Key(encryption::Error::Damaged { .. })) => return Ok(Some(Cause::KeyMissing)),
             Err(Error::Key(encryption::Error::NoSuchKey { .. })) => Some(Cause::KeyMissing),
             Err(_) => Some(Cause::Unavailable),
@@ -180,7 +181,7 @@ impl Records<'_> {
     }
 }
 
-/// The pieces of an object, with the manifests that the index by write has. A customer's key leaves none.
+/// Returns the pieces of an object, with the current manifests from the write index. Returns none for SSE-C.
 pub(super) fn stored_pieces(
     view: &dyn View,
     bucket: BucketId,
@@ -212,7 +213,7 @@ pub(super) fn stored_pieces(
     Ok(pieces)
 }
 
-/// The next versions, and whether more follow.
+/// Returns the next page of versions, and whether more follow.
 fn page(view: &dyn View, bucket: BucketId, after: Option<Name>) -> Result<(Vec<(Name, StoredPieces)>, bool)> {
     query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?;
     let after = after.as_ref().map(convert::version_key);
@@ -232,7 +233,8 @@ fn page(view: &dyn View, bucket: BucketId, after: Option<Name>) -> Result<(Vec<(
     Ok((versions, found.rest.is_some()))
 }
 
-/// At most `limit` stripes from `position` on. Also returns the version in which they end early, as in a [`Position`].
+/// Selects at most `limit` stripes, starting at `position`. If the limit is reached inside a version, also returns that
+/// version and its stripe offset, as in a [`Position`].
 fn select(
     versions: &[(Name, StoredPieces)],
     position: &Position,

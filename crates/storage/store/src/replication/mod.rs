@@ -31,11 +31,11 @@ use crate::read::get::{ByteRange, GetRequest, ObjectBody};
 use crate::snapshot::{Snapshot, TakeSnapshot};
 use crate::store::Store;
 
-/// Most changes of a page.
+/// Maximum number of changes in a page.
 const PAGE_COUNT_MAX: usize = 1000;
-/// A page ends once its records have so many annotations.
+/// A page ends once its records have this many annotations.
 const PAGE_ANNOTATIONS_MAX: usize = 4000;
-/// Pages that one request sums up.
+/// Maximum number of pages that one request adds to a digest.
 const SUMMED_PAGES_MAX: usize = 20;
 /// An id that no bucket has, whose tree is therefore empty.
 const NO_BUCKET: BucketId = BucketId(u64::MAX);
@@ -47,14 +47,14 @@ pub struct Records<'a> {
 }
 
 impl Store {
-    /// Where versions are read and written as canonical records.
+    /// Returns the handle for reading and writing versions as canonical records.
     pub fn records(&self) -> Records<'_> {
         Records { store: self }
     }
 }
 
 impl Records<'_> {
-    /// Checks that the data has the level of sites.
+    /// Checks that the feature level supports replication.
     ///
     /// # Errors
     ///
@@ -63,7 +63,7 @@ impl Records<'_> {
         Ok(level::require(self.store.cluster().consensus().newest().view.as_ref(), level::SITES)?)
     }
 
-    /// A bucket as it is now.
+    /// Returns the current fingerprint, binding and versioning of a bucket.
     ///
     /// # Errors
     ///
@@ -74,7 +74,7 @@ impl Records<'_> {
         Ok(description(bucket.fingerprint(), &record.ok_or(Error::NoSuchBucket)?))
     }
 
-    /// Takes the snapshot of a hold, unless it is there.
+    /// Takes the pinned snapshot `hold`, unless it already exists.
     ///
     /// # Errors
     ///
@@ -88,11 +88,11 @@ impl Records<'_> {
         }
     }
 
-    /// Deletes the snapshots of `holder`, but for the one with the tag `kept` and those that somebody has locked.
+    /// Deletes the pinned snapshots of `holder`, except for the one with the tag `kept` and locked ones.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn release(self, bucket: &Bucket, holder: u64, kept: Option<u64>) -> Result<()> {
         let (snapshots, name) = (self.store.past().list(bucket).await?, kept.map(|tag| Hold { holder, tag }.name()));
         if let Some(kept) = snapshots.iter().find(|snapshot| Some(snapshot.name()) == name.as_deref()) {
@@ -113,7 +113,7 @@ impl Records<'_> {
         Ok(())
     }
 
-    /// The first changes of a span. Costs what has changed.
+    /// Returns the first page of changes in `span`. The cost is proportional to the changes.
     ///
     /// # Errors
     ///
@@ -123,7 +123,7 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(page(view, id, &span))).await?
     }
 
-    /// The sum of the first changes of a span, and the name after which to go on.
+    /// Returns the set digest of the first changes in `span`, and the name after which to continue.
     ///
     /// # Errors
     ///
@@ -145,7 +145,7 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(sum(view))).await?
     }
 
-    /// One version of a snapshot.
+    /// Returns the record of one version in a snapshot.
     ///
     /// # Errors
     ///
@@ -159,7 +159,7 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(find(view))).await?
     }
 
-    /// For each key, the name of its current object in a snapshot, if it has one.
+    /// Returns, for each key, the name of its current object in a snapshot, if it has one.
     ///
     /// # Errors
     ///
@@ -177,7 +177,7 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(current(view))).await?
     }
 
-    /// Opens an excerpt, decrypted.
+    /// Opens a range of a version's body, or one of its annotations, for reading as plaintext.
     ///
     /// # Errors
     ///
@@ -215,9 +215,9 @@ fn record(view: &dyn View, bucket: BucketId, name: &Name) -> Result<Option<Recor
     query::placed_version(view, bucket, &key, version)?.map(|it| convert::record(view, bucket, &key, it)).transpose()
 }
 
-/// The id of a snapshot of `bucket`, if one is named.
+/// Checks that `bucket` exists, and returns the id of its snapshot `name` if a name is given.
 fn state(view: &dyn View, bucket: BucketId, name: Option<&str>) -> Result<Option<BucketId>> {
-    // What is gone would look empty, and have a replica emptied.
+    // A deleted bucket would look empty, which would cause its replica to be emptied.
     query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?;
     let Some(name) = name else { return Ok(None) };
     Ok(Some(query::snapshot_by_name(view, bucket, name)?.ok_or(Error::NoSuchSnapshot)?.bucket.id))

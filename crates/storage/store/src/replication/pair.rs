@@ -12,7 +12,7 @@ use crate::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use crate::error::{Error, Result};
 
 impl Records<'_> {
-    /// Checks that the data has the level of pairs.
+    /// Checks that the feature level supports two-way replication.
     ///
     /// # Errors
     ///
@@ -21,7 +21,7 @@ impl Records<'_> {
         Ok(level::require(self.store.cluster().consensus().newest().view.as_ref(), level::PAIRS)?)
     }
 
-    /// A bucket as it is now, with what a pair has in it.
+    /// Returns the current description of a bucket, with its pinned snapshots and receipts for two-way replication.
     ///
     /// # Errors
     ///
@@ -42,11 +42,11 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(pairing(view))).await?
     }
 
-    /// Pairs a bucket, or begins its next round.
+    /// Pairs a bucket, or starts its next round.
     ///
     /// # Errors
     ///
-    /// `InvalidBucketState` if it has another binding, a shadow, or versions that its partner cannot have.
+    /// `InvalidBucketState` if it has another binding, a migration source, or versions that its partner cannot have.
     pub async fn pair(
         self,
         bucket: &Bucket,
@@ -65,8 +65,8 @@ impl Records<'_> {
         Ok(())
     }
 
-    /// Deletes the snapshots of a binding's holder but for those with the tags `kept`. Does nothing in a later round,
-    /// whose snapshots the caller cannot know.
+    /// Deletes the pinned snapshots of a binding's holder, except those with the tags `kept`. Does nothing if a later
+    /// round has started, because the caller cannot know that round's snapshots.
     ///
     /// # Errors
     ///
@@ -79,7 +79,8 @@ impl Records<'_> {
         self.delete_holds(snapshots, binding.holder(), kept).await
     }
 
-    /// The first of some versions, at least one, in a snapshot or else in the bucket as it is.
+    /// Looks up versions in a snapshot, or else in the current bucket. To bound the response, it may return results for
+    /// only the first of `names`, but for at least one.
     ///
     /// # Errors
     ///
@@ -103,7 +104,8 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(look_up(view))).await?
     }
 
-    /// What apply knows the version by that has this stamp.
+    /// Checks that a version still has `stamp`, and returns the fingerprint that the state machine compares in the
+    /// swap.
     pub(super) async fn fingerprint(
         self,
         bucket: &Bucket,

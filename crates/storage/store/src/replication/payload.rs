@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::error::Result;
 use crate::write::body::{Body, BodyError};
 
-/// The pieces of a version, as they arrive.
+/// A request body that contains the pieces of a version, one after the other.
 pub struct Payload(Arc<Mutex<Unread>>);
 
 struct Unread {
@@ -26,17 +26,17 @@ struct Section {
 }
 
 impl Payload {
-    /// All bytes of `body`.
+    /// Wraps `body`.
     pub fn new(body: Box<dyn Body>) -> Self {
         Self(Arc::new(Mutex::new(Unread { body, chunk: Bytes::new() })))
     }
 
-    /// The next `size` bytes, which are read to their end before any others.
+    /// Returns the next `size` bytes as a body. It must be read to its end before the next section.
     pub fn section(&self, size: u64) -> Box<dyn Body> {
         Box::new(Section { unread: self.0.clone(), left: size })
     }
 
-    /// The next `size` bytes, in memory.
+    /// Reads the next `size` bytes into memory.
     ///
     /// # Errors
     ///
@@ -49,7 +49,7 @@ impl Payload {
         Ok(bytes)
     }
 
-    /// Waits for the end, at which a signature is verified.
+    /// Waits for the end of the body, where its signature is verified. Fails if any bytes remain.
     pub(super) async fn finish(self) -> Result<()> {
         match poll_fn(|context| self.0.lock().poll(context, 1)).await.transpose()? {
             Some(_) => Err(BodyError::Malformed("the body is longer than declared").into()),

@@ -1,4 +1,4 @@
-//! Writing canonical records into a replica. Every piece is verified against the checksum in its record.
+//! Writes canonical records into a replica. Every piece is verified against the checksum in its record.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,8 @@ use crate::write::encrypt::ObjectEncryptor;
 use crate::write::put::{ExpectedBody, OBJECT_SIZE_MAX};
 use crate::write::retarget::WrittenTargets;
 
-/// Pieces of one version that may travel inside its command. Further ones become stripes, however small they are.
+/// Maximum number of pieces of one version that are stored inline in its command. Further pieces are striped,
+/// regardless of their size.
 const INLINE_COUNT_MAX: usize = 64;
 
 /// Stores the pieces of one version. Their shards are deleted unless it is committed.
@@ -40,11 +41,11 @@ pub(super) struct PieceWriter<'a> {
 }
 
 impl Records<'_> {
-    /// Binds a bucket to a source, and gives it the source's versioning.
+    /// Binds a bucket to a source (acquires its fencing token), and gives it the source's versioning.
     ///
     /// # Errors
     ///
-    /// `BucketNotEmpty`; `InvalidBucketState` if it has another binding, lifecycle rules or a shadow.
+    /// `BucketNotEmpty`; `InvalidBucketState` if it has another binding, lifecycle rules or a migration source.
     pub async fn claim(self, bucket: &Bucket, claim: Claim) -> Result<()> {
         let undo =
             claim.overwrites.then(|| format!("before-replication-{:012x}", self.store.env().random_u128() >> 80));
@@ -75,11 +76,11 @@ impl Records<'_> {
         Ok(())
     }
 
-    /// Makes a replica or a paired bucket an ordinary one, and shuts its source out.
+    /// Turns a replica or a paired bucket into an ordinary bucket, and fences its source.
     ///
     /// # Errors
     ///
-    /// `InvalidBucketState` if the source has begun a round at the same moment.
+    /// `InvalidBucketState` if the source has concurrently started a round.
     pub async fn promote(self, bucket: &Bucket) -> Result<()> {
         let Some(binding) = self.describe(bucket).await?.binding else { return Ok(()) };
         let command = BindBucket { bucket: bucket.id, expected: Some(stored(binding)), binding: None, undo: None };
@@ -87,13 +88,13 @@ impl Records<'_> {
         self.release(bucket, binding.holder(), None).await
     }
 
-    /// Changes one version, whole or not at all. `protection` is the bucket's default; without one, what
-    /// was encrypted gets this cluster's keys.
+    /// Changes one version atomically. `protection` is the bucket's default encryption. Without a default, a version
+    /// that was encrypted at the source gets SSE-S3 with this cluster's keys.
     ///
     /// # Errors
     ///
-    /// `InvalidBucketState` for another binding, `InvalidRequest`, `Locked`; `PreconditionFailed` for a swap of what
-    /// has changed; and those of [`Store::put_object`].
+    /// `InvalidBucketState` for another binding, `InvalidRequest`, `Locked`; `PreconditionFailed` for a swap of a
+    /// version that has changed; and those of [`Store::put_object`].
     pub async fn receive(
         self,
         (bucket, binding): (&Bucket, Binding),
@@ -174,7 +175,7 @@ impl<'a> PieceWriter<'a> {
         Ok(NewAnnotation { record, write_id: write.write_id(), intent_epoch: write.intent_epoch() })
     }
 
-    /// Gives `record` the next bytes as its body.
+    /// Stores the next bytes of the payload as the body of `record`.
     pub(super) async fn fill(&mut self, record: &mut ObjectRecord) -> Result<()> {
         let encryptor = self.store.keys().new_encryptor(self.protection.as_ref(), self.bucket.origin).await?;
         record.encryption = encryptor.as_ref().map(ObjectEncryptor::record);

@@ -37,7 +37,7 @@ struct GoodCopy {
 /// A segment to repair.
 struct Damaged<'a> {
     segment: &'a Segment,
-    /// Its bytes before encryption, counted from the beginning of the piece.
+    /// Its plaintext range within the piece.
     plain: Range<u64>,
     encryptor: Option<SegmentEncryptor>,
 }
@@ -92,7 +92,7 @@ impl Records<'_> {
         Ok(())
     }
 
-    /// Leaves a readable stripe to the ordinary repair.
+    /// Restores the lost shards of an unreadable stripe. A readable stripe is left to the ordinary repair.
     async fn repair_stripe(self, damaged: &Damaged<'_>, number: u32, copy: &GoodCopy) -> Result<()> {
         let (shards, stripe) = (self.store.shards(), Stripe::of(damaged.segment, number));
         let found = self.read_shards(&stripe, Layout::of(damaged.segment).shard_size(number)).await;
@@ -151,7 +151,7 @@ impl Records<'_> {
     }
 }
 
-/// The stored pieces of the version that `wanted` describes, except the annotations that differ from its own.
+/// Returns the stored pieces of the version that `wanted` describes, except annotations that differ from `wanted`.
 fn find(view: &dyn View, bucket: BucketId, wanted: &Record) -> Result<StoredPieces> {
     let (key, version) = convert::version_key(&wanted.name);
     let placed = query::placed_version(view, bucket, &key, version)?.ok_or(Error::NoSuchVersion(version))?;
@@ -169,7 +169,7 @@ fn find(view: &dyn View, bucket: BucketId, wanted: &Record) -> Result<StoredPiec
     Ok(pieces)
 }
 
-/// The computed shards that were not `found`. Refuses all of them if a surviving shard differs.
+/// Returns the computed shards that were not `found`. Fails if a surviving shard differs from its computed one.
 fn lacking(computed: Vec<FramedShard>, found: Vec<Result<Bytes, ShardFault>>) -> Result<Vec<FramedShard>> {
     let mut lacking = Vec::new();
     for (shard, found) in computed.into_iter().zip(found) {

@@ -11,11 +11,11 @@ use super::Records;
 use crate::bucket::Bucket;
 use crate::error::Result;
 
-/// Most buckets whose scans are kept.
+/// Maximum number of buckets whose scans are cached.
 const BUCKETS_MAX: usize = 16_384;
-/// Most pages that one request adds to an incomplete scan.
+/// Maximum number of pages that one request adds to an incomplete scan.
 const PAGES_MAX: usize = 32;
-/// A request begins no further page after this time.
+/// A request starts no further page after this time.
 const TIME_MAX: Duration = Duration::from_secs(2);
 /// Entries of the repair index that are part of the conditions. The rolling scan finds losses beyond them.
 const LOST_STRIPES_MAX: usize = 256;
@@ -24,10 +24,10 @@ const LOST_STRIPES_MAX: usize = 256;
 #[derive(Default)]
 pub(crate) struct Scans(Mutex<BTreeMap<BucketId, Scan>>);
 
-/// An inspection of a whole bucket, which begins again at its end.
+/// A rolling inspection of a whole bucket, which restarts when it reaches the end.
 #[derive(Clone, PartialEq)]
 struct Scan {
-    /// A hash of the answering disks and the lost stripes. The scan is valid while it is the same.
+    /// A hash of the reachable disks and the lost stripes. The scan is valid while it is unchanged.
     conditions: blake3::Hash,
     position: Position,
     is_complete: bool,
@@ -42,7 +42,7 @@ impl Scans {
         self.0.lock().get(&bucket).cloned()
     }
 
-    /// Stores `scan`, unless another request has changed the `expected` one.
+    /// Stores `scan` if the cached one is still `expected` (compare-and-swap).
     fn replace(&self, bucket: BucketId, expected: Option<&Scan>, scan: Scan) {
         let mut scans = self.0.lock();
         if scans.get(&bucket) == expected {
@@ -68,7 +68,8 @@ impl Records<'_> {
         for _ in 0..PAGES_MAX {
             let Inspection { unreadable, next } = self.inspect_page(bucket, &scan.position, Depth::Index).await?;
             if !unreadable.is_empty() {
-                // The next request reports this page again. A finding that no condition announced voids the scan.
+                // The next request reports this page again. A finding after a complete scan restarts it, because the
+                // conditions did not reveal the loss.
                 scans.discard(bucket.id);
                 let position = if scan.is_complete { Position::default() } else { scan.position };
                 scans.replace(bucket.id, None, Scan { conditions, position, is_complete: false });

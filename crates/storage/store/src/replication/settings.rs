@@ -10,11 +10,11 @@ use crate::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod
 use crate::error::{Error, Result};
 use crate::object::RetentionMode;
 
-/// Configurations that refer to the targets or buckets of one cluster.
+/// Configurations that are not transferred, because they refer to the targets or buckets of one cluster.
 const OMITTED: [(u8, &str); 2] = [(42, "notification rules"), (46, "inventories")];
 
 impl Records<'_> {
-    /// The settings of a bucket as they are now, from one state of the metadata.
+    /// Returns the current settings of a bucket, from one view of the metadata.
     ///
     /// # Errors
     ///
@@ -42,8 +42,8 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(offer(view))).await?
     }
 
-    /// The settings that a bucket sends to its replicas. If it is a replica itself, it restricts the settings of its
-    /// source until its promotion, so it forwards them as it has received them.
+    /// Returns the settings that a bucket sends to its replicas. A bucket that is itself a replica applies only a
+    /// restricted form of its source's settings until promotion, so it forwards them as it received them.
     ///
     /// # Errors
     ///
@@ -57,7 +57,7 @@ impl Records<'_> {
         Ok(state.filter(|state| state.source == binding.source).unwrap_or_default().forward(own))
     }
 
-    /// Checks that new objects of a bucket can be encrypted as `protection` says.
+    /// Checks that new objects of a bucket can be encrypted according to `protection`.
     ///
     /// # Errors
     ///

@@ -25,15 +25,15 @@ use crate::write::copy::SourceBody;
 use crate::write::delete::Deletion;
 use crate::write::put::{ExpectedBody, PutRequest};
 
-/// Keys that one node copies at a time for requests that wait.
+/// Maximum number of keys that one node copies concurrently.
 const FILLS_MAX: usize = 1024;
-/// What is larger is copied in parts of this size or more, in bytes.
+/// Larger objects are copied in parts of at least this size, in bytes.
 const PART_SIZE: u64 = 256 << 20;
 
-/// The copies that go on, so that many requests for one key wait for the same.
+/// The copies in progress. Concurrent requests for one key wait for the same copy.
 pub(super) type Fills = Mutex<BTreeMap<(BucketId, String), Shared<oneshot::Receiver<Result<()>>>>>;
 
-/// A key of the old store on its way into a bucket.
+/// The copy of one key from the migration source into a bucket.
 #[derive(Clone)]
 pub(super) struct KeyCopy {
     store: Store,
@@ -43,7 +43,8 @@ pub(super) struct KeyCopy {
 }
 
 impl Shadows<'_> {
-    /// Sees to it that this store has all there is of a key. Costs nothing in a bucket without a shadow.
+    /// Copies a key from the migration source unless it is settled. Does nothing in a bucket without a migration
+    /// source.
     pub(crate) async fn settle(self, bucket: &Bucket, key: &str) -> Result<()> {
         if bucket.shadow.is_some()
             && let Some(copy) = Box::pin(self.unsettled(bucket, key)).await?
@@ -53,19 +54,20 @@ impl Shadows<'_> {
         Ok(())
     }
 
-    /// Settles a key, unless a write under `condition` replaces whatever it has.
+    /// Settles a key before a write. An unconditional write to an unversioned bucket skips this, because it replaces
+    /// the key anyway.
     pub(crate) async fn before_write(self, bucket: &Bucket, key: &str, condition: &Precondition) -> Result<()> {
         let is_blind = *condition == Precondition::default() || Bug::ShadowConditionsLocal.is_planted();
         if is_blind && bucket.versioning.is_none() { Ok(()) } else { self.settle(bucket, key).await }
     }
 
-    /// What the old store has of a key, if it answers for it.
+    /// Returns the pending copy of a key, if the key is unsettled and exists in the migration source.
     pub(super) async fn unsettled(self, bucket: &Bucket, key: &str) -> Result<Option<KeyCopy>> {
         if self.mark(bucket, key).await?.is_none_or(|mark| mark.is_settled()) {
             return Ok(None);
         }
         let Some(old) = self.old(bucket).await? else { return Ok(None) };
-        // Of all keys that start with it, it is the first.
+        // The key sorts first among all keys that have it as a prefix.
         let page = old.histories(&ListRequest { prefix: key.to_owned(), limit: 1, ..ListRequest::default() }).await?;
         let history = page.histories.into_iter().find(|history| history.key == key);
         Ok(history.map(|history| self.copy_of(bucket, &old, history)))
@@ -77,7 +79,7 @@ impl Shadows<'_> {
 }
 
 impl KeyCopy {
-    /// Copies in a task of its own, unless one does already: it goes on when a client gives up waiting.
+    /// Starts the copy, or joins one in progress. It runs in its own task, so it continues if the client disconnects.
     pub(super) fn start(self) -> BoxFuture<'static, Result<()>> {
         let (store, name) = (self.store.clone(), (self.bucket.id, self.history.key.clone()));
         let mut fills = store.shadow_state().fills.lock();
@@ -89,7 +91,7 @@ impl KeyCopy {
             let task = async move {
                 let copied = self.copy_all().await;
                 self.store.shadow_state().fills.lock().remove(&name);
-                // Nobody need be waiting.
+                // There may be no waiter.
                 let _ = sender.send(copied);
             };
             drop(store.env().spawn.task("shadow fill", Box::pin(task)));
@@ -111,7 +113,7 @@ impl KeyCopy {
                 Err(error) => return Err(error),
             }
         }
-        // The leader may have answered before this node has applied it.
+        // Wait until this node has applied the copy, which the leader may have acknowledged earlier.
         self.store.metadata().read().await.map(drop)
     }
 
@@ -131,7 +133,7 @@ impl KeyCopy {
 
     async fn copy_large(&self, bucket: &Bucket, version: &OldVersion, replica: Option<Replica>) -> Result<()> {
         let (key, uploads) = (&self.history.key, self.store.uploads());
-        // One request reads all parts, because the old store has a digest only of the whole object.
+        // One request reads all parts, because the migration source has a digest only of the whole object.
         let (PutRequest { headers, user_metadata, storage_class, tags, acl, protection, lock, .. }, body) =
             self.old.read(key, version, 0..version.size).await?;
         let request =
@@ -143,7 +145,7 @@ impl KeyCopy {
         };
         let completed = completing.await;
         if completed.is_err() {
-            // The first failure is the one to tell.
+            // Report the original error, even if the abort fails too.
             let _ = uploads.abort(bucket, &upload).await;
         }
         completed.map(drop)

@@ -11,22 +11,22 @@ use crate::error::Result;
 use crate::list::{ListPage, ListRequest, ListedObject};
 use crate::version::{ListVersionsRequest, Listed, VersionName, VersionPage};
 
-/// Fewest entries that are asked for at a time: many of them may be deleted here.
+/// Minimum page size for listing the migration source, because many of its entries may have been deleted here.
 const PAGE_SIZE_MIN: usize = 100;
-/// Most keys that are copied for one page of versions, and how many at a time.
+/// Maximum number of keys that are copied for one page of versions, and how many are copied concurrently.
 const VERSIONED_KEYS_MAX: usize = 250;
 const COPIES_AT_ONCE: usize = 16;
 
-/// What stands under a name in a joined listing.
+/// An entry of a merged listing.
 enum Entry {
     Object(ListedObject),
     Prefix,
-    /// A common prefix of the old store, whose keys may all be deleted here.
+    /// A common prefix of the migration source, whose keys may all have been deleted here.
     DoubtfulPrefix,
 }
 
 impl Shadows<'_> {
-    /// A page of the objects of both stores; `None` once the shadow has ended.
+    /// Lists a page of the objects of both stores. Returns `None` once the migration has ended, or if the limit is 0.
     pub(crate) async fn objects(self, bucket: &Bucket, request: &ListRequest) -> Result<Option<ListPage>> {
         let Some(old) = self.old(bucket).await?.filter(|_| 0 < request.limit) else { return Ok(None) };
         let (mut page, mut left) = (ListPage::default(), request.limit);
@@ -52,7 +52,7 @@ impl Shadows<'_> {
         }
     }
 
-    /// Whether any key that starts with `prefix` has an object.
+    /// Returns whether any key that starts with `prefix` has an object.
     async fn has_object(self, bucket: &Bucket, old: &dyn OldBucket, prefix: &str) -> Result<bool> {
         let mut asked = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
         loop {
@@ -69,8 +69,8 @@ impl Shadows<'_> {
         self.store.metadata().ask(reading, move |view| join(view, id, &request, theirs)).await
     }
 
-    /// A page of versions; `None` once the shadow has ended. Versions get their ids when they are copied, so the keys
-    /// of the page are settled first.
+    /// Lists a page of versions. Returns `None` once the migration has ended, or if the limit is 0. Versions get their
+    /// ids when they are copied, so the keys of the page are settled first.
     pub(crate) async fn versions(self, bucket: &Bucket, request: &ListVersionsRequest) -> Result<Option<VersionPage>> {
         let Some(old) = self.old(bucket).await?.filter(|_| 0 < request.limit) else { return Ok(None) };
         let ListVersionsRequest { prefix, delimiter, key_marker: after, limit, .. } = request.clone();
@@ -90,7 +90,8 @@ impl Shadows<'_> {
         Ok(Some(cut(page, theirs.next, limit)))
     }
 
-    /// Whether a common prefix of the old store is to be listed: all its versions may be deleted here.
+    /// Returns whether a common prefix of the migration source must be listed. All its versions may have been deleted
+    /// here.
     async fn has_version(self, bucket: &Bucket, old: &dyn OldBucket, prefix: &str) -> Result<bool> {
         let (id, own, metadata) = (bucket.id, prefix.to_owned(), self.store.metadata());
         let is_certain = move |view: &dyn View| {
@@ -114,10 +115,10 @@ impl Shadows<'_> {
     }
 }
 
-/// Entries by name, and the name up to which they are all unless that is the end.
+/// The entries by name, and the name up to which they are complete (`None` at the end of the listing).
 type Joined = (BTreeMap<String, Entry>, Option<String>);
 
-/// Joins a page of the old store with the same page here.
+/// Merges a page of the migration source with the same page of this cluster.
 fn join(view: &dyn View, bucket: BucketId, request: &ListRequest, theirs: ListPage) -> meta::Result<Joined> {
     let ours = ListPage::read(view, bucket, request)?;
     let mut entries = BTreeMap::new();
@@ -138,7 +139,7 @@ fn join(view: &dyn View, bucket: BucketId, request: &ListRequest, theirs: ListPa
     Ok((entries, next))
 }
 
-/// Ends a page where that of either store ends, and after `limit` entries.
+/// Truncates a page at the earlier end of the two stores' pages, and to `limit` entries.
 fn cut(mut page: VersionPage, their_next: Option<String>, limit: usize) -> VersionPage {
     if let Some(theirs) = their_next.filter(|theirs| page.next.as_ref().is_none_or(|(ours, _)| theirs < ours)) {
         page.next = Some((theirs, None));

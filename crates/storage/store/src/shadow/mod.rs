@@ -28,65 +28,67 @@ use crate::bucket::{Bucket, ConfigurationKind};
 use crate::error::{Error, Result};
 use crate::store::Store;
 
-/// The format of both documents of a shadow.
+/// The format version of the source and progress documents.
 const VERSION: u8 = 1;
 
-/// Where the old bucket is, and how it is copied.
+/// The location of the migration source, and the settings of the copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
-    /// Scheme, host and port of the old store.
+    /// Scheme, host and port of the source store.
     pub endpoint: String,
-    /// The bucket there.
+    /// The name of the source bucket.
     pub bucket: String,
     /// The region to sign for.
     pub region: String,
-    /// Access key and sealed secret; `None` asks without.
+    /// Access key and sealed secret. `None` sends anonymous requests.
     pub credentials: Option<(String, String)>,
     /// Whether that bucket has versions.
     pub is_versioned: bool,
-    /// Whether the background copy waits.
+    /// Whether the background copy is paused.
     pub is_paused: bool,
-    /// Most bytes a second that it reads.
+    /// Rate limit of the background copy, in bytes per second.
     pub rate: Option<u64>,
 }
 
 impl Source {
-    /// The address of the old bucket.
+    /// Returns the URL of the source bucket.
     pub fn address(&self) -> String {
         format!("{}/{}", self.endpoint, self.bucket)
     }
 }
 
-/// What all shadows of a node share.
+/// The state that all migrations on a node share.
 #[derive(Default)]
 pub(crate) struct ShadowState {
     connector: OnceLock<Arc<dyn Connector>>,
     fills: fill::Fills,
 }
 
-/// Begins, follows and ends the shadows of buckets.
+/// Starts, monitors and ends the online migrations ("shadows") of buckets.
 #[derive(Clone, Copy)]
 pub struct Shadows<'a> {
     pub(crate) store: &'a Store,
 }
 
 impl Shadows<'_> {
-    /// Says how old stores are reached. Only the first call counts; without one, what is not settled is unavailable.
+    /// Sets the connector for migration sources. Later calls have no effect. Without one, unsettled keys are
+    /// unavailable.
     pub fn connect_by(self, connector: Arc<dyn Connector>) {
         self.store.shadow_state().connector.get_or_init(|| connector);
     }
 
-    /// Has an empty bucket shadow `source`, or changes how its shadow reaches the old store.
+    /// Starts a migration from `source` into an empty bucket, or changes the settings of a running migration.
     ///
     /// # Errors
     ///
-    /// `BucketNotEmpty`, `UpgradeUnfinished`; `ConcurrentChange` if a shadow began or ended since `bucket` was found.
+    /// `BucketNotEmpty`, `UpgradeUnfinished`; `ConcurrentChange` if a migration started or ended since `bucket` was
+    /// found.
     pub async fn set(self, bucket: &Bucket, source: &Source) -> Result<()> {
         let progress = bucket.shadow.is_none().then(|| Progress { from: source.address(), ..Progress::default() });
         self.propose(bucket, Some(source), progress.as_ref()).await
     }
 
-    /// Ends a shadow now: what is not copied yet stays in the old store alone.
+    /// Ends a migration immediately. Keys that have not been copied remain only in the migration source.
     ///
     /// # Errors
     ///
@@ -96,20 +98,20 @@ impl Shadows<'_> {
         self.propose(bucket, None, Some(&Progress { outcome: Some(Outcome::Abandoned), ..progress })).await
     }
 
-    /// The source of a shadow that goes on.
+    /// Returns the source of a running migration.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn source(self, bucket: &Bucket) -> Result<Option<Source>> {
         self.document(bucket, SHADOW_SOURCE).await
     }
 
-    /// How far the last shadow of a bucket has come; `None` if it never had one.
+    /// Returns the progress of a bucket's last migration, or `None` if it never had one.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn progress(self, bucket: &Bucket) -> Result<Option<Progress>> {
         self.document(bucket, SHADOW_PROGRESS).await
     }
@@ -128,7 +130,7 @@ impl Shadows<'_> {
         decoded.map(Some).ok_or_else(|| Error::Unavailable { reason: "a shadow cannot be read".to_owned() })
     }
 
-    /// The old bucket; `None` once the shadow has ended.
+    /// Connects to the migration source. Returns `None` once the migration has ended.
     async fn old(self, bucket: &Bucket) -> Result<Option<Arc<dyn OldBucket>>> {
         let Some(source) = self.source(bucket).await? else { return Ok(None) };
         let connector = self.store.shadow_state().connector.get();
@@ -136,7 +138,7 @@ impl Shadows<'_> {
         connector.connect(self.store, bucket, &source).await.map(Some)
     }
 
-    /// The mark of a key; `None` once the shadow has ended.
+    /// Returns the migration state of a key, or `None` once the migration has ended.
     async fn mark(self, bucket: &Bucket, key: &str) -> Result<Option<ShadowMark>> {
         let (id, key, metadata) = (bucket.id, key.to_owned(), self.store.metadata());
         let reading = metadata.read_since(bucket.found_at).await?;

@@ -16,9 +16,9 @@ use crate::read::get::ObjectBody;
 use crate::store::Store;
 use crate::write::put::PutRequest;
 
-/// Reaches old stores.
+/// Connects to migration sources.
 pub trait Connector: Send + Sync {
-    /// The old bucket that `bucket` shadows. Called for each request that needs it.
+    /// Returns the migration source of `bucket`. It is called for each request that needs the source.
     fn connect<'a>(
         &'a self,
         store: &'a Store,
@@ -27,15 +27,15 @@ pub trait Connector: Send + Sync {
     ) -> BoxFuture<'a, Result<Arc<dyn OldBucket>>>;
 }
 
-/// A bucket of another store, which is only read. Everything fails with `OldStore`.
+/// Read-only access to a bucket of another store. All failures are reported as `OldStore`.
 pub trait OldBucket: Send + Sync {
-    /// A page of its current objects. Unless it is the last, it has an entry.
+    /// Lists a page of current objects. Only the last page can be empty.
     fn list<'a>(&'a self, request: &'a ListRequest) -> BoxFuture<'a, Result<ListPage>>;
 
-    /// A page of its keys, each with all its versions. Unless it is the last, it has an entry.
+    /// Lists a page of keys, each with all its versions. Only the last page can be empty.
     fn histories<'a>(&'a self, request: &'a ListRequest) -> BoxFuture<'a, Result<HistoryPage>>;
 
-    /// What a copy of a version is written with, and these of its bytes.
+    /// Returns the request with which to write a copy of `version`, and the bytes `range` of its body.
     fn read<'a>(
         &'a self,
         key: &'a str,
@@ -44,20 +44,20 @@ pub trait OldBucket: Send + Sync {
     ) -> BoxFuture<'a, Result<(PutRequest, ObjectBody)>>;
 }
 
-/// One version in the old store.
+/// One version in the migration source.
 #[derive(Clone, Debug)]
 pub struct OldVersion {
-    /// What it is called there; `None` in a bucket without versions.
+    /// Its version id in the source; `None` in a bucket without versions.
     pub id: Option<String>,
     /// When it was written.
     pub modified: UnixMillis,
     /// Its size.
     pub size: u64,
-    /// Its entity tag; `None` of a delete marker.
+    /// Its ETag; `None` for a delete marker.
     pub etag: Option<Etag>,
 }
 
-/// A key of the old store.
+/// A key of the migration source, with its versions.
 #[derive(Clone, Debug)]
 pub struct History {
     /// The key.
@@ -78,7 +78,7 @@ pub struct HistoryPage {
 }
 
 impl History {
-    /// The versions behind the last one that was copied, with their positions.
+    /// Returns the versions after the last one that was copied, with their positions.
     pub(super) fn behind(&self, mark: &ShadowMark) -> Vec<(HistoryPosition, &OldVersion)> {
         let mut last: Option<HistoryPosition> = None;
         let placed = self.versions.iter().map(|version| {
@@ -91,7 +91,7 @@ impl History {
         placed.filter(|(position, _)| mark.copied < Some(*position)).collect()
     }
 
-    /// Bytes of all its versions.
+    /// Returns the total bytes of all its versions.
     pub(super) fn size(&self) -> u64 {
         self.versions.iter().fold(0, |size, version| size.saturating_add(version.size))
     }

@@ -10,28 +10,29 @@ use crate::object::Object;
 use crate::read::get::{GetRequest, ObjectReader, Selection};
 use crate::write::put::PutRequest;
 
-/// A read waits for the copy of at most so many versions, with the bytes of at most so many shards (8 MiB).
+/// A read waits for the copy of a key if it has at most this many versions, and at most this many shard units of data
+/// (8 MiB by default).
 const AWAITED_MAX: usize = 16;
-/// While this node copies so many keys, what passes through is left to the background copy.
+/// While this node is copying this many keys, a proxied read starts no copy and leaves its key to the background copy.
 const UNAWAITED_FILLS_MAX: usize = 32;
 
-/// The current object of a key, in the old store.
+/// The current object of a key in the migration source.
 pub(crate) struct PassThrough {
     copy: KeyCopy,
-    /// What the request reads of it.
+    /// The object's metadata and the requested range.
     pub(crate) selection: Selection,
 }
 
-/// Who answers a read.
+/// The store that serves a read.
 pub(crate) enum Route<'a> {
-    /// This store, from this bucket.
+    /// This cluster, from the given bucket.
     Here(Cow<'a, Bucket>),
-    /// The old store.
+    /// The migration source.
     Old(Box<PassThrough>),
 }
 
 impl Shadows<'_> {
-    /// Finds out who answers a read. Costs nothing in a bucket without a shadow.
+    /// Determines which store serves a read. Does no I/O in a bucket without a migration source.
     pub(crate) async fn route<'a>(self, bucket: &'a Bucket, key: &str, request: &GetRequest) -> Result<Route<'a>> {
         if bucket.shadow.is_none() {
             return Ok(Route::Here(Cow::Borrowed(bucket)));
@@ -42,7 +43,7 @@ impl Shadows<'_> {
         })
     }
 
-    /// What the old store has to answer to a read. `None`: the key is settled.
+    /// Settles the key, or prepares to proxy the read. Returns `None` if this cluster can serve the read.
     async fn pass_through(self, bucket: &Bucket, key: &str, request: &GetRequest) -> Result<Option<PassThrough>> {
         let Some(copy) = self.unsettled(bucket, key).await? else { return Ok(None) };
         if request.version.is_some() || request.part_number.is_some() || request.customer_key.is_some() {
@@ -65,7 +66,7 @@ impl Shadows<'_> {
 }
 
 impl PassThrough {
-    /// Begins to read its bytes.
+    /// Starts to read the selected range from the migration source.
     pub(crate) async fn open(self) -> Result<ObjectReader> {
         let (Selection { object, range, part }, history) = (self.selection, &self.copy.history);
         let version = history.versions.last().ok_or(Error::NoSuchKey)?;
@@ -74,7 +75,7 @@ impl PassThrough {
     }
 }
 
-/// The current object, which has no version id here yet.
+/// Returns the metadata of the current object, which has no version id in this cluster yet.
 async fn describe(copy: &KeyCopy) -> Result<Object> {
     let version = copy.history.versions.last().ok_or(Error::NoSuchKey)?;
     let etag = version.etag.clone().ok_or(Error::NoSuchKey)?;

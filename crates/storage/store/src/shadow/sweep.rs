@@ -19,50 +19,50 @@ use crate::list::ListRequest;
 /// Keys of one listing, and marks that one command removes.
 const PAGE_SIZE: u16 = 1000;
 const COPIES_AT_ONCE: usize = 32;
-/// Most problems that a pass names.
+/// Maximum number of problems that a pass lists.
 const PROBLEMS_MAX: usize = 20;
-/// How often it is looked whether there is work or whether that under way is still wanted, and progress is noted.
+/// Interval for checking for new work, checking whether the current work is still wanted, and saving progress.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
-/// How long the old store is left alone after a failure.
+/// Backoff after a failure.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
-/// How far the background copy of a shadow is.
+/// The progress of a migration's background copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// The address of the old bucket.
+    /// The URL of the source bucket.
     pub from: String,
-    /// The key up to which the pass under way has come.
+    /// The last key that the current pass has processed.
     pub after: String,
-    /// That pass.
+    /// The counters of the current pass.
     pub current: Pass,
-    /// The last one that came to its end.
+    /// The counters of the last complete pass.
     pub previous: Option<Pass>,
-    /// Why the old store could not be listed at the last attempt.
+    /// The error of the last attempt to list the migration source.
     pub error: Option<String>,
-    /// How the shadow has ended.
+    /// How the migration ended. `None` while it is running.
     pub outcome: Option<Outcome>,
 }
 
-/// What one pass over the keys of the old store has found.
+/// The result of one pass over the keys of the migration source.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pass {
-    /// Keys there.
+    /// Keys in the migration source.
     pub keys: u64,
     /// Their versions and delete markers.
     pub versions: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Keys that were missing here, and are copied now.
+    /// Keys that were missing here and have been copied.
     pub copied: u64,
-    /// Keys that are missing, and could not be copied.
+    /// Keys that are missing here and could not be copied.
     pub failed: u64,
-    /// Keys that were written in both stores. They stay as they are here.
+    /// Keys that were written in both stores. This cluster's version is kept.
     pub conflicts: u64,
-    /// The first keys that failed or conflict, and why.
+    /// The first keys that failed or conflict, each with the reason.
     pub problems: Vec<(String, String)>,
 }
 
-/// How a shadow has ended.
+/// How a migration ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// A whole pass found nothing missing.
@@ -71,7 +71,7 @@ pub enum Outcome {
     Abandoned,
 }
 
-/// What a pass finds of one key.
+/// The result of visiting one key.
 enum Found {
     Here,
     Copied,
@@ -79,7 +79,7 @@ enum Found {
 }
 
 impl Shadows<'_> {
-    /// Does the background work of all shadows whenever this node leads. Never ends; cancel safe.
+    /// Runs the background copy of all migrations while this node is the leader. Never returns; cancel safe.
     pub async fn sweep(self) {
         loop {
             let pause = if self.store.cluster().is_leader() { self.step_all().await } else { Ok(LOOK_PERIOD) };
@@ -88,7 +88,7 @@ impl Shadows<'_> {
         }
     }
 
-    /// Takes every shadow one page further; returns how long to wait.
+    /// Advances every migration by one page. Returns the time to wait before the next step.
     async fn step_all(self) -> Result<Duration> {
         let metadata = self.store.metadata();
         let mut pauses = Vec::new();
@@ -123,7 +123,7 @@ impl Shadows<'_> {
         Ok(if has_failed || progress.error.is_some() { RETRY_PAUSE } else { Duration::ZERO })
     }
 
-    /// Waits until the operator orders something else, or another node leads.
+    /// Waits until the operator changes the migration's settings, or this node loses leadership.
     async fn until_changed(self, bucket: &Bucket, source: &Source) -> Result<()> {
         while self.store.cluster().is_leader() && self.source(bucket).await?.as_ref() == Some(source) {
             self.store.env().clock.sleep(LOOK_PERIOD).await;
@@ -136,7 +136,7 @@ impl Shadows<'_> {
         let request = ListRequest { after: progress.after.clone(), limit: PAGE_SIZE.into(), ..ListRequest::default() };
         let page = old.histories(&request).await?;
         let throttle = &Throttle::new(self.store.env().clock.clone(), source.rate.unwrap_or(u64::MAX));
-        // No page begins with a burst: small objects would never wait.
+        // Use up the throttle's initial burst. Otherwise pages of small objects would never be throttled.
         throttle.pass(source.rate.unwrap_or_default()).await;
         let visit = |(number, history): (usize, History)| async move {
             (number, (self.visit(bucket, old, &history, throttle).await, history))
@@ -145,7 +145,7 @@ impl Shadows<'_> {
         let (clock, mut ahead, mut counted) = (&self.store.env().clock, BTreeMap::new(), 0);
         let mut noted_at = clock.monotonic();
         while let Some((number, visited)) = visits.next().await {
-            // Keys count in their order, so that the pass can go on behind the last one that has.
+            // Count keys in order, so that the pass can resume after the last counted key.
             ahead.insert(number, visited);
             while let Some((found, history)) = ahead.remove(&counted) {
                 progress.after.clone_from(&history.key);
@@ -164,7 +164,8 @@ impl Shadows<'_> {
         Ok(Progress { after: page.next.unwrap_or_default(), error: None, ..progress })
     }
 
-    /// Copies what is missing of a key: also what the old store has got since the key was copied.
+    /// Copies the missing versions of a key, including those that the source has received since the key was first
+    /// copied.
     async fn visit(
         self,
         bucket: &Bucket,

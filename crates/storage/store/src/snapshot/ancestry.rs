@@ -12,17 +12,17 @@ use super::range::KeyRange;
 use super::run::State;
 use crate::bucket::BucketId;
 
-/// Stands for the present state of a bucket, which contains all its snapshots.
+/// A sentinel for the current state of a bucket, which contains all its snapshots.
 const PRESENT: BucketId = BucketId(u64::MAX);
-/// The only bucket of which a snapshot can have the id [`UNKNOWN`].
+/// The only bucket whose snapshot can have the id [`UNKNOWN`].
 const FIRST_BUCKET: BucketId = BucketId(0);
 
-/// What a merge compares a key with.
+/// The merge bases that a key is compared with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Ancestors {
     /// The latest common ancestors. There are several if none of them contains the others.
     pub(super) snapshots: Vec<BucketId>,
-    /// Whether a base is lost, and an older snapshot stands in for it.
+    /// Whether a base is lost, so that an older snapshot is used in its place.
     pub(super) is_incomplete: bool,
 }
 
@@ -38,9 +38,9 @@ pub(super) struct Ancestry {
 struct Reader<'a> {
     view: &'a dyn View,
     fork: BucketId,
-    /// Of the source and of the target.
+    /// The version vectors of the source and of the target.
     sides: [VersionVector; 2],
-    /// By the bucket and the id of a version: the snapshot that has its objects, and what that contains.
+    /// A cache, by bucket and version id, of the snapshot that has the version's objects and of its version vector.
     versions: BTreeMap<[BucketId; 2], Option<(BucketId, VersionVector)>>,
 }
 
@@ -84,7 +84,8 @@ impl Ancestry {
 }
 
 impl Reader<'_> {
-    /// Returns the versions that both sides contain of `key`, without those that a newer one of them contains.
+    /// Returns the latest common ancestors for `key`: the versions that both sides contain, except those that a newer
+    /// common version contains.
     fn ancestors(&mut self, key: &str) -> meta::Result<Option<Ancestors>> {
         let [source, target] = &self.sides;
         let shared = source.iter().map(|(bucket, versions)| (versions.at(key).min(at(target, *bucket, key)), *bucket));
@@ -110,7 +111,7 @@ impl Reader<'_> {
         Ok(is_common.then(|| Ancestors { snapshots: vec![older], is_incomplete: true }))
     }
 
-    /// Returns the smallest key above `key` that may have other ancestors.
+    /// Returns the smallest key above `key` that may have different ancestors.
     fn next_boundary(&self, key: &str) -> Option<String> {
         let vectors = self.sides.iter().chain(self.versions.values().flatten().map(|(_, vector)| vector));
         vectors.flat_map(VersionVector::values).filter_map(|versions| versions.next_start(key)).min().cloned()
@@ -126,7 +127,7 @@ impl Reader<'_> {
     }
 }
 
-/// Returns the fork without a recorded parent that `fork` is or descends from, and its first snapshot.
+/// Finds the fork without a recorded parent among `fork` and its ancestors. Returns it and its first snapshot.
 fn parentless_ancestor(view: &dyn View, mut fork: BucketId) -> meta::Result<Option<[BucketId; 2]>> {
     while let Some(first) = forked(view, fork)? {
         let journal = State::read(view, fork, 0)?.journal;
@@ -138,7 +139,7 @@ fn parentless_ancestor(view: &dyn View, mut fork: BucketId) -> meta::Result<Opti
     Ok(None)
 }
 
-/// Returns the snapshot `id` and its version vector. If it is deleted, the first snapshot of a fork of it stands in.
+/// Returns the snapshot `id` and its version vector. If it is deleted, returns the first snapshot of a fork of it.
 fn find_snapshot(
     view: &dyn View,
     sides: &[VersionVector; 2],
@@ -162,7 +163,7 @@ fn vector(view: &dyn View, bucket: BucketId, state: BucketId) -> meta::Result<Ve
     let journal = State::read(view, bucket, 0)?.journal;
     let mut vector: VersionVector =
         journal.forks.iter().map(|(id, history)| (*id, history.in_snapshot(state).clone())).collect();
-    // The first snapshot of a fork has nothing of its own.
+    // The first snapshot of a fork contains none of the fork's own changes.
     let own = if forked(view, bucket)? == Some(state) { Bases::default() } else { Bases::all(state) };
     vector.insert(bucket, own);
     Ok(vector)

@@ -9,20 +9,21 @@ use serde::{Deserialize, Serialize};
 use super::range::{KeyRange, successor};
 use crate::bucket::BucketId;
 
-/// Stands for none of the relative's own changes. Ids ascend with time, and no snapshot has this one.
+/// A sentinel base that contains none of the relative's own changes. It sorts before all snapshots, whose ids ascend
+/// with time.
 pub(super) const FORKED: BucketId = BucketId(0);
-/// Stands for a base that is no longer known. No snapshot of a fork has this id.
+/// A sentinel for a base that is no longer known. No snapshot of a fork has this id.
 pub(super) const UNKNOWN: BucketId = BucketId(1);
 
-/// An interval map. Each entry is the base of the keys from its own up to that of the next entry. Keys below the first
-/// entry have the base [`FORKED`].
+/// An interval map from keys to merge bases. Each entry covers the keys from its own up to that of the next entry. Keys
+/// below the first entry have the base [`FORKED`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Bases(BTreeMap<String, BucketId>);
 
 /// The version vector of each key of a bucket or a snapshot: its bases, by relative.
 pub(super) type VersionVector = BTreeMap<BucketId, Bases>;
 
-/// The keys that one page of a restore or a merge has dealt with.
+/// The keys that one page of a restore or a merge has resolved.
 pub(super) struct Settled<'a> {
     pub(super) range: &'a KeyRange,
     /// Keys of the range that were skipped, or are unresolved conflicts.
@@ -33,7 +34,8 @@ pub(super) struct Settled<'a> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct BaseHistory {
     pub(super) current: Bases,
-    /// The bases of the bucket's snapshots up to each id, in ascending order. Later snapshots have the current bases.
+    /// Earlier bases, in ascending order. Each entry applies to the bucket's snapshots up to its id. Later snapshots
+    /// have the current bases.
     past: Vec<(BucketId, Bases)>,
 }
 
@@ -49,7 +51,7 @@ impl Bases {
         below.map_or(FORKED, |(_, base)| *base)
     }
 
-    /// Returns the smallest key above `key` that may have another base.
+    /// Returns the smallest key above `key` that may have a different base.
     pub(super) fn next_start(&self, key: &str) -> Option<&String> {
         self.0.range::<str, _>((Bound::Excluded(key), Bound::Unbounded)).next().map(|(start, _)| start)
     }
@@ -105,8 +107,8 @@ impl BaseHistory {
         self.set(self.current.with(self.in_snapshot(snapshot), settled), newest);
     }
 
-    /// Records that a restore or a merge has bypassed the journal: the bases of all merged keys are unknown. Those up
-    /// to `fork_point` are inherited, and stay.
+    /// Records that a restore or a merge has bypassed the journal, which makes the bases of all merged keys unknown.
+    /// Bases up to `fork_point` are inherited, and are kept.
     pub(super) fn invalidate(&mut self, fork_point: Option<BucketId>, newest: Option<BucketId>) {
         let invalid = |base: BucketId| if Some(base) <= fork_point { base } else { base.min(UNKNOWN) };
         let bases = self.current.0.iter().map(|(start, base)| (start.clone(), invalid(*base)));
@@ -118,7 +120,7 @@ impl BaseHistory {
         Self::new(snapshot.map_or(&self.current, |id| self.in_snapshot(id)).clone())
     }
 
-    /// Forgets the bases that none of the bucket's `snapshots` has.
+    /// Removes the earlier bases that apply to none of the bucket's `snapshots`.
     pub(super) fn prune(&mut self, snapshots: &BTreeSet<BucketId>) {
         let mut previous = None;
         self.past.retain(|(last, _)| {
@@ -127,7 +129,7 @@ impl BaseHistory {
         });
     }
 
-    /// Whether the fork's snapshot `base` is the base of any key, now or after a restore.
+    /// Returns whether the fork's snapshot `base` is the base of any key, now or after a restore.
     pub(super) fn uses(&self, base: BucketId) -> bool {
         let all = self.past.iter().map(|(_, bases)| bases).chain([&self.current]);
         all.flat_map(|bases| bases.0.values()).any(|used| *used == base)

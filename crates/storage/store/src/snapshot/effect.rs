@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 
 /// Versions that are compared in one step.
 pub(super) const VERSION_COUNT_MAX: usize = 1000;
-/// Steps after which removed versions are no longer counted.
+/// Maximum number of pages in which removed versions are counted.
 const COUNTED_PAGES_MAX: usize = 100;
 
 /// One change that a restore or a merge would make.
@@ -48,19 +48,19 @@ pub struct NewObject {
     pub storage_class: Option<String>,
     /// Its encryption method.
     pub encryption: Option<Method>,
-    /// The entity tag of the object that it replaces.
+    /// The ETag of the object that it replaces.
     pub replaces: Option<String>,
-    /// The attributes that an atomic restore sets besides. A copy of a key sets none.
+    /// Further attributes that an atomic restore sets. A key-by-key copy sets none.
     pub sets: Vec<Attribute>,
     pub(super) envelopes: Vec<Envelope>,
-    /// The bucket and the version that it is copied from, unless it can have no shards.
+    /// The bucket and the version that it is copied from. `None` if it cannot have any shards.
     pub(super) striped: Option<(BucketId, VersionName)>,
 }
 
-/// An attribute of a version that S3 changes with an operation of its own.
+/// An attribute of a version that has its own S3 operation.
 #[derive(Clone, Debug)]
 pub enum Attribute {
-    /// An ACL that the version does not have now, as it is stored.
+    /// An ACL that differs from the version's current one, in stored form.
     Acl(String),
     /// The tags of an existing version.
     Tags,
@@ -148,7 +148,7 @@ impl Past<'_> {
 }
 
 impl Effect {
-    /// The object that is put, unless this is a deletion.
+    /// Returns the object that is put, or `None` for a deletion.
     pub fn new_object(&self) -> Option<&NewObject> {
         match &self.kind {
             EffectKind::Put(object) => Some(object),
@@ -156,7 +156,7 @@ impl Effect {
         }
     }
 
-    /// Returns the effect of copying `key` from `source` to `target`, where it differs.
+    /// Returns the effect of copying `key`, which differs between the buckets, from `source` to `target`.
     pub(super) fn of_copy(view: &dyn View, source: BucketId, target: &Bucket, key: &str) -> meta::Result<Self> {
         let after = query::object_without_body(view, source, key)?;
         let before = query::object_without_body(view, target.id, key)?;
@@ -171,7 +171,7 @@ impl Effect {
             };
             growth.objects = i64::from(after.is_some()) - i64::from(before.is_some());
             growth.bytes = size(view, source, key, after.as_ref())? - size(view, target.id, key, removed.as_ref())?;
-            // A new key is copied in the second phase, where the space that it frees may come too late for other keys.
+            // A new key is copied in the second phase, so other keys cannot rely on the space that it frees.
             if 0 < growth.objects {
                 growth.bytes = growth.bytes.max(0);
             }
@@ -185,7 +185,7 @@ impl Effect {
 }
 
 impl Growth {
-    /// Whether anything is added.
+    /// Returns whether bytes or objects are added.
     pub fn is_positive(self) -> bool {
         0 < self.bytes || 0 < self.objects
     }
@@ -211,23 +211,23 @@ pub(super) fn envelopes(
     Ok(envelopes)
 }
 
-/// Returns a version as text, after which a scan continues.
+/// Encodes a version as the cursor after which a scan continues.
 pub(super) fn format_cursor((key, version): &VersionKey) -> String {
     format!("{version}/{key}")
 }
 
-/// Reads what [`format_cursor`] writes.
+/// Parses the output of [`format_cursor`].
 pub(super) fn parse_cursor(text: &str) -> Result<VersionKey> {
     let parsed = text.split_once('/').and_then(|(version, key)| Some((key.to_owned(), VersionName::parse(version)?)));
     parsed.ok_or(Error::InvalidRequest("The cursor is not one that this server has returned"))
 }
 
-/// Converts a count or a size. None has 63 bits, but a quota may.
+/// Converts to `i64`, saturating. Only a quota can be large enough to saturate.
 pub(super) fn signed(amount: u64) -> i64 {
     i64::try_from(amount).unwrap_or(i64::MAX)
 }
 
-/// Whether two records with one name stem from the same write. A null version may have replaced another.
+/// Returns whether two records with the same version id come from the same write. A null version can be overwritten.
 fn is_same(one: &VersionRecord, other: &VersionRecord) -> bool {
     match (one, other) {
         (VersionRecord::Object(one), VersionRecord::Object(other)) => one.modified == other.modified,
@@ -236,7 +236,8 @@ fn is_same(one: &VersionRecord, other: &VersionRecord) -> bool {
     }
 }
 
-/// Returns the attributes that are set when `after` takes the place of `before`. Annotations count in doubt.
+/// Returns the attributes that are set when `after` replaces `before`. Annotations are not compared, so they count as
+/// set if either version has any.
 fn set_attributes(before: Option<&ObjectRecord>, after: &ObjectRecord) -> Vec<Attribute> {
     let kept = before.filter(|before| before.modified == after.modified);
     let acl = after.acl.clone().filter(|_| kept.is_none_or(|kept| kept.acl != after.acl));

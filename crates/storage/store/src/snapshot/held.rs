@@ -11,22 +11,22 @@ use super::{COMPARED_MAX, COMPARED_TOTAL_MAX, Past, Snapshot, exclusive_bytes};
 use crate::bucket::BucketId;
 use crate::error::Result;
 
-/// Buckets that are listed at a time.
+/// Buckets listed per query.
 const PAGE_SIZE: usize = 1000;
-/// A count is used for a second, or for this many times as long as it took.
+/// A result is cached for one second plus this multiple of the time that it took to compute.
 const REST_FACTOR: u32 = 20;
 
-/// What one snapshot keeps.
+/// The space that one snapshot retains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Held {
     /// The snapshot.
     pub snapshot: Snapshot,
-    /// Bytes that it has and the next state of its bucket has not; all that it has where too much differs to count.
-    /// Deleting any snapshots frees at most the sum of theirs.
+    /// Bytes that the snapshot references and the next state of its bucket does not. If too much differs to compare,
+    /// this is the snapshot's total size. Deleting a set of snapshots frees at most the sum of these values.
     pub bytes: u64,
 }
 
-/// The last count, and until when it is used.
+/// The last result, and the time at which it expires.
 pub(crate) struct HeldCache {
     clock: Arc<dyn Clock>,
     last: tokio::sync::Mutex<(Arc<[Held]>, Duration)>,
@@ -39,22 +39,22 @@ impl HeldCache {
 }
 
 impl Past<'_> {
-    /// The snapshots of all buckets that keep anything, the largest first.
+    /// Returns the snapshots of all buckets that retain any space, the largest first.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn held(self) -> Result<Vec<Held>> {
         self.count_held(COMPARED_TOTAL_MAX).await
     }
 
-    /// As [`Past::held`], but rougher, not quite up to date, and cheap enough for every refused request.
+    /// Like [`Past::held`], but approximate and cached. It is cheap enough to call for every rejected request.
     pub async fn held_cached(self) -> Arc<[Held]> {
-        // Held while counting, so that one counts for all.
+        // The lock is held during the computation, so that concurrent callers share one result.
         let mut last = self.held.last.lock().await;
         let begun = self.held.clock.monotonic();
         if last.1 <= begun {
-            // In advance, as the caller may go away.
+            // Set the expiry first, because the caller may be cancelled.
             last.1 = begun + Duration::from_secs(1);
             last.0 = self.count_held(COMPARED_MAX).await.unwrap_or_default().into();
             last.1 += self.held.clock.monotonic().saturating_sub(begun) * REST_FACTOR;
@@ -86,7 +86,7 @@ impl Past<'_> {
     }
 }
 
-/// [`Held::bytes`] of a snapshot that is followed by `next`.
+/// Computes [`Held::bytes`] for a snapshot whose next state is `next`.
 pub(super) fn bytes(view: &dyn View, snapshot: BucketId, next: BucketId, budget: &mut usize) -> meta::Result<u64> {
     match exclusive_bytes(view, snapshot, &[next], budget)? {
         Some(bytes) => Ok(bytes),

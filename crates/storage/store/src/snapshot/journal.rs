@@ -12,11 +12,11 @@ use super::range::KeyRange;
 use super::{KeySelection, Snapshot, SnapshotKind};
 use crate::bucket::{Bucket, BucketId};
 
-/// The name of a journal is this and the id of its bucket.
+/// The prefix of a journal's document name. The bucket id follows.
 pub(super) const NAME_PREFIX: &str = "restores/";
-/// First byte of the document.
+/// The format version, stored in the first byte of the document.
 const VERSION: u8 = 1;
-/// Runs that are remembered. A finished run counts while it has an undo snapshot.
+/// Maximum number of recorded runs. A finished run is kept only while it has an undo snapshot.
 const RUN_COUNT_MAX: usize = 100;
 
 /// The restores and merges of one bucket.
@@ -24,7 +24,7 @@ const RUN_COUNT_MAX: usize = 100;
 pub(super) struct Journal {
     /// The leases, and then the runs in the order of their last requests.
     runs: Vec<Run>,
-    /// By relative. The entry of the bucket itself is its [fork point](Journal::fork_point).
+    /// The merge bases, by relative. The entry of the bucket itself is its [fork point](Journal::fork_point).
     pub(super) forks: BTreeMap<BucketId, BaseHistory>,
     /// The newest undo snapshot that the journal accounts for.
     known_undo: Option<BucketId>,
@@ -44,8 +44,8 @@ pub(super) struct Run {
     pub(super) is_finished: bool,
 }
 
-/// The right to carry out one page of a merge from one fork. It is stored as an unfinished run of no keys, whose
-/// attempts are these two values.
+/// The right to execute one page of a merge from one fork: the holder and its number of renewals. It is stored as an
+/// unfinished run with an empty key range, with these two values as its attempts.
 pub(super) type Lease = [String; 2];
 
 /// Identifies the run and the attempt to which a request belongs.
@@ -98,7 +98,7 @@ impl Journal {
         }
     }
 
-    /// Returns the forks of which merges into this bucket may have taken snapshots.
+    /// Returns the forks that may have snapshots from merges into this bucket.
     pub(super) fn sources(&self) -> BTreeSet<BucketId> {
         let pinning = self.runs.iter().filter(|run| run.pinned.is_some()).map(|run| run.source);
         self.forks.keys().copied().chain(pinning).collect()
@@ -108,12 +108,12 @@ impl Journal {
         self.runs.iter().flat_map(|run| &run.attempts).any(|name| name == undo)
     }
 
-    /// Returns the version of its parent from which `bucket`, whose journal this is, was forked.
+    /// Returns the version of the parent from which `bucket` was forked. `bucket` must be the owner of this journal.
     pub(super) fn fork_point(&self, bucket: BucketId) -> Option<BucketId> {
         self.forks.get(&bucket).map(|history| history.current.at(""))
     }
 
-    /// Whether a merge needs the snapshot `base` of a fork.
+    /// Returns whether a merge needs the snapshot `base` of a fork.
     pub(super) fn uses(&self, base: BucketId) -> bool {
         self.runs.iter().any(|run| run.pinned == Some(base)) || self.forks.values().any(|history| history.uses(base))
     }
@@ -161,7 +161,8 @@ impl Journal {
         self.runs.last_mut().expect("a run was just added")
     }
 
-    /// Lets `attempt` continue the last run although that is finished, if it has the same source and scope.
+    /// Reopens the last run if it has the same source and scope, so that `attempt` continues it even if it was
+    /// finished.
     pub(super) fn reopen(&mut self, attempt: &Attempt) {
         if let Some(run) = self.runs.last_mut().filter(|run| run.is_for(attempt)) {
             run.is_finished = false;
@@ -206,7 +207,7 @@ impl Journal {
         snapshots.iter().find(is_undone).filter(|_| !run.is_finished).or(Some(first))
     }
 
-    /// Forgets what no later request can need.
+    /// Removes the runs and bases that no later request can need.
     pub(super) fn prune(&mut self, snapshots: &[Snapshot]) {
         self.runs.retain(|run| !run.is_finished || run.first_snapshot(snapshots).is_some());
         let leases = self.runs.iter().take_while(|run| run.is_lease()).count();

@@ -18,14 +18,14 @@ use crate::error::Result;
 
 /// A page ends after about this many versions.
 const PAGE_COST_MAX: usize = 50_000;
-/// A page begins no further step after this time. A key service is asked about each version.
+/// A page starts no further step after this time, because each version can need a request to the key service.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(5);
 /// The cost of one comparison of two states, in versions.
 const COMPARISON_COST: usize = 20;
 /// An id that no bucket has. Its tree is empty.
 const NO_BUCKET: BucketId = BucketId(u64::MAX);
 
-/// The use of one key in one bucket, fork or snapshot. The counts of all pages add up.
+/// The use of one encryption key in one bucket, fork or snapshot. The caller sums the counts of all pages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyUsage {
     /// The name of the key.
@@ -46,22 +46,22 @@ type Delta = (i64, Vec<Envelope>);
 /// Numbers of versions and of unreadable versions, by the name of their key.
 type Counts = BTreeMap<String, [i64; 2]>;
 
-/// The work on one page.
+/// The state of the scan for one page.
 struct Scan<'a> {
     past: Past<'a>,
     reading: Reading,
     check: KeyCheck,
     cost: usize,
-    /// By key and bucket.
+    /// The results, by encryption key and bucket.
     rows: BTreeMap<(String, String), KeyUsage>,
 }
 
 impl Past<'_> {
-    /// Returns one page of the use of keys in all buckets, and the cursor of the next page. The first cursor is empty.
+    /// Returns one page of key usage for all buckets, and the cursor of the next page. The first cursor is empty.
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` for a malformed cursor; `Key` if the key service does not answer.
+    /// `InvalidRequest` for a malformed cursor; `Key` if the key service does not respond.
     pub async fn key_usage(self, cursor: &str) -> Result<(Vec<KeyUsage>, Option<String>)> {
         let reading = self.metadata.read().await?;
         let mut scan = Scan { past: self, reading, check: KeyCheck::default(), cost: 0, rows: BTreeMap::new() };
@@ -74,7 +74,7 @@ impl Past<'_> {
         Ok((scan.rows.into_values().collect(), next))
     }
 
-    /// As [`Past::key_usage`], but tries the keys of `envelopes` in place of those of the store.
+    /// Like [`Past::key_usage`], but tries the keys of `envelopes` instead of those of the store.
     ///
     /// # Errors
     ///
@@ -91,8 +91,8 @@ impl Past<'_> {
 }
 
 impl Scan<'_> {
-    /// Counts one range of keys. A cursor is the name of a bucket that is done, or that of one that is begun and the
-    /// last version that was counted in it.
+    /// Counts one range of object keys, and returns the next cursor. A cursor is the name of a finished bucket, or the
+    /// name of an unfinished bucket followed by the last version that was counted.
     async fn step(&mut self, cursor: &str) -> Result<Option<String>> {
         let (name, after) = match cursor.split_once('/') {
             Some((name, version)) => (name.to_owned(), Some(parse_cursor(version)?)),
@@ -153,18 +153,18 @@ impl Scan<'_> {
     }
 }
 
-/// Versions of one bucket in which no two consecutive states have more differences than one step compares.
+/// A range of one bucket's versions, small enough that one step can compare any two consecutive states.
 struct Range {
     bucket: query::Bucket,
-    /// The oldest first.
+    /// The bucket's snapshots, oldest first.
     snapshots: Vec<query::Bucket>,
     after: Option<VersionKey>,
-    /// `None` is the end of the bucket.
+    /// The last version of the range. `None` is the end of the bucket.
     until: Option<VersionKey>,
 }
 
 impl Range {
-    /// Returns the range behind `after` in the bucket called `name`, or else the first range of the next bucket.
+    /// Returns the range that follows `after` in the bucket `name`, or else the first range of the next bucket.
     fn next(view: &dyn View, name: &str, after: Option<VersionKey>) -> meta::Result<Option<Self>> {
         let begun = if after.is_some() { query::bucket(view, name)? } else { None };
         let (bucket, after) = match begun {

@@ -15,37 +15,37 @@ use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Past};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 
-/// Keys that are copied at once. They share a batch of the log.
+/// Keys that are copied concurrently. They share a log batch.
 const BATCH_SIZE: usize = 128;
-/// Why a bucket cannot be merged.
+/// The error messages for buckets that cannot be merged.
 pub(super) const NO_FORK: &str = "Only a fork can be merged";
 const NO_BASE: &str = "The two buckets have no merge base: the snapshot that they have in common, 'forked' or that of \
                        a merge, is deleted or was not recorded. Compare them with `stonecrop diff --changes`, and \
                        copy the keys that you need";
 
-/// What a merge does with a key that both sides have changed, differently.
+/// The conflict resolution policy, for keys that both sides of a merge have changed differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Conflicts {
-    /// It stays as it is in the target, and is reported as a conflict.
+    /// Keeps the target's version and reports a conflict.
     Report,
-    /// It becomes what it is in the source.
+    /// Takes the source's version.
     Source,
-    /// It stays as it is in the target.
+    /// Keeps the target's version.
     Target,
-    /// The object that was modified last stays. An object wins over a deletion, which has no time.
+    /// Takes the object that was modified last. An object wins over a deletion, which has no timestamp.
     Newest,
 }
 
-/// What becomes of a key that differs.
+/// The outcome for a key that differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It becomes what it is in the source.
+    /// The key is copied from the source.
     Copied,
-    /// A conflict was decided for the target.
+    /// A conflict was resolved in favor of the target.
     Kept,
-    /// A conflict was not decided.
+    /// A conflict is unresolved.
     Conflict,
-    /// It was written after the plan was made, and is left alone.
+    /// The key was written after planning, and is not changed.
     Skipped,
 }
 
@@ -63,13 +63,13 @@ pub struct Plan {
     /// All keys of the page, including those that do not differ.
     pub(super) range: KeyRange,
     cause: Option<Cause>,
-    /// One for each key that is to be copied, in the same order.
+    /// One effect for each key that is to be copied, in the same order.
     effects: Vec<Effect>,
     /// The remaining quota of the target.
     headroom: Growth,
     /// The keys that differ, from the target to the source.
     pub keys: Vec<(ChangedKey, Fate)>,
-    /// The key after which to go on; `None` at the end.
+    /// The key after which the next page starts; `None` at the end.
     pub next: Option<String>,
 }
 
@@ -85,7 +85,7 @@ impl Past<'_> {
         if record.is_some_and(|record| record.is_read_only()) { Err(Refusal::Bound.into()) } else { Ok(()) }
     }
 
-    /// The selected keys that differ between two relatives.
+    /// Returns a page of the selected keys that differ between two relatives (buckets or snapshots of one lineage).
     ///
     /// # Errors
     ///
@@ -95,7 +95,7 @@ impl Past<'_> {
         self.ask_of([before, after], move |view| query::changed_keys(view, sides, &selection)).await
     }
 
-    /// What it takes to make the selected keys of `bucket` what they are in `from`.
+    /// Plans one page of restoring the selected keys of `bucket` to their state in `from`.
     ///
     /// # Errors
     ///
@@ -110,7 +110,8 @@ impl Past<'_> {
         plan.await
     }
 
-    /// Plans to give `bucket` the changes of a fork, or of a snapshot of one, since each key's merge base.
+    /// Plans one page of merging a fork, or a snapshot of one, into `bucket`. The merge covers the changes since each
+    /// key's merge base.
     ///
     /// # Errors
     ///
@@ -139,7 +140,7 @@ impl Past<'_> {
         plan.await?.ok_or(Error::InvalidRequest(NO_BASE))
     }
 
-    /// Copies the keys that a plan says to, and notes in it those that were skipped. After an error some may be copied.
+    /// Copies the planned keys, and marks the skipped ones in the plan. After an error, some keys may have been copied.
     ///
     /// Keys that take space from a quota are copied last, so the page needs no more than its net growth.
     ///
@@ -180,7 +181,7 @@ impl Past<'_> {
         Ok(())
     }
 
-    /// Asks a state that has both relatives: one that is gone would look as if all its keys were deleted.
+    /// Runs a query on a view in which both relatives exist. A deleted one would look as if all its keys were deleted.
     pub(super) async fn ask_of<T: Send + 'static>(
         self,
         [first, second]: [&Bucket; 2],
@@ -199,7 +200,7 @@ impl Past<'_> {
     }
 }
 
-/// The keys of a page that differ, and the key after which to go on.
+/// The differing keys of a page, and the key after which the next page starts.
 type Page = (Vec<(ChangedKey, Fate)>, Option<String>);
 
 impl Plan {
@@ -234,8 +235,8 @@ impl Plan {
         self.effects.iter().fold(earlier, |sum, effect| sum.plus(effect.growth))
     }
 
-    /// Returns by how much this page would exceed the quota after `earlier` pages that are not carried out yet. A page
-    /// that adds nothing exceeds nothing, even in a bucket that is above its quota.
+    /// Returns by how much this page would exceed the quota, after `earlier` pages that have not been executed yet. A
+    /// page that adds nothing has no excess, even in a bucket that is above its quota.
     pub fn excess(&self, earlier: Growth) -> Growth {
         let growth = self.growth(earlier);
         let excess = |amount: fn(Growth) -> i64| {
@@ -250,7 +251,7 @@ impl Plan {
     }
 }
 
-/// Decides one page of a three-way merge. A side has changed a key if that differs from any of its ancestors.
+/// Plans one page of a three-way merge. A side has changed a key if the key differs from any of its ancestors.
 fn merge_page(
     view: &dyn View,
     [source, target]: [BucketId; 2],
@@ -278,7 +279,7 @@ fn merge_page(
     }
     let mut keys = Vec::new();
     for (key, ancestors) in candidates {
-        // Without the base, nothing tells which side has changed a key, and every difference is a conflict.
+        // Without the base it is unknown which side has changed a key, so every difference is a conflict.
         let mut is_untouched = !ancestors.is_incomplete;
         for base in &ancestors.snapshots {
             is_untouched = is_untouched && query::is_same_key(view, [*base, target], &key)?;

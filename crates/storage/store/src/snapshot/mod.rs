@@ -46,32 +46,32 @@ use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
 use crate::store::Store;
 
-/// Bodies that are compared to tell what one snapshot would free, which bounds the memory; and for a whole list, which
-/// bounds the time.
+/// Limits on the bodies that are compared to measure snapshots: per snapshot, which bounds the memory, and per listing,
+/// which bounds the time.
 const COMPARED_MAX: usize = 200_000;
 const COMPARED_TOTAL_MAX: usize = 2_000_000;
 
 /// A snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// The bucket that it is.
+    /// The snapshot as a read-only bucket.
     pub bucket: Bucket,
     /// Why it was taken.
     pub kind: SnapshotKind,
-    /// When it is deleted, unless it is locked then.
+    /// Its expiry time. A lock postpones the deletion.
     pub expires: Option<UnixMillis>,
-    /// Until when nobody can delete it.
+    /// The time until which it cannot be deleted.
     pub locked_until: Option<UnixMillis>,
 }
 
-/// What a snapshot holds.
+/// The size of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotSize {
-    /// All that it shows.
+    /// Its total objects and bytes.
     pub usage: Usage,
-    /// Bytes that deleting it alone frees at most; `None` where too much has changed to count them.
+    /// Upper bound of the bytes that deleting only this snapshot frees. `None` if too much has changed to count them.
     pub frees: Option<u64>,
-    /// As [`Held::bytes`].
+    /// The bytes that it retains; see [`Held::bytes`].
     pub holds: u64,
 }
 
@@ -85,14 +85,14 @@ impl Snapshot {
         }
     }
 
-    /// Its name among the snapshots of its bucket.
+    /// Returns the snapshot's name without the bucket name.
     pub fn name(&self) -> &str {
         self.bucket.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default()
     }
 }
 
-/// Takes and finds snapshots; restores, forks, compares and merges buckets. What changes anything fails with
-/// `UpgradeUnfinished` below level 3.
+/// Takes and finds snapshots, and restores, forks, compares and merges buckets. Below feature level 3, all changes fail
+/// with `UpgradeUnfinished`.
 #[derive(Clone, Copy)]
 pub struct Past<'a> {
     pub(crate) store: &'a Store,
@@ -103,7 +103,7 @@ pub struct Past<'a> {
 }
 
 impl Past<'_> {
-    /// Keeps a bucket as it is now. The caller has checked the name.
+    /// Takes a snapshot of a bucket. The caller must have validated the name.
     ///
     /// # Errors
     ///
@@ -112,7 +112,7 @@ impl Past<'_> {
         self.propose(Command::TakeSnapshot(snapshot)).await
     }
 
-    /// The snapshot that has this name among those of a bucket.
+    /// Looks up a snapshot of `bucket` by name.
     ///
     /// # Errors
     ///
@@ -124,11 +124,11 @@ impl Past<'_> {
         found.map(|found| Snapshot::of(found, found_at)).ok_or(Error::NoSuchSnapshot)
     }
 
-    /// The snapshots of a bucket, the oldest first.
+    /// Lists the snapshots of a bucket, oldest first.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn list(self, bucket: &Bucket) -> Result<Vec<Snapshot>> {
         let reading = self.metadata.read_since(bucket.found_at).await?;
         let (id, found_at) = (bucket.id, reading.index);
@@ -136,11 +136,11 @@ impl Past<'_> {
         Ok(found.into_iter().map(|found| Snapshot::of(found, found_at)).collect())
     }
 
-    /// As [`Past::list`], with what each holds.
+    /// Like [`Past::list`], with the size of each snapshot.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn list_with_sizes(self, bucket: &Bucket) -> Result<Vec<(Snapshot, SnapshotSize)>> {
         let reading = self.metadata.read_since(bucket.found_at).await?;
         let (id, found_at) = (bucket.id, reading.index);
@@ -152,27 +152,27 @@ impl Past<'_> {
         self.metadata.ask(reading, measure).await
     }
 
-    /// Changes how long a snapshot stays.
+    /// Changes the expiry or the lock of a snapshot.
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`, `SnapshotLocked` for a lock that would end sooner than the one that it has.
+    /// `NoSuchBucket`; `SnapshotLocked` for an attempt to shorten its lock.
     pub async fn set_term(self, snapshot: &Bucket, term: SnapshotTerm) -> Result<()> {
         self.propose(Command::SetSnapshot(SetSnapshot { snapshot: snapshot.id, term })).await
     }
 
-    /// The schedule of a bucket.
+    /// Returns the snapshot schedule that applies to a bucket.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn schedule(self, bucket: &Bucket) -> Result<Option<Schedule>> {
         let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
         let default = self.default_schedule.cloned();
         self.metadata.ask_little(reading, move |view| Schedule::of(view, id, default.as_ref())).await
     }
 
-    /// Sets the schedule of a bucket, or removes it: the snapshots that it took stay then.
+    /// Sets or removes the schedule of a bucket. Removing it keeps the snapshots that it has taken.
     ///
     /// # Errors
     ///
@@ -186,8 +186,8 @@ impl Past<'_> {
         self.propose(Command::SetBucketConfiguration(command)).await
     }
 
-    /// Gives a bucket all versions of its snapshot `from` in place of its own, which become the snapshot `undo`; and
-    /// other lifecycle rules, if there are any.
+    /// Atomically replaces all versions of a bucket with those of its snapshot `from`. The previous state becomes the
+    /// snapshot `undo`. `lifecycle`, if given, replaces the lifecycle rules.
     ///
     /// # Errors
     ///
@@ -215,7 +215,7 @@ impl Past<'_> {
     }
 }
 
-/// What each state of a bucket holds but the last, which is the present.
+/// Returns the sizes of `states`, except for the last one, which is the current state of the bucket.
 fn sizes(view: &dyn View, states: &[BucketId]) -> meta::Result<Vec<SnapshotSize>> {
     let (mut sizes, mut left, mut left_for_held) = (Vec::new(), COMPARED_TOTAL_MAX, COMPARED_TOTAL_MAX);
     for (position, pair) in states.windows(2).enumerate() {
@@ -228,7 +228,7 @@ fn sizes(view: &dyn View, states: &[BucketId]) -> meta::Result<Vec<SnapshotSize>
     Ok(sizes)
 }
 
-/// As [`query::exclusive_bytes`], with no more of what is `left` than one snapshot may take.
+/// Calls [`query::exclusive_bytes`] with the per-snapshot limit, and charges its work to the remaining budget `left`.
 fn exclusive_bytes(
     view: &dyn View,
     snapshot: BucketId,

@@ -8,7 +8,7 @@ use super::KeySelection;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct KeyRange {
     pub(super) start: String,
-    /// `None` is above all keys.
+    /// `None` means no upper bound.
     pub(super) end: Option<String>,
 }
 
@@ -34,13 +34,13 @@ impl KeyRange {
         self.start.as_str() <= key && self.end.as_deref().is_none_or(|end| key < end)
     }
 
-    /// Whether a key is in both ranges.
+    /// Returns whether any key is in both ranges.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
         let start = self.start.as_str().max(other.start.as_str());
         self.contains(start) && other.contains(start)
     }
 
-    /// Whether all keys of `other` are in this range.
+    /// Returns whether all keys of `other` are in this range.
     pub(super) fn covers(&self, other: &Self) -> bool {
         self.start <= other.start && (self.end.is_none() || other.end.is_some() && other.end <= self.end)
     }

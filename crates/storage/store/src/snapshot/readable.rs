@@ -25,7 +25,7 @@ const SAMPLED_VERSIONS_MAX: usize = 128;
 pub struct MissingKeys {
     /// The names of the keys.
     pub names: BTreeSet<String>,
-    /// The key of the first object that needs one of them.
+    /// The object key of the first object that needs one of them.
     pub first_object: Option<String>,
 }
 
@@ -34,7 +34,7 @@ impl Past<'_> {
     ///
     /// # Errors
     ///
-    /// `Key` if the key service does not answer.
+    /// `Key` if the key service does not respond.
     pub async fn find_missing_keys(self, bucket: &Bucket, effects: &[Effect], missing: &mut MissingKeys) -> Result<()> {
         let objects = new_objects(effects);
         let versions: Vec<&[Envelope]> = objects.iter().map(|(_, object)| object.envelopes.as_slice()).collect();
@@ -52,13 +52,13 @@ impl Past<'_> {
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn find_missing_shards(self, effects: &[Effect]) -> Result<Option<(String, Cause)>> {
         let striped = new_objects(effects).into_iter().filter_map(|(key, it)| Some((key.to_owned(), it.striped?)));
         self.first_without_shards(&Vec::from_iter(striped)).await
     }
 
-    /// As [`Past::find_missing_shards`], for keys with their buckets and versions.
+    /// Like [`Past::find_missing_shards`], for keys with their buckets and versions.
     pub(crate) async fn first_without_shards(
         self,
         striped: &[(String, (BucketId, VersionName))],

@@ -13,17 +13,17 @@ use super::{Past, Snapshot, SnapshotKind};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, Result};
 
-/// The start of the name of each snapshot that a merge takes. The id of its target follows.
+/// The name prefix of the snapshots that merges take. The id of the merge target follows.
 const MERGED: &str = "merged-";
-/// Journals among which the deletion of a bucket looks for those of buckets that are gone.
+/// Maximum number of journals that the deletion of a bucket checks for orphaned ones.
 const SWEPT_COUNT_MAX: usize = 1000;
 
 impl Past<'_> {
-    /// Records the parent of the new fork called `name`, and gives it the merge bases of the bucket or snapshot `from`.
+    /// Records the parent of the new fork `name`, and gives it the merge bases of the bucket or snapshot `from`.
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn inherit_bases(self, from: &Bucket, name: &str) -> Result<()> {
         let (parent, snapshot) = (from.snapshot_of.unwrap_or(from.id), from.snapshot_of.map(|_| from.id));
         let (forks, name) = (self.load(parent).await?.journal.forks, name.to_owned());
@@ -39,8 +39,8 @@ impl Past<'_> {
         self.update(fork, inherit).await.map(drop)
     }
 
-    /// Removes the merge bases and the journal of a bucket that was just deleted, unless it has left other snapshots,
-    /// from which it can be brought back. A failure is only logged, as the bucket is gone.
+    /// Removes the merge bases and the journal of a bucket that was just deleted, unless it has other snapshots from
+    /// which it can be recovered. A failure is only logged, because the bucket is already deleted.
     pub async fn forget(self, bucket: &Bucket) {
         let forgotten = async {
             let State { journal, version, snapshots } = self.load(bucket.id).await?;
@@ -66,8 +66,8 @@ impl Past<'_> {
         }
     }
 
-    /// Deletes the snapshots that merges into `bucket`, or into a deleted bucket, have taken of `fork`, and that no
-    /// relative uses. With `last`, newer snapshots stay.
+    /// Deletes the snapshots of `fork` that no relative uses, if a merge into `bucket` or into a deleted bucket took
+    /// them. Snapshots newer than `last` are kept.
     pub(super) async fn drop_unused_bases(
         self,
         bucket: BucketId,
@@ -88,12 +88,12 @@ impl Past<'_> {
     }
 }
 
-/// Returns the start of the names of the snapshots that merges into `bucket` take of a fork.
+/// Returns the name prefix of the snapshots that merges into `bucket` take of a fork.
 pub(super) fn base_prefix(bucket: BucketId) -> String {
     format!("{MERGED}{}-", bucket.0)
 }
 
-/// Returns the target of the merge that has taken `snapshot`, if a merge has.
+/// Returns the target of the merge that took `snapshot`, or `None` if no merge took it.
 fn merge_target(snapshot: &Snapshot) -> Option<BucketId> {
     let (id, _) = snapshot.name().strip_prefix(MERGED)?.split_once('-')?;
     id.parse().ok().map(BucketId).filter(|_| snapshot.kind == SnapshotKind::ForkBase)
@@ -118,7 +118,8 @@ fn unused_bases(view: &dyn View, [bucket, fork]: [BucketId; 2], last: Option<Buc
         if snapshots.is_empty() && query::bucket_by_id(view, relative)?.is_none() {
             continue;
         }
-        // Bases do not keep their own bases. Merges in both directions would keep a chain of them forever.
+        // A base snapshot does not retain its own bases. Otherwise merges in both directions would build an endless
+        // chain.
         let restorable: Vec<_> = snapshots.into_iter().filter(|snapshot| merge_target(snapshot).is_none()).collect();
         journal.prune(&restorable);
         unused.retain(|base| !journal.uses(*base));

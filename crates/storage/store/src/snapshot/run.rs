@@ -17,14 +17,16 @@ use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 use crate::lifecycle::Lifecycle;
 
-/// Tries of one compare-and-swap. Each failure means that a concurrent restore of the same bucket has made progress.
+/// Maximum attempts of one compare-and-swap. Each failure means that a concurrent restore of the same bucket has made
+/// progress.
 const TRY_COUNT_MAX: usize = 256;
-/// Size of a journal from which on it takes no further unresolved conflicts, each of which splits a range of bases.
+/// A journal above this size accepts no further unresolved conflicts, because each one splits a range of bases.
 const JOURNAL_SIZE_BYTES_MAX: usize = 256 * 1024;
-/// Deleted relatives whose bases a journal keeps. Two buckets that have both merged one have its changes in common.
+/// Maximum number of deleted relatives whose bases a journal keeps. They matter because two buckets that have both
+/// merged such a relative share its changes.
 const DELETED_COUNT_MAX: usize = 100;
 
-/// A journal and the snapshots of its bucket, the oldest first, from one state of the metadata.
+/// A journal and the snapshots of its bucket, oldest first, from one view of the metadata.
 pub(super) struct State {
     pub(super) journal: Journal,
     pub(super) version: Option<u64>,
@@ -64,13 +66,13 @@ impl Past<'_> {
     ///
     /// # Errors
     ///
-    /// Only ours.
+    /// Only server errors.
     pub async fn undo_target(self, bucket: &Bucket, keys: &KeySelection) -> Result<Option<String>> {
         let State { journal, snapshots, .. } = self.load(bucket.id).await?;
         Ok(journal.undo_target(&KeyRange::scope(keys), &snapshots).map(|snapshot| snapshot.name().to_owned()))
     }
 
-    /// As [`Past::restore`], with the journal. Returns the name of the snapshot that undoes the run.
+    /// Calls [`Past::restore`] and records it in the journal. Returns the name of the snapshot that undoes the run.
     ///
     /// # Errors
     ///
@@ -84,7 +86,7 @@ impl Past<'_> {
     ) -> Result<Option<String>> {
         let state = self.load(bucket.id).await?;
         if state.snapshots.iter().any(|snapshot| snapshot.name() == attempt.undo) {
-            // A request that is sent again completes what its first copy has left.
+            // A retried request completes the journal entry that its first copy left open.
             let is_open = state.journal.run(attempt).is_some_and(|run| !run.is_finished);
             if is_open && undo_snapshot(&state.snapshots, &attempt.undo).is_some() {
                 self.finish_whole(bucket, from, attempt).await?;
@@ -135,7 +137,8 @@ impl Past<'_> {
         if let Some(snapshot) = self.list(from).await?.into_iter().find(|snapshot| Some(snapshot.bucket.id) == pinned) {
             return Ok(snapshot.bucket);
         }
-        // Before the new snapshot, which may need their place. Bases of expired undo snapshots are among them.
+        // Free unused bases first, because the new snapshot counts toward the same limit. They include the bases of
+        // expired undo snapshots.
         self.drop_unused_bases(bucket.id, from.id, None).await?;
         let name = format!("{}{:012x}", base_prefix(bucket.id), self.metadata.new_write_id().0 & 0xffff_ffff_ffff);
         self.take(TakeSnapshot { kind: SnapshotKind::ForkBase, ..TakeSnapshot::manual(from.id, name.clone()) }).await?;
@@ -147,8 +150,8 @@ impl Past<'_> {
         Ok(snapshot)
     }
 
-    /// Carries out one page of `attempt`. The first page that decides a key takes the undo snapshot. Returns the name
-    /// of the snapshot that undoes the run, if there is one.
+    /// Executes one page of `attempt`. The first page that changes a key or a base takes the undo snapshot. Returns the
+    /// name of the snapshot that undoes the run, if there is one.
     ///
     /// # Errors
     ///
@@ -162,7 +165,7 @@ impl Past<'_> {
         if plan.has(Fate::Conflict) && JOURNAL_SIZE_BYTES_MAX < state.journal.encode().len() {
             return Err(Error::InvalidRequest("Too many conflicts are unresolved. Choose a side with 'conflicts'"));
         }
-        // A conflict that is decided for the target moves its base, and so may a restore of equal objects.
+        // Bases can change without a copy: when a conflict is resolved for the target, or equal objects are restored.
         let mut after = state.journal.clone();
         record_page(&mut after, &state.snapshots, plan, attempt);
         let rewinds = plan.fork.is_none() && after.forks != state.journal.forks;
@@ -232,7 +235,7 @@ impl Past<'_> {
     }
 }
 
-/// Moves the bases of the keys that `plan` has settled, and finishes the run after its last page.
+/// Updates the bases of the keys that `plan` has resolved, and finishes the run after its last page.
 fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attempt: &Attempt) {
     let left = plan.keys.iter().filter(|(_, fate)| matches!(fate, Fate::Conflict | Fate::Skipped));
     let settled = Settled { range: &plan.range, except: left.map(|(change, _)| change.key.as_str()).collect() };

@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
-/// Snapshots that a schedule may keep. The rest of a bucket's are for people.
+/// Maximum number of snapshots that a schedule may retain. The rest of a bucket's limit is left for manual snapshots.
 const KEPT_MAX: u64 = 1800;
 const WORD_COUNT_MAX: usize = 8;
 const SPAN_MAX: u64 = 36_500 * DAY;
@@ -25,9 +25,9 @@ const SYNTAX: &str = "A schedule has up to 8 of hourly:N, daily:N, weekly:N, mon
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
     text: String,
-    /// Each keeps the first snapshot of so many periods. Never empty.
+    /// Each rule is a period and a count, and retains the first snapshot of that many periods. Never empty.
     rules: Vec<(Period, u64)>,
-    /// For how long each snapshot is locked.
+    /// The duration of the lock on each snapshot.
     pub(crate) lock_millis: Option<u64>,
 }
 
@@ -40,11 +40,11 @@ enum Period {
 }
 
 impl Period {
-    /// Tells the period of `time` from others.
+    /// Returns a number that identifies the period containing `time`.
     fn number(self, time: UnixMillis) -> u64 {
         match self {
             Self::Millis(length) => time.0 / length,
-            // Weeks begin on Mondays, and 1970 began on a Thursday.
+            // Weeks start on Monday, and 1970 started on a Thursday.
             Self::Week => (time.0 / DAY + 3) / 7,
             Self::Month => time.0 / DAY + 1 - u64::from(calendar(time).day()),
         }
@@ -60,17 +60,17 @@ impl Period {
 }
 
 impl Schedule {
-    /// Which configuration of a bucket it is.
+    /// The kind of bucket configuration that stores the schedule.
     pub const KIND: ConfigurationKind = ConfigurationKind::new(29).expect("not zero");
 
-    /// What a bucket has in its place that wants none, whatever the default.
+    /// The stored value that disables scheduled snapshots for a bucket, overriding the default.
     pub const OFF: &str = "off";
 
-    /// Reads rules between spaces.
+    /// Parses space-separated rules.
     ///
     /// # Errors
     ///
-    /// `InvalidRequest`, which says what is wrong.
+    /// `InvalidRequest`, with the reason.
     pub fn parse(text: &str) -> Result<Self> {
         let schedule = Self::read(text).ok_or(Error::InvalidRequest(SYNTAX))?;
         let locked = |period: Period| schedule.lock_millis.unwrap_or(0).div_ceil(period.millis_min());
@@ -101,8 +101,8 @@ impl Schedule {
         (!rules.is_empty() && words.len() <= WORD_COUNT_MAX).then(|| Self { text: words.join(" "), rules, lock_millis })
     }
 
-    /// The schedule of a bucket: its own, or else the `default`. That is not for forks, which are to leave nothing
-    /// behind.
+    /// Returns the bucket's own schedule, or else `default`. The default does not apply to forks, which should leave no
+    /// snapshots behind.
     pub(crate) fn of(view: &dyn View, bucket: BucketId, default: Option<&Self>) -> meta::Result<Option<Self>> {
         let Some(record) = query::bucket_by_id(view, bucket)? else { return Ok(None) };
         let Some(stored) = query::bucket_configuration(view, bucket, Self::KIND)? else {
@@ -117,29 +117,30 @@ impl Schedule {
         schedule.map(Some).ok_or(meta::Error::Inconsistent("the schedule of a bucket cannot be read"))
     }
 
-    /// As it is written.
+    /// Returns the schedule as text.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// Whether it locks its snapshots.
+    /// Returns whether the schedule locks its snapshots.
     pub fn locks(&self) -> bool {
         self.lock_millis.is_some()
     }
 
-    /// Whether a period has begun since the last snapshot.
+    /// Returns whether a new period has started since the last snapshot.
     pub(crate) fn is_due(&self, last: UnixMillis, now: UnixMillis) -> bool {
         self.rules.iter().any(|(period, _)| period.number(last) != period.number(now))
     }
 
-    /// For how long from `now` no period begins, at least.
+    /// Returns a lower bound of the time from `now` until the next period starts.
     pub(crate) fn pause(&self, now: UnixMillis) -> Duration {
         let steps =
             self.rules.iter().map(|(period, _)| if let Period::Millis(length) = period { *length } else { DAY });
         Duration::from_millis(steps.map(|step| step - now.0 % step).min().unwrap_or(DAY))
     }
 
-    /// Which of the snapshots stay that were taken at these times, in this order. The last one always does.
+    /// Returns, for each snapshot, whether it is retained. `taken` has their timestamps in order of creation. The last
+    /// snapshot is always retained.
     pub fn keeps(&self, taken: &[UnixMillis]) -> Vec<bool> {
         let mut kept: Vec<bool> = (1..=taken.len()).map(|count| count == taken.len()).collect();
         for (period, count) in &self.rules {
@@ -154,14 +155,15 @@ impl Schedule {
     }
 }
 
-/// The name of a snapshot that is called after its time: `20261218t140000z`.
+/// Returns the name of a snapshot that is named after its timestamp, such as `20261218t140000z`.
 pub fn time_name(time: UnixMillis) -> String {
     let time = calendar(time);
     let ((year, month, day), (hour, minute, second)) = (time.to_calendar_date(), time.to_hms());
     format!("{year:04}{:02}{day:02}t{hour:02}{minute:02}{second:02}z", u8::from(month))
 }
 
-/// Whether a name is of that form. Whoever could choose one could take the names of a schedule beforehand.
+/// Returns whether `name` has the form of a timestamp name. Such names are reserved, because a user could otherwise
+/// take the future names of a schedule.
 pub fn is_time_name(name: &str) -> bool {
     name.bytes().map(|byte| if byte.is_ascii_digit() { b'0' } else { byte }).eq(*b"00000000t000000z")
 }
@@ -174,7 +176,7 @@ fn number(text: &str) -> Option<u64> {
     text.parse::<u32>().ok().filter(|number| 0 < *number).map(u64::from)
 }
 
-/// Milliseconds of a time such as `15m`.
+/// Parses a duration such as `15m` into milliseconds.
 fn span(text: &str) -> Option<u64> {
     let units = [('s', 1000), ('m', 60_000), ('h', HOUR), ('d', DAY)];
     let millis = units.into_iter().find_map(|(unit, millis)| Some(number(text.strip_suffix(unit)?)? * millis));
@@ -188,7 +190,7 @@ mod tests {
     /// 1 January 2026.
     const NEW_YEAR: u64 = 20_454 * DAY;
 
-    /// What is left when a bucket changes at these times.
+    /// Returns the snapshots that remain after a bucket has changed at these times.
     fn follow(schedule: &str, times: impl IntoIterator<Item = u64>) -> Vec<String> {
         let (schedule, mut taken) = (Schedule::parse(schedule).unwrap(), Vec::new());
         for now in times.into_iter().map(|time| UnixMillis(NEW_YEAR + time)) {

@@ -13,10 +13,10 @@ use store::{Deletion, Error, EtagCondition, PutRequest, PutResult, ReadCondition
 use crate::encryption as encrypted;
 use crate::node::Node;
 
-/// Inline, and of one and of several stripes.
+/// Sizes that are stored inline, in one stripe, and in several stripes.
 const SIZES: [usize; 3] = [100, 20_000, 1 << 20];
 
-/// Text that differs everywhere.
+/// Returns non-repeating text.
 fn text(seed: usize, size: usize) -> String {
     let mut text = String::with_capacity(size + 32);
     let mut number = seed + 7919;
@@ -57,7 +57,7 @@ async fn names(node: &Node, key: &str) -> Vec<String> {
     page.annotations.into_iter().map(|annotation| annotation.name).collect()
 }
 
-/// An object with an annotation of each size, which is its name.
+/// Puts an object with one annotation of each size, named after that size.
 async fn put_annotated(node: &Node, key: &str) {
     node.put(key, b"body".to_vec()).await.unwrap();
     for size in SIZES {
@@ -87,7 +87,7 @@ async fn copy_as(node: &Node, source: &str, target: &str, request: CopyRequest) 
     Ok(node.store.copy_object(&source, &bucket, target, request).await?.result)
 }
 
-/// No shard is there that nothing names, once garbage is collected.
+/// Asserts that no unreferenced shard remains after garbage collection.
 async fn assert_nothing_left(node: &Node) {
     for _ in 0..3 {
         node.maintenance.intent_epochs().advance().await.unwrap();
@@ -252,7 +252,7 @@ async fn copies_have_annotations_of_their_own() {
     node.store.delete_object(&bucket, Deletion::of("source")).await.unwrap();
     node.maintenance.garbage_collector().run().await.unwrap();
     assert_annotated(&node, "target").await;
-    // Onto itself: what ends has the names of what comes.
+    // In a copy onto itself, the old and the new annotations have the same names.
     copy(&node, "target", "target", AnnotationDirective::Copy { protection: None }).await.unwrap();
     node.maintenance.garbage_collector().run().await.unwrap();
     assert_annotated(&node, "target").await;
@@ -278,7 +278,7 @@ async fn many_small_annotations_are_copied_with_little_in_the_command() {
     for number in 0..80 {
         assert!(read(&node, "target", &format!("{number:02}")).await.unwrap() == text(number, 15_000));
     }
-    // What the condition forbids leaves no shard behind.
+    // A copy whose precondition fails leaves no shard behind.
     let condition = store::Precondition { if_none_match: Some(EtagCondition::Any), ..Default::default() };
     let annotations = AnnotationDirective::Copy { protection: None };
     let request = CopyRequest { condition, annotations, ..CopyRequest::default() };
@@ -313,7 +313,7 @@ async fn nightly_annotations_are_encrypted_as_their_objects_and_never_lie_plain(
         }
         assert_annotated(&node, key).await;
     }
-    // Copies are encrypted as their object is, and as asked for where it is not.
+    // Copied annotations inherit the encryption of their object, or else use the requested one.
     for (key, protection, otherwise) in [("a", Some(dual.clone()), None), ("b", None, Some(s3.clone()))] {
         let annotations = AnnotationDirective::Copy { protection: otherwise };
         copy_as(&node, "s3", key, CopyRequest { protection, annotations, ..CopyRequest::default() }).await.unwrap();

@@ -1,4 +1,4 @@
-//! Appending: what is there stays, what comes is read behind it, and one of two wins.
+//! Appends: existing data is kept, new data follows it, and only one of two concurrent appends succeeds.
 
 use std::sync::Arc;
 

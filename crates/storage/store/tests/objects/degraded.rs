@@ -1,4 +1,4 @@
-//! Lost disks and rotten bits: right bytes or an error, and repair.
+//! Lost disks and bit rot: reads return correct bytes or an error, and repair restores the shards.
 
 use std::time::Duration;
 
@@ -155,7 +155,7 @@ async fn an_upload_survives_that_its_groups_change_meanwhile() {
         for chunk in first.chunks(250_000) {
             sender.send(Bytes::copy_from_slice(chunk)).await.unwrap();
         }
-        // What was written to the disk is gone, and its slots are another's.
+        // The shards that were written to the disk are lost, and its slots move to the replacement.
         node.replace(&[1]).await;
         for chunk in rest.chunks(250_000) {
             sender.send(Bytes::copy_from_slice(chunk)).await.unwrap();
@@ -221,7 +221,7 @@ async fn shards_on_disks_that_nobody_expects_them_on_are_found_when_too_few_are_
     assert!(node.get("key").await.unwrap() == body);
 }
 
-/// Disks `hung` do nothing at all from now on, and fail no call either.
+/// Makes the disks `hung` hang: their calls neither complete nor fail.
 fn hang(node: &Node, hung: &[usize]) {
     hung.iter().for_each(|disk| node.files.hang(&disk_path(*disk).join("extents")));
 }
@@ -265,7 +265,7 @@ async fn a_substitute_that_was_not_needed_takes_the_shard_of_a_disk_that_hangs()
     let config = StoreConfig { shard_patience: Duration::from_millis(5), ..Node::config() };
     let node = Node::open_with(SimFiles::new(1), 7, "4+2", config).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
-    // All disks are late at first, so the only substitute of each stripe goes to its first shard.
+    // All disks are late at first, so the only handoff disk of each stripe goes to its first shard.
     hang(&node, &[0, 1, 2, 3, 4, 5, 6]);
     let objects: Vec<_> = (0..16).map(|seed| (format!("object-{seed}"), bytes(seed, 20_000))).collect();
     let puts = futures_util::future::try_join_all(objects.iter().map(|(key, body)| node.put(key, body.clone())));

@@ -1,4 +1,4 @@
-//! Encrypted objects: what goes in comes out, under the right key only, and never lies on a disk.
+//! Encrypted objects: they round-trip only with the right key, and their plaintext never reaches a disk.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ const INLINE: usize = 16 << 10;
 const CHUNK: usize = 64 << 10;
 const STRIPE: usize = 4 * CHUNK;
 
-/// A node whose store has keys: the managed ones, and `testkey`.
+/// Starts a node whose store has the managed keys and `testkey`.
 pub async fn start() -> Node {
     let node = Node::start(6, "4+2").await;
     unlock(&node);
@@ -268,7 +268,7 @@ async fn keys_are_wrapped_again_without_touching_the_bytes() {
     }
 }
 
-/// Whether any file of the disks holds `needle`.
+/// Returns whether any file on the disks contains `needle`.
 pub fn is_on_disks(files: &SimFiles, needle: &[u8]) -> bool {
     let mut folders: Vec<_> = (0..6).map(disk_path).collect();
     while let Some(folder) = folders.pop() {

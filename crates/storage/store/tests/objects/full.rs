@@ -40,7 +40,7 @@ async fn full_disks_refuse_objects_and_recover_when_space_returns() {
         member.local().unwrap().compact().await.unwrap();
     }
     node.wait_until_writable().await;
-    // The disks' own space is known by now, the space for metadata is looked at once a second.
+    // The free space for shards is known by now, but the space for metadata is checked only once a second.
     let mut refusals = 0;
     while let Err(error) = node.put("after", bytes(7, 8 << 20)).await {
         assert!(matches!(error, Error::DiskFull), "{error}");
@@ -52,7 +52,7 @@ async fn full_disks_refuse_objects_and_recover_when_space_returns() {
     assert!(node.get("after").await.unwrap() == bytes(7, 8 << 20));
 }
 
-/// Frees what deletes and refused writes have left, once enough epochs have passed.
+/// Advances the intent epoch and collects the garbage of deletes and rejected writes.
 async fn collect_garbage(node: &Node) {
     node.maintenance.intent_epochs().advance().await.unwrap();
     node.maintenance.garbage_collector().run().await.unwrap();

@@ -1,4 +1,4 @@
-//! A cluster grows and shrinks while clients use it: bytes move close to the minimum, groups split, nothing is lost.
+//! A cluster grows and shrinks under load: data movement is near the minimum, groups split, and nothing is lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use tokio::task::JoinHandle;
 use crate::members::{Inventory, Settings, World, get, put};
 use crate::node::{Node, bytes, held_by};
 
-/// Between two objects of a client: the processors are for what moves.
+/// Delay between a client's objects, which leaves the CPU to rebalancing.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Stores and reads objects until it is told to end; no operation may fail.
+/// Stores and reads objects until it is stopped. No operation may fail.
 struct Client {
     ending: Arc<AtomicBool>,
     task: JoinHandle<BTreeMap<String, Vec<u8>>>,
@@ -45,21 +45,21 @@ impl Client {
         Self { ending, task }
     }
 
-    /// What it has stored.
+    /// Stops the client and returns the objects that it has stored.
     async fn end(self) -> BTreeMap<String, Vec<u8>> {
         self.ending.store(true, Ordering::SeqCst);
         self.task.await.unwrap()
     }
 }
 
-/// What a change of the placement has cost.
+/// The cost of a placement change.
 #[derive(Debug)]
 struct Cost {
-    /// Bytes of the shards that were there before the change.
+    /// Bytes of the shards that existed before the change.
     held: u64,
-    /// Bytes of those that lie elsewhere now, or again.
+    /// Bytes of those shards that were moved or rebuilt.
     moved: u64,
-    /// Bytes written for other reasons than new objects.
+    /// Bytes written for reasons other than new objects.
     written: u64,
 }
 
@@ -74,7 +74,7 @@ fn cost(before: &Inventory, after: &Inventory, appended: u64) -> Cost {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nightly_a_disk_more_moves_its_share_and_a_disk_less_is_made_up_for() {
-    // Small stripes, so that chance spreads them evenly over the groups.
+    // Small stripes are numerous enough to spread evenly over the groups.
     let store = StoreConfig { shard_unit: 4 << 10, inline_size_max: 1 << 10, ..Node::config() };
     let mut world = World::start(Settings::new("8+4", store), 4, 4).await;
     let mut objects = BTreeMap::new();
@@ -155,7 +155,7 @@ async fn nightly_groups_split_when_a_cluster_grows_and_every_object_stays() {
     for (key, body) in &objects {
         assert!(world.members[2].get(key).await.unwrap() == *body, "{key} after the split");
     }
-    // Whatever moved is gone where it was.
+    // Moved shards have been deleted from their old disks.
     let shards: usize = world.members.iter().map(|member| member.shard_count()).sum();
     assert_eq!(shards, world.inventory().len(), "some shards lie twice");
     world.close().await;

@@ -1,4 +1,4 @@
-//! Several nodes in one process, over loopback. Their background work is done by the tests, step by step.
+//! Several nodes in one process, connected over loopback. The tests run their background work step by step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use store::{GetRequest, Maintenance, PutRequest, Queues, Store, StoreConfig};
 
 use crate::node::held_by;
 
-/// No test waits longer for anything; a test that does is stuck.
+/// Timeout for every wait. A test that exceeds it is stuck.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One node.
@@ -30,25 +30,25 @@ pub struct Member {
     pub queues: Queues,
 }
 
-/// What all nodes of a cluster are started with.
+/// The settings that all nodes of a cluster start with.
 #[derive(Clone)]
 pub struct Settings {
     pub profile: &'static str,
     pub store: StoreConfig,
-    /// After which disks that do not answer are declared lost.
+    /// The time after which unreachable disks are declared lost.
     pub absence_max: Duration,
-    /// How many nodes after each other are in one rack; with none, racks are not named.
+    /// The number of consecutive nodes in one rack. `None` configures no racks.
     pub nodes_per_rack: Option<usize>,
 }
 
 impl Settings {
-    /// Of a cluster that soon gives up what is absent.
+    /// Returns the settings of a cluster that quickly declares absent disks lost.
     pub fn new(profile: &'static str, store: StoreConfig) -> Self {
         Self { profile, store, absence_max: Duration::from_secs(1), nodes_per_rack: None }
     }
 }
 
-/// A shard, where it is, and its size in bytes.
+/// The disk and the size in bytes of each shard.
 pub type Inventory = BTreeMap<ShardIdentity, (DiskId, u64)>;
 
 /// A cluster that nodes join and leave.
@@ -96,11 +96,11 @@ impl Member {
         self.cluster.topology().local_disks().cloned().collect()
     }
 
-    /// Ends at once; what it still tries fails.
+    /// Kills the node. Its pending operations fail.
     pub async fn kill(self) {
         let _files = self.files.kill();
         drop((self.store, self.maintenance));
-        // It fails: its files belong to a process that has ended.
+        // Closing fails, because the files belong to a killed process.
         let _closed = self.cluster.close().await;
     }
 }
@@ -118,7 +118,7 @@ impl World {
         world
     }
 
-    /// Has one more node join, with so many disks.
+    /// Adds a node with `disks` disks.
     pub async fn join(&mut self, disks: usize) {
         let first = &self.members[0];
         let token = first.cluster.create_join_token(Duration::from_secs(3600)).await.unwrap();
@@ -127,8 +127,8 @@ impl World {
         self.members.push(Member::start(self.joined, disks, &self.settings, entry).await);
     }
 
-    /// Takes exactly these disks away, given by the positions of node and disk, brings all others back, and waits until
-    /// every node knows.
+    /// Detaches exactly the disks `lost`, given as node and disk positions, and reattaches all others. Waits until
+    /// every node has noticed.
     pub async fn lose(&self, lost: &BTreeSet<(usize, usize)>, disks_per_node: usize) {
         let mut absent = BTreeSet::new();
         for (node, member) in self.members.iter().enumerate() {
@@ -152,12 +152,12 @@ impl World {
         }
     }
 
-    /// Has every node fill its slots until the placement uses exactly the disks of all nodes, and every slot is filled.
+    /// Rebuilds on every node until the placement uses exactly the disks of all nodes, and every slot is filled.
     pub async fn settle(&self) {
         self.settle_on(&self.disk_ids()).await;
     }
 
-    /// As [`World::settle`], with the disks that the placement shall use.
+    /// Like [`World::settle`], but waits until the placement uses exactly `disks`.
     pub async fn settle_on(&self, disks: &BTreeSet<DiskId>) {
         let is_settled = |member: &Member| {
             let topology = member.cluster.topology();
@@ -169,7 +169,7 @@ impl World {
                 for member in &self.members {
                     member.maintenance.rebuilder().run().await.unwrap();
                 }
-                // The leader plans further when this round is known everywhere.
+                // The leader plans the next round when all nodes know this one.
                 let _nothing_new = tokio::time::timeout(Duration::from_millis(50), news.changed()).await;
             }
         };
@@ -177,7 +177,7 @@ impl World {
         assert!(settled.is_ok(), "{} slots stay open", open_slots(&self.members[0].cluster.topology()));
     }
 
-    /// Repairs what is known to be missing, and what a census finds.
+    /// Runs a shard audit and repairs all missing shards.
     pub async fn repair(&mut self) {
         for member in &mut self.members {
             member.maintenance.census_taker().run().await.unwrap();
@@ -186,7 +186,7 @@ impl World {
         }
     }
 
-    /// Frees what nobody needs any more.
+    /// Runs garbage collection on every node.
     pub async fn collect_garbage(&self) {
         for member in &self.members {
             member.maintenance.garbage_collector().run().await.unwrap();

@@ -12,7 +12,7 @@ use futures_util::{FutureExt, TryStreamExt};
 use store::bucket::{Bucket, NewBucket};
 use store::{GetRequest, Maintenance, Object, PutRequest, PutResult, Queues, Result, Store, StoreConfig};
 
-/// A running node. Its background work is done by the tests, step by step.
+/// A running node. The tests run its background work step by step.
 pub struct Node {
     pub store: Store,
     pub maintenance: Maintenance,
@@ -30,16 +30,16 @@ impl Node {
         node
     }
 
-    /// Opens, or begins, the cluster on the disks of `files`.
+    /// Opens or creates the cluster on the disks of `files`.
     pub async fn open(files: SimFiles, disk_count: usize, profile: &str) -> Self {
         Self::open_with(files, disk_count, profile, Self::config()).await
     }
 
-    /// Settings for tests: small stripes, so that few bytes make many; and no disk is slow, however busy the machine
-    /// is, so that each shard is where its slot says.
+    /// Returns the settings for tests. Stripes are small, so that little data gives many stripes. No disk counts as
+    /// slow even on a busy machine, so that each shard is on its slot's disk.
     pub fn config() -> StoreConfig {
         let shard_patience = Duration::from_secs(20);
-        // Reads show what is on the disks.
+        // Disable the cache, so that reads reflect the disks.
         let cache_size_max = 0;
         StoreConfig { shard_unit: 64 << 10, cache_size_max, shard_patience, etag_threads: 1, ..StoreConfig::default() }
     }
@@ -74,7 +74,7 @@ impl Node {
         Self { store, maintenance, cluster, queues, files, disk_count }
     }
 
-    /// Takes exactly these disks away, brings all others back, and waits until the node has noticed.
+    /// Detaches exactly the disks `lost`, reattaches all others, and waits until the node has noticed.
     pub async fn lose(&self, lost: &[usize]) {
         for disk in 0..self.disk_count {
             if lost.contains(&disk) {
@@ -86,7 +86,8 @@ impl Node {
         self.wait_until_absent(lost).await;
     }
 
-    /// A node of eight disks with one object of one stripe of 4+2, the disks that have its shards, and the others.
+    /// Returns a node with eight disks and one single-stripe 4+2 object, the disks that have its shards, and the
+    /// others.
     pub async fn with_one_stripe(key: &str, body: &[u8]) -> (Self, Vec<Arc<Disk>>, Vec<Arc<Disk>>) {
         let node = Self::start(8, "4+2").await;
         node.put(key, body.to_vec()).await.unwrap();
@@ -97,14 +98,14 @@ impl Node {
         (node, with, without)
     }
 
-    /// Puts an empty directory in the place of each of these disks, and waits until the node has taken them in.
+    /// Replaces each of these disks with an empty directory, and waits until the node has added them.
     pub async fn replace(&self, replaced: &[usize]) {
         self.lose(replaced).await;
         for disk in replaced {
             self.files.create_directories(&disk_path(*disk)).unwrap();
         }
         self.wait_until_absent(&[]).await;
-        // A disk is taken in first, then into the placement table.
+        // A disk joins the cluster first, and the placement table afterwards.
         let mut topologies = self.cluster.subscribe();
         let planned = topologies.wait_for(|topology| {
             let mut slots = topology.table().groups().flat_map(|(_, group)| &group.slots);
@@ -138,12 +139,12 @@ impl Node {
         shard_count(&self.cluster)
     }
 
-    /// Does the background's work on what the requests have asked for.
+    /// Processes the work that requests have queued for maintenance.
     pub async fn drain_queues(&mut self) {
         self.queues.drain(&self.maintenance).await.unwrap();
     }
 
-    /// Stops in an orderly way.
+    /// Shuts the node down cleanly.
     pub async fn stop(self) -> SimFiles {
         let Self { store, maintenance, cluster, files, .. } = self;
         drop((store, maintenance));
@@ -151,20 +152,20 @@ impl Node {
         files
     }
 
-    /// Cuts the power; what the node still tries afterwards fails.
+    /// Cuts the power. The node's pending operations fail.
     pub async fn cut_power(self, seed: u64) -> SimFiles {
         let files = self.files.power_cut(seed);
         drop((self.store, self.maintenance));
-        // It fails: nothing can be written any more.
+        // Closing fails, because nothing can be written any more.
         let _ = self.cluster.close().await;
         files
     }
 
-    /// Kills the process; what the node still tries afterwards fails.
+    /// Kills the process. The node's pending operations fail.
     pub async fn kill(self) -> SimFiles {
         let files = self.files.kill();
         drop((self.store, self.maintenance));
-        // It fails: its files belong to a process that has ended.
+        // Closing fails, because the files belong to a killed process.
         let _ = self.cluster.close().await;
         files
     }
@@ -197,7 +198,7 @@ pub async fn bucket(store: &Store) -> Bucket {
     store.buckets().find("bucket").await.unwrap()
 }
 
-/// The shards on a disk. Its index is in memory, so the answer is there at once.
+/// Returns the shards on a disk. Its index is in memory, so the future is ready immediately.
 pub(crate) fn held_by(disk: &Disk) -> Vec<InventoryEntry> {
     disk.inventory(None, usize::MAX).now_or_never().unwrap().unwrap()
 }
@@ -209,7 +210,7 @@ pub(crate) fn shard_count(cluster: &Cluster) -> usize {
     disks.map(|disk| held_by(disk).len()).sum()
 }
 
-/// Bytes that follow from a seed and differ everywhere.
+/// Returns pseudorandom bytes for `seed`.
 pub fn bytes(seed: u64, size: usize) -> Vec<u8> {
     use env::Entropy;
     let mut bytes = vec![0; size];

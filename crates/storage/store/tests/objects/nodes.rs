@@ -1,4 +1,4 @@
-//! One of several nodes goes; the others serve on and rebuild what it held.
+//! One of several nodes fails. The others keep serving requests and rebuild its shards.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -31,7 +31,7 @@ struct Removal {
     scans: mpsc::Receiver<DeferredWork>,
 }
 
-/// A store without parity, and the disk that leaves it.
+/// A store without parity, and the disk that is being removed from it.
 struct History {
     node: Node,
     disk: DiskId,
@@ -105,7 +105,7 @@ impl History {
         }
     }
 
-    /// Begins a removal, or lets it continue until its next scan or its end.
+    /// Starts a removal, or lets it continue until its next scan or its end.
     async fn step_removal(&mut self) {
         let (mut scans, task) = match self.removal.take() {
             Some((Removal { scan, scans }, task)) => {
@@ -125,7 +125,7 @@ impl History {
         }
     }
 
-    /// Ends what is under way, and reads every acknowledged object. Returns whether the disk was removed.
+    /// Finishes all pending operations, and reads every acknowledged object. Returns whether the disk was removed.
     async fn check(mut self, what: &str) -> bool {
         while self.removal.is_some() {
             self.step_removal().await;
@@ -171,7 +171,7 @@ async fn an_undrain_and_a_drain_during_a_scan_lose_nothing() {
         history.begin_upload().await;
         history.node.cluster.command_disk(&history.disk.to_string(), DiskCommand::Drain).await.unwrap();
         wait_for(&history.node, |topology| !has_slot(topology, |slot| slot.write_target() == Some(history.disk))).await;
-        // The disk keeps one slot, so the commit may name it for the shards of all others.
+        // The disk keeps one slot, so the commit may still reference it for the shards of its former slots.
         let topology = history.node.cluster.topology();
         let seen = |(group, row): (GroupId, &Group)| SlotSeen { group, index: 0, slot: row.slots[0], epoch: row.epoch };
         let moving = topology.table().groups().map(seen).filter(|seen| !seen.slot.is_stable());

@@ -1,5 +1,4 @@
-//! Many stripes repaired at once: what they need of the metadata, what becomes of those that cannot be repaired, and
-//! crashes in the middle.
+//! Concurrent repair of many stripes: its load on the metadata, unrepairable stripes, and crashes during repair.
 
 use std::collections::BTreeSet;
 
@@ -104,7 +103,7 @@ async fn stripes_deleted_meanwhile_do_not_keep_others_from_being_repaired() {
 async fn power_lost_while_disks_are_filled_and_shards_repaired_loses_nothing() {
     for round in 0..6 {
         let node = Node::start(6, "4+2").await;
-        // One disk lacks what its manifests say it lacks, another all that it should have.
+        // One disk lacks the shards that the manifests mark as missing. Another disk lacks all its shards.
         node.lose(&[4]).await;
         put_objects(&node).await;
         node.lose(&[]).await;
@@ -122,7 +121,7 @@ async fn power_lost_while_disks_are_filled_and_shards_repaired_loses_nothing() {
             tokio::task::yield_now().await;
         }
         let files = node.cut_power(round).await;
-        // It may have failed, or be waiting for what will not come.
+        // The repair may have failed, or may be waiting forever.
         work.abort();
         let _ = work.await;
 

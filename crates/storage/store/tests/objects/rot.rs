@@ -1,5 +1,5 @@
-//! Rotten bytes anywhere in the extents of up to two disks: right bytes all the time, and afterwards nothing that is
-//! not whole, in one pass of scrub and repair, before and after a restart.
+//! Bit rot anywhere in the extents of up to two disks. Reads always return correct bytes, and one pass of scrubbing and
+//! repair removes all corruption, before and after a restart.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,10 +10,10 @@ use store::Deletion;
 
 use crate::node::{Node, bytes, disk_path};
 
-/// Beginnings of what a disk writes: extent, record, footer, entry of the log of extents, checkpoint.
+/// The magic numbers of a disk's structures: extent, record, footer, extent log entry and checkpoint.
 const MAGICS: [&[u8; 4]; 5] = [b"SEXT", b"SREC", b"SEND", b"SROT", b"SCKP"];
 
-/// Numbers that follow from a seed.
+/// A seeded random number generator.
 pub struct Dice(pub SeededEntropy);
 
 impl Dice {
@@ -24,13 +24,13 @@ impl Dice {
     }
 }
 
-/// What is done to the node at some point of a case.
+/// How the node is restarted during a test case.
 #[derive(Clone, Copy, Debug)]
 enum Restart {
     No,
     Orderly,
     Kill,
-    /// The checkpoints are gone as well: the index comes from the records alone.
+    /// The checkpoints are deleted too, so the index is rebuilt from the records alone.
     KillWithoutCheckpoint,
 }
 
@@ -53,7 +53,7 @@ async fn restarted(node: Node, restart: Restart) -> Node {
     Node::open(files, 6, "4+2").await
 }
 
-/// Objects that stay, between records that are dead: overwritten, deleted, moved, tombstones.
+/// Puts live objects between dead records (overwritten, deleted and moved shards, and tombstones).
 async fn put_some(node: &mut Node, dice: &Dice) -> Vec<(String, Vec<u8>)> {
     for round in 0..3 {
         for number in 0..4 {
@@ -128,14 +128,14 @@ async fn assert_readable(node: &Node, objects: &[(String, Vec<u8>)], what: &str)
     }
 }
 
-/// One pass of what the background does, then everything must be intact.
+/// Runs one pass of the background work, and asserts that everything is intact.
 async fn assert_heals(node: &mut Node, objects: &[(String, Vec<u8>)], what: &str) {
     node.maintenance.scrubber().run().await.unwrap();
     node.maintenance.census_taker().run().await.unwrap();
     node.drain_queues().await;
     let repaired = node.maintenance.repairer().run().await.unwrap();
     assert_eq!(repaired.waiting_stripes, 0, "{what}: {repaired:?}");
-    // Without checkpoint and tombstone, deleted shards are back until they are found to be orphans.
+    // Without checkpoint and tombstone, deleted shards reappear until orphan collection finds them.
     for _ in 0..3 {
         node.maintenance.intent_epochs().advance().await.unwrap();
         node.maintenance.garbage_collector().run().await.unwrap();
@@ -154,7 +154,7 @@ async fn assert_whole(node: &mut Node, objects: &[(String, Vec<u8>)], what: &str
     assert_readable(node, objects, what).await;
 }
 
-/// What another scrub of all disks finds.
+/// Returns the findings of another scrub of all disks.
 async fn rotten_places(node: &Node) -> Vec<(usize, Finding)> {
     let mut found = Vec::new();
     let topology = node.cluster.topology();

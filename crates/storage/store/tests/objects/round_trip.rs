@@ -1,4 +1,4 @@
-//! What goes in comes out, at every border of the layout.
+//! Objects round-trip unchanged at every size boundary of the layout.
 
 use store::{ByteRange, GetRequest};
 

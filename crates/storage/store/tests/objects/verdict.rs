@@ -1,4 +1,4 @@
-//! What is said of missing disks and nodes is what then happens to reads and writes.
+//! The health status for missing disks and nodes correctly predicts which reads and writes succeed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,9 +12,9 @@ use crate::node::{Node, bytes};
 const DISKS_PER_NODE: usize = 4;
 const OBJECTS: u64 = 40;
 
-/// Disks, by node and directory, that go one after the other, of a new cluster each time: twenty sets of missing disks.
-/// With 8+4 a group has shards on three disks of each node, so that a fifth disk makes some objects unreadable. No node
-/// loses more than two, or its metadata might go with them.
+/// Sequences of disk failures, as node and directory. Each sequence runs on a new cluster, for twenty sets of missing
+/// disks in total. With 8+4 a group has shards on three disks of each node, so a fifth failure makes some objects
+/// unreadable. No node loses more than two disks, because it could otherwise lose its metadata.
 const LOSSES: [&[(usize, usize)]; 3] = [
     &[(0, 0), (1, 0), (2, 0), (3, 0), (0, 1), (1, 1), (2, 1), (3, 1)],
     &[(1, 2), (1, 3), (2, 2), (2, 3), (3, 2), (3, 3), (0, 2)],
@@ -44,14 +44,14 @@ async fn nightly_a_verdict_says_what_then_happens_to_reads_and_writes() {
     }
 }
 
-/// Without the disks `lost` any node says what is read and written, and it is.
+/// Detaches the disks `lost`, and checks that a node's health status matches the actual reads and writes.
 async fn check(world: &World, lost: BTreeSet<(usize, usize)>) {
     world.lose(&lost, DISKS_PER_NODE).await;
     let node = lost.len() % world.members.len();
     let verdict = world.members[node].store.verdict();
     let said = format!("without {lost:?}: {}", verdict.sentence());
     assert_eq!(verdict.tolerance.reads.map(|losses| losses.disks), 4_usize.checked_sub(lost.len()), "{said}");
-    // Of a few unreadable groups the objects may have none.
+    // If only a few groups are unreadable, the objects may have no stripe in them.
     let (unreadable, groups) = unreadable_groups(&world.members[node].cluster.topology());
     if unreadable == 0 || groups < 4 * unreadable {
         assert_eq!(verdict.tolerance.reads.is_some(), all_readable(world, node).await, "{said}");
@@ -100,7 +100,7 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
         leaving.kill().await;
     }
     let none = Some(Losses { disks: 0, nodes: 0, racks: 0 });
-    // Disks may be missed a moment before their node is.
+    // Disks may be reported as missing shortly before their node is.
     wait_until(&world, |verdict| verdict.tolerance.reads == none && verdict.sentence().contains("node 5 is down"))
         .await;
     let sentence = world.members[0].store.verdict().sentence();
@@ -118,7 +118,7 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
     }
 }
 
-/// The groups in which more disks than the parity do not answer, and all.
+/// Returns the number of groups with more unreachable disks than the parity, and the total number of groups.
 fn unreadable_groups(topology: &Topology) -> (usize, usize) {
     let is_lost = |slot: &&Slot| slot.write_target().is_none_or(|disk| !topology.members()[&disk].answers());
     let groups = topology.table().groups();

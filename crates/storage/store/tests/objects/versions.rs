@@ -1,4 +1,4 @@
-//! Versions: they are found by name, and those that are not current are kept, repaired and collected as any other.
+//! Versions: they are found by id, and noncurrent versions are kept, repaired and collected like current ones.
 
 use env::SeededEntropy;
 use futures_util::TryStreamExt;
@@ -48,7 +48,7 @@ async fn assert_readable(node: &Node, versions: &[Version]) {
     }
 }
 
-/// Orphans are collected at last; nothing else is.
+/// Advances the intent epoch until orphans can be collected, and runs garbage collection.
 async fn collect(node: &Node) {
     for _ in 0..3 {
         node.maintenance.intent_epochs().advance().await.unwrap();
@@ -153,7 +153,7 @@ async fn versions_survive_the_loss_of_disks() {
     assert_eq!(repaired.waiting_stripes, 0, "{repaired:?}");
     assert_eq!(node.shard_count(), expected);
     assert_whole(&node, &versions).await;
-    // What was rebuilt serves alone, with two of the others.
+    // The rebuilt shards and two of the original ones must be enough for reads.
     node.lose(&[1, 4]).await;
     assert_readable(&node, &versions).await;
 }

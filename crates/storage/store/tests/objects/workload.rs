@@ -1,4 +1,5 @@
-//! A random workload with power cuts against a model: nothing acknowledged is lost, nothing deleted comes back.
+//! A random workload with power cuts, checked against a model: no acknowledged write is lost, and no deletion is
+//! undone.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::node::{Node, bucket, bytes};
 
 const KEYS: u64 = 8;
 
-/// Numbers that follow from a seed.
+/// A seeded random number generator.
 struct Dice(SeededEntropy);
 
 impl Dice {
@@ -32,7 +33,7 @@ impl Dice {
     }
 }
 
-/// What may be under a key: what was acknowledged, or what an operation without an answer may have made of it.
+/// The allowed values of each key: the acknowledged one, and the results of operations with an unknown outcome.
 type Model = BTreeMap<String, Vec<Option<Vec<u8>>>>;
 
 fn rounds() -> u64 {
@@ -56,7 +57,7 @@ async fn acknowledged_objects_survive_power_cuts() {
             act(&mut node, &mut model, &dice).await;
             step += 1;
         }
-        // One more operation is under way when the power goes.
+        // One more operation is in flight when the power is cut.
         let key = format!("key-{}", dice.below(KEYS));
         let body = bytes(dice.below(1 << 40), dice.size());
         let put = tokio::spawn({
@@ -87,7 +88,7 @@ async fn acknowledged_objects_survive_power_cuts() {
     check(&node, &mut model, rounds() + 1).await;
 }
 
-/// One random operation, in the node and in the model.
+/// Applies one random operation to the node and to the model.
 async fn act(node: &mut Node, model: &mut Model, dice: &Dice) {
     let key = format!("key-{}", dice.below(KEYS));
     match dice.below(10) {
@@ -139,7 +140,7 @@ async fn act(node: &mut Node, model: &mut Model, dice: &Dice) {
     }
 }
 
-/// Every key is what the model allows; from then on it is known.
+/// Checks that every key has a value that the model allows, and narrows the model to that value.
 async fn check(node: &Node, model: &mut Model, round: u64) {
     let mut listed = 0;
     for (key, allowed) in model.iter_mut() {
