@@ -1,4 +1,4 @@
-//! What waits to be written, and how it becomes the records of one batch.
+//! Queued write jobs, and their encoding as the records of one batch.
 
 use std::collections::BTreeSet;
 
@@ -15,16 +15,16 @@ use crate::record::{BATCH_ALIGNMENT, BATCH_UNIT, HEADER_SIZE, Header, Kind, Layo
 
 static ZEROS: [u8; BATCH_UNIT] = [0; BATCH_UNIT];
 
-/// Something to be made durable.
+/// An operation for the disk's writer.
 pub(crate) enum Task {
     Put(Shard),
     Delete(Vec<ShardIdentity>),
-    /// Compaction: writes a shard again if its record is still the one at `source`.
+    /// Compaction: rewrites a shard if its current record is still the one at `source`.
     Move {
         shard: Shard,
         source: Position,
     },
-    /// Compaction: writes a tombstone again if it is still the one at `source`.
+    /// Compaction: rewrites a tombstone if the shard's current record is still the one at `source`.
     MoveTombstone {
         identity: ShardIdentity,
         source: Position,
@@ -33,19 +33,19 @@ pub(crate) enum Task {
     Seal {
         extent: u32,
     },
-    /// Seals the open extent and ends the writer.
+    /// Seals the open extent and stops the writer.
     Close,
 }
 
-/// A task and who waits for it.
+/// A task and the channel that receives its result.
 pub(crate) struct Job {
     pub(crate) task: Task,
     pub(crate) done: oneshot::Sender<Result<()>>,
-    /// Space in the queue, given back with the answer.
+    /// Queue capacity held by the job, released when the job completes.
     pub(crate) permits: Vec<OwnedSemaphorePermit>,
 }
 
-/// Who may use what space.
+/// The reason for a write, which determines the reserved space that it may use.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Shard,
@@ -54,7 +54,8 @@ pub(crate) enum Purpose {
 }
 
 impl Task {
-    /// The most bytes its records take, and what for. `None` for one without records.
+    /// Returns the maximum size of the task's records in bytes, and their purpose. Returns `None` for a task that
+    /// writes no records.
     pub(crate) fn need(&self) -> Option<(u64, Purpose)> {
         let shard_size = |shard: &Shard| Layout::shard(shard.framed.payload().len()).size as u64;
         let tombstone_size = Layout::tombstone().size as u64;
@@ -68,7 +69,7 @@ impl Task {
     }
 }
 
-/// Records on their way to the disk together.
+/// Records that are written and synced together.
 pub(crate) struct Batch {
     pub(crate) start: u64,
     pub(crate) end: u64,
@@ -76,7 +77,7 @@ pub(crate) struct Batch {
     pub(crate) buffers: Vec<Bytes>,
     pub(crate) changes: Vec<Change>,
     pub(crate) jobs: Vec<Job>,
-    /// Shards with a change in this batch, which the index does not know yet.
+    /// Shards changed by this batch. The index does not reflect these changes yet.
     touched: BTreeSet<ShardIdentity>,
     pub(crate) appends: u64,
     pub(crate) appended_bytes: u64,
@@ -99,7 +100,7 @@ impl Batch {
         }
     }
 
-    /// Turns a task into records. What the index says is true for the end of the batch before this one.
+    /// Appends the records of a task. The index reflects all earlier batches, but not this one.
     pub(crate) fn add(&mut self, device: &Device, task: &Task) -> Result<()> {
         let holds = |identity: &ShardIdentity, state: State, source: Position| {
             let entry = device.find(identity)?;
@@ -170,7 +171,7 @@ impl Batch {
         self.end += layout.size as u64;
     }
 
-    /// Fills the last sector with zeros, which no record begins with: direct writes take whole ones.
+    /// Pads the last sector with zeros, because direct I/O writes whole sectors. No record starts with a zero byte.
     pub(crate) fn pad(&mut self) {
         let size = usize::try_from(self.end.next_multiple_of(BATCH_ALIGNMENT) - self.end).expect("less than a sector");
         if 0 < size {

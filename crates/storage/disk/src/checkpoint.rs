@@ -1,4 +1,5 @@
-//! The index in a file, so that opening reads few records. A cache: anything wrong with it, and it is ignored.
+//! Index checkpoints, which limit the number of records that recovery replays. A checkpoint is only a cache: an invalid
+//! one is ignored.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,21 +21,22 @@ const NEW_NAME: &str = "checkpoint.new";
 const HEADER_SIZE: usize = 64;
 const KEY_SIZE: usize = ShardIdentity::ENCODED_SIZE;
 const ENTRY_SIZE: usize = KEY_SIZE + PACKED_SIZE;
-/// Entries written under one CRC, and copied under one lock.
+/// Number of entries covered by one CRC and copied under one lock acquisition.
 const RUN_ENTRIES: usize = 4096;
 
-/// A checkpoint whose beginning is intact.
+/// A checkpoint whose header and extent list have been verified.
 pub(crate) struct Checkpoint {
-    /// All records before this place are in it.
+    /// The checkpoint covers all records before this log position.
     pub(crate) place: Position,
-    /// Extents that existed, with their nonces.
+    /// The extents that existed at the time of the checkpoint, with their nonces.
     pub(crate) extents: BTreeMap<u32, u64>,
     file: Arc<dyn File>,
-    /// Where the entries begin.
+    /// File offset of the first entry.
     offset: u64,
 }
 
-/// Writes a checkpoint of the index as it is now, or a little later. The index must be in memory as a whole until then.
+/// Writes a fuzzy checkpoint, which may include concurrent changes. The whole index must stay in memory until the call
+/// returns.
 pub(crate) fn write(device: &Device) -> Result<()> {
     let new_path = device.directory.join(NEW_NAME);
     let path = device.directory.join(NAME);
@@ -42,14 +44,14 @@ pub(crate) fn write(device: &Device) -> Result<()> {
         .and_then(|()| device.files.rename(&new_path, &path))
         .and_then(|()| device.files.sync_directory(&device.directory));
     result.map_err(|error| {
-        // Gives the space back; the next one overwrites it anyhow.
+        // Frees the space. A failure is harmless, because the next checkpoint overwrites the file.
         let _ = device.files.remove(&new_path);
         Error::io("write", new_path, error)
     })
 }
 
 fn write_new(device: &Device, path: &Path) -> io::Result<()> {
-    // Before the first entry is copied: what changes meanwhile is replayed.
+    // The position is read before any entry is copied, so that recovery replays concurrent changes.
     let place = device.index.applied();
     let extents: Vec<u8> =
         device.extents.all().iter().flat_map(|extent| encode_extent(extent.id, extent.nonce)).collect();
@@ -79,12 +81,12 @@ fn write_new(device: &Device, path: &Path) -> io::Result<()> {
     file.sync_data()
 }
 
-/// Whether a checkpoint is among the `names` in the directory.
+/// Returns whether the directory listing `names` contains a checkpoint.
 pub(crate) fn is_among(names: &[String]) -> bool {
     names.iter().any(|name| name == NAME)
 }
 
-/// Removes a checkpoint that is of no more use. It would do no harm.
+/// Removes an obsolete checkpoint. A failure is only logged, because a stale checkpoint is harmless.
 pub(crate) fn remove(files: &dyn Files, directory: &Path) {
     let path = directory.join(NAME);
     match files.remove(&path) {
@@ -115,7 +117,7 @@ impl Appender<'_> {
     }
 }
 
-/// Opens the checkpoint in `directory`; `None` if there is none that can be used.
+/// Opens the checkpoint in `directory`. Returns `None` if it is missing or unusable.
 pub(crate) fn open(files: &dyn Files, directory: &Path, disk_id: u128) -> Option<Checkpoint> {
     let path = directory.join(NAME);
     let file = match files.open(&path, OpenMode::Read) {
@@ -134,8 +136,8 @@ pub(crate) fn open(files: &dyn Files, directory: &Path, disk_id: u128) -> Option
 }
 
 impl Checkpoint {
-    /// Gives the entries to `take` in ascending order of identity; how many there are. `None` if any is damaged: then
-    /// nothing counts.
+    /// Passes the entries to `take` in ascending order of identity, and returns their number. Returns `None` if any
+    /// entry is damaged, in which case the caller must discard all of them.
     pub(crate) fn read(&self, take: impl FnMut(Key, Packed)) -> Option<u64> {
         let count = Reader { file: self.file.clone(), offset: self.offset }.read_entries(take);
         if count.is_none() {
@@ -145,7 +147,7 @@ impl Checkpoint {
     }
 }
 
-/// The place that the checkpoint claims to cover; `None` if it does not even say that.
+/// Returns the log position that the checkpoint covers, or `None` if its header is missing or invalid.
 pub(crate) fn place(files: &dyn Files, directory: &Path) -> Option<Position> {
     let file = files.open(&directory.join(NAME), OpenMode::Read).ok()?;
     let mut header = [0; HEADER_SIZE];

@@ -1,8 +1,8 @@
-//! Group commit: one worker takes all records that wait, writes them as one batch, syncs once, and answers them all.
+//! Group commit: one worker writes the queued records as one batch, syncs once, and then acknowledges them all.
 //!
-//! Only this worker appends, so the order of records in the log is the order in which it takes them. It is also where
-//! the rules about trouble live: a failed write or sync retires the extent and is never retried, its waiters fail, and
-//! the next batch goes to a new extent.
+//! Only this worker appends, so records appear in the log in queue order. A failed write or sync is never retried. The
+//! extent is sealed at its last synced batch, the jobs of the failed batch return an error, and the next batch goes to
+//! a new extent.
 
 use std::collections::VecDeque;
 use std::io;
@@ -20,10 +20,10 @@ use crate::queue::{EndWithWorker, Queue};
 use crate::record::BATCH_ALIGNMENT;
 use crate::{Error, Result};
 
-/// Bytes after which a batch takes no more records: waiters should not wait for too many others.
+/// Maximum size of a batch in bytes, which bounds the commit latency. A single job may exceed it.
 const BATCH_SIZE_MAX: u64 = 16 << 20;
 
-/// The extent that takes records.
+/// The open extent, to which records are appended.
 struct Active {
     extent: Extent,
     file: Arc<dyn File>,
@@ -46,7 +46,7 @@ impl Writer {
         Self { device, queue, wakeup, active: None, next_extent }
     }
 
-    /// Works until the queue ends.
+    /// Processes jobs until the queue is closed or a `Close` task arrives.
     pub(crate) async fn run(mut self) {
         let _end = EndWithWorker(self.queue.clone());
         let mut waiting = VecDeque::new();
@@ -72,7 +72,7 @@ impl Writer {
         }
     }
 
-    /// Refuses one job. A full disk is a reason to compact.
+    /// Fails one job. Triggers compaction if the disk is full.
     fn refuse(&self, job: Option<Job>, error: Error) {
         if matches!(error, Error::Full { .. }) {
             self.wakeup.now();
@@ -80,7 +80,7 @@ impl Writer {
         answer(job, Err(error));
     }
 
-    /// Sees to it that the open extent has space for a record of `size` bytes.
+    /// Ensures that an open extent has space for a record of `size` bytes.
     fn make_space(&mut self, size: u64, purpose: Purpose) -> Result<()> {
         let sizes = self.device.sizes;
         let Some(active) = &self.active else { return self.start_extent(size, purpose) };
@@ -91,7 +91,7 @@ impl Writer {
         if end <= sizes.extent { self.grow(end, purpose) } else { self.start_extent(size, purpose) }
     }
 
-    /// What the record must leave for tombstones, which must find space on a full disk.
+    /// Returns the allocated bytes that a record must leave free, so that tombstones still fit on a full disk.
     fn margin(&self, purpose: Purpose) -> u64 {
         match purpose {
             Purpose::Shard | Purpose::Copy => self.device.sizes.margin,
@@ -99,7 +99,7 @@ impl Writer {
         }
     }
 
-    /// Allocates more of the open extent, durably, before any record is there.
+    /// Extends the allocation of the open extent and syncs it, before any record is written to the new space.
     fn grow(&mut self, end: u64, purpose: Purpose) -> Result<()> {
         let device = self.device.clone();
         let active = self.active.as_mut().expect("the caller found it too small");
@@ -121,7 +121,7 @@ impl Writer {
         }
     }
 
-    /// Starts a new extent with space for a record of `size` bytes, then seals the one before.
+    /// Creates an extent with space for a record of `size` bytes, then seals the previous one.
     fn start_extent(&mut self, size: u64, purpose: Purpose) -> Result<()> {
         let device = self.device.clone();
         let end = RECORDS_START + size + self.margin(purpose);
@@ -161,7 +161,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Seals the open extent, if there is one. Its unused space goes back to the file system.
+    /// Seals the open extent, if there is one, and returns its unused space to the file system.
     fn seal(&mut self) -> Result<()> {
         let Some(active) = self.active.take() else { return Ok(()) };
         let Extent { id: extent, nonce, end, .. } = active.extent;
@@ -176,8 +176,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Retires the open extent after a failed call: what it took since the last sync does not count, and it takes
-    /// nothing more. Never retries.
+    /// Seals the open extent after an I/O error, which discards the data written since the last sync. The failed call
+    /// is never retried.
     fn abandon_extent(&mut self, operation: &'static str, error: io::Error) -> Error {
         let path = self.active.as_ref().map(|active| self.device.extents.path(active.extent.id)).unwrap_or_default();
         // The end is that of the last synced batch, so sealing is the same as after success. If even the extent log
@@ -190,7 +190,7 @@ impl Writer {
         sealed.err().unwrap_or_else(|| self.device.trouble(error))
     }
 
-    /// Writes one batch from the front of `waiting`, whose first job has space.
+    /// Commits one batch from the front of `waiting`. The caller has ensured space for the first job.
     fn commit(&mut self, waiting: &mut VecDeque<Job>) {
         let mut batch = self.assemble(waiting);
         batch.pad();
@@ -217,7 +217,7 @@ impl Writer {
         }
     }
 
-    /// Takes jobs as long as they fit the open extent and the batch.
+    /// Builds a batch from the leading jobs that fit both the open extent and the batch size limit.
     fn assemble(&mut self, waiting: &mut VecDeque<Job>) -> Batch {
         let active = self.active.as_ref().expect("the caller made space");
         let mut batch = Batch::new(active.next, active.extent);
@@ -236,7 +236,7 @@ impl Writer {
         batch
     }
 
-    /// Makes the batch durable, then visible.
+    /// Writes and syncs the batch, then applies it to the index.
     fn write(&mut self, batch: &Batch) -> Result<()> {
         let device = self.device.clone();
         let active = self.active.as_mut().expect("the batch was assembled for it");
@@ -245,7 +245,7 @@ impl Writer {
             device.counters.syncs.add(1);
             if Bug::DiskSkipsSync.is_planted() { Ok(()) } else { active.file.sync_data() }
         });
-        // An open file outlives its name. Where the name is gone, so is the data at the next start.
+        // Writes to an unlinked file succeed, but the data would be lost at the next start.
         let is_in_place = written.and_then(|()| device.extents.exists(active.extent.id));
         match is_in_place {
             Ok(true) => {}
@@ -256,7 +256,7 @@ impl Writer {
         active.next = batch.end.next_multiple_of(BATCH_ALIGNMENT);
         device.extents.set_end(active.extent.id, batch.end);
         let applied = device.index.apply(&batch.changes, Position { extent: active.extent.id, offset: active.next });
-        // The records are on the disk and not in the index: the next opening reads them.
+        // On failure the records are durable but not indexed. Recovery replays them when the disk is reopened.
         device.indexed(applied).map_err(|error| device.health.fail(&format!("its index cannot be read: {error}")))?;
         device.health.clear();
         Ok(())
@@ -274,7 +274,7 @@ impl Writer {
 }
 
 impl Device {
-    /// Refuses shards that would take the reserve.
+    /// Rejects growth for a new shard if it would use the reserved free space.
     fn admit(&self, growth: u64, purpose: Purpose) -> Result<()> {
         if purpose != Purpose::Shard {
             return Ok(());
@@ -293,13 +293,13 @@ impl Device {
         self.full()
     }
 
-    /// Counts a batch that could not be made durable against the disk.
+    /// Records a failed write in the disk's health state, and returns the error.
     fn trouble(&self, error: Error) -> Error {
         self.health.strike(&error.to_string());
         error
     }
 
-    /// Without the log of extents nothing can be promised any more.
+    /// Takes the disk out of service, because durability cannot be guaranteed without the extent log.
     pub(crate) fn lost_extent_log(&self, error: &Error) -> Error {
         self.counters.io_errors.add(1);
         self.health.fail(&format!("the log of extents cannot be written: {error}"))
@@ -309,7 +309,7 @@ impl Device {
 fn answer(job: Option<Job>, result: Result<()>) {
     if let Some(job) = job {
         drop(job.permits);
-        // A caller that went away needs no answer.
+        // The caller may have stopped waiting.
         let _ = job.done.send(result);
     }
 }

@@ -1,4 +1,5 @@
-//! Gives the space of dead records back: copies what is live out of an extent, then retires and removes it.
+//! Compaction: reclaims the space of dead records by copying the live records out of an extent, then retiring and
+//! deleting the extent.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,15 +20,16 @@ use crate::report::{Damage, Finding};
 use crate::scan::{Item, Scanner};
 use crate::{Error, Result};
 
-/// Payload bytes that may be on their way to the writer at once.
+/// Maximum payload bytes in flight to the writer.
 const IN_FLIGHT_BYTES_MAX: u64 = 8 << 20;
-/// Records that may be on their way to the writer at once.
+/// Maximum number of records in flight to the writer.
 const IN_FLIGHT_RECORDS_MAX: usize = 256;
-/// Identities counted down under one lock.
+/// Number of record counts decremented under one acquisition of the index lock.
 const RELEASE_BATCH: usize = 1024;
-/// Garbage that is worth a copy when the disk is full, in percent.
+/// Garbage threshold for compaction when the disk is full, in percent.
 const GARBAGE_PERCENT_WHEN_FULL: u64 = 10;
-/// Extents below a quarter of the usual size, as restarts leave them, that are merged once there are this many.
+/// Number of small extents at which they are merged. An extent is small below a quarter of the normal size. Restarts
+/// produce such extents.
 const SMALL_EXTENTS_MAX: usize = 8;
 
 /// Copies live records out of extents.
@@ -38,7 +40,7 @@ pub(crate) struct Compactor {
 }
 
 impl Compactor {
-    /// Removes extents until none is worth it; how many.
+    /// Compacts extents until none qualifies. Returns the number of extents removed.
     pub(crate) async fn run(&self) -> Result<u64> {
         let mut removed = 0;
         let merges_small = SMALL_EXTENTS_MAX <= self.small_extents().len();
@@ -53,8 +55,8 @@ impl Compactor {
         Ok(removed)
     }
 
-    /// The sealed extent with the largest share of garbage, if that is worth a copy. Extents with damaged shards wait
-    /// for repair: what is still intact in them may be all that is left.
+    /// Returns the sealed extent with the highest garbage ratio, if that ratio reaches the threshold. Extents with
+    /// damaged shards are skipped until they are repaired, because their intact blocks may be the last copy.
     fn worst_extent(&self) -> Option<Extent> {
         let threshold = if self.device.is_full() { GARBAGE_PERCENT_WHEN_FULL } else { self.garbage_percent_max };
         let candidates = self.intact_extents().map(|(extent, live)| {
@@ -70,7 +72,7 @@ impl Compactor {
         self.intact_extents().map(|(extent, _)| extent).filter(is_small).collect()
     }
 
-    /// Sealed extents without damaged shards, with their live bytes.
+    /// Returns the sealed extents that have no damaged shards, each with its live bytes.
     fn intact_extents(&self) -> impl Iterator<Item = (Extent, u64)> {
         let sealed = self.device.extents.all().into_iter().filter(|extent| extent.is_sealed);
         sealed.filter_map(|extent| {
@@ -79,7 +81,8 @@ impl Compactor {
         })
     }
 
-    /// Copies what is live out of `extent`. `false` if damage was found, which the index knows now.
+    /// Copies the live records out of `extent`. Returns `false` if the index still references the extent, which happens
+    /// when damaged shards were found and quarantined.
     async fn empty(&self, extent: &Extent) -> Result<bool> {
         if !self.device.extents.exists(extent.id).map_err(|error| self.read_error(extent, error))? {
             self.device.check()?;
@@ -119,8 +122,8 @@ impl Compactor {
         Ok(self.device.index.tally(extent.id).records == 0)
     }
 
-    /// Deals with entries whose records the scan did not meet, because their place is damaged: tombstones are written
-    /// again from the index, shards are lost here.
+    /// Handles index entries whose records the scan missed because of damage. Shards are quarantined, and tombstones
+    /// are rewritten from the index.
     async fn bury_unseen(&self, extent: &Extent) -> Result<()> {
         if self.device.index.tally(extent.id).records == 0 {
             return Ok(());
@@ -129,20 +132,21 @@ impl Compactor {
         self.device.rebury(&self.writer, extent.id, &(0..u64::MAX)).await
     }
 
-    /// Removes an extent that nothing points to any more: first durably retired, then counted down, then unlinked.
+    /// Deletes an extent that the index no longer references. The retirement is logged durably first. Then the record
+    /// counts of the extent's shards are decremented, and finally the file is unlinked.
     fn retire(&self, extent: &Extent) -> Result<()> {
         let device = &self.device;
         let event = Event::Retired { extent: extent.id, nonce: extent.nonce };
         device.extent_log.lock().append(event).map_err(|error| device.lost_extent_log(&error))?;
         if !device.extents.exists(extent.id).map_err(|error| self.read_error(extent, error))? {
-            // As with what is damaged: nothing is counted down.
+            // The records of a missing file are unknown, so no count is decremented, as for damaged records.
             return device.extents.remove(extent.id);
         }
         let file = device.extent_file(extent.id)?;
         let mut scanner = Scanner::sealed(file, extent, RECORDS_START);
         let mut gone = Vec::with_capacity(RELEASE_BATCH);
         while let Some(item) = scanner.next().map_err(|error| self.read_error(extent, error))? {
-            // What is damaged is not counted down, so a tombstone may outlive its cause: that is safe.
+            // Damaged records are not subtracted. Their tombstones are kept longer than necessary, which is safe.
             if let Item::Record(Header { kind: Kind::Shard, identity, .. }) = item {
                 gone.push(identity);
             }
@@ -166,9 +170,9 @@ impl Device {
         self.extents.file(id, Access::Direct).map_err(|error| self.io_error("open", self.extents.path(id), error))
     }
 
-    /// Quarantines every live shard with a record in bytes `range` of an extent: one finding each. One without a name
-    /// where there are tombstones instead; none where all is dead, or known to be damaged: what is lost is reported
-    /// once.
+    /// Quarantines every live shard whose record overlaps bytes `range` of an extent, and returns one finding for each.
+    /// If there is no such shard but the range holds tombstones, returns one finding without an identity. Dead records
+    /// and known damage produce no finding, so each loss is reported once.
     pub(crate) fn quarantine_range(&self, extent: u32, range: &Range<u64>, damage: Damage) -> Result<Vec<Finding>> {
         let entries = self.indexed(self.index.in_range(extent, range))?;
         let mut findings: Vec<Finding> = Vec::new();
@@ -186,8 +190,8 @@ impl Device {
         Ok(findings)
     }
 
-    /// Has an extent sealed in which damage was found, if it is open: when the process dies, nobody shall take the
-    /// damage for the torn end of the log, and drop the records behind it. Durable on return.
+    /// Seals an extent in which damage was found, if it is still open. Otherwise crash recovery could mistake the
+    /// damage for a torn tail and drop the records after it. Durable on return.
     pub(crate) async fn seal_damaged(&self, writer: &Queue<Job>, extent: &Extent) -> Result<()> {
         let mut copies = Copies::new(writer);
         if !extent.is_sealed {
@@ -196,7 +200,7 @@ impl Device {
         copies.finish().await
     }
 
-    /// Writes the tombstones that the index expects in bytes `range` of an extent again. Durable on return.
+    /// Rewrites the tombstones that the index locates in bytes `range` of an extent. Durable on return.
     pub(crate) async fn rebury(&self, writer: &Queue<Job>, extent: u32, range: &Range<u64>) -> Result<()> {
         let mut copies = Copies::new(writer);
         for (identity, entry) in self.indexed(self.index.in_range(extent, range))? {
@@ -212,7 +216,7 @@ pub(crate) fn shard_of(framed: erasure::FramedShard, header: &Header) -> Shard {
     Shard { framed, group: header.group, epoch: header.epoch, intent_epoch: header.intent_epoch }
 }
 
-/// Tasks on their way to the writer, from another worker. Few at a time, so that memory stays bounded.
+/// Tasks that another worker has submitted to the writer. The number in flight is limited to bound memory use.
 struct Copies<'a> {
     writer: &'a Queue<Job>,
     waiting: Vec<oneshot::Receiver<Result<()>>>,

@@ -1,4 +1,4 @@
-//! How a disk is run, and the sizes that follow from its file system.
+//! Disk configuration, and the sizes derived from the capacity of the file system.
 
 use env::Space;
 
@@ -7,42 +7,42 @@ use crate::record::BATCH_ALIGNMENT;
 const MIB: u64 = 1 << 20;
 /// A file system should hold at least this many extents.
 const EXTENTS_MIN: u64 = 64;
-/// The reserve is at most as large as this many extents.
+/// Maximum size of the reserve, in extents.
 const RESERVE_EXTENTS_MAX: u64 = 16;
 /// Smallest extent chosen for a small file system.
 const EXTENT_SIZE_MIN: u64 = 4 * MIB;
-/// Largest extent that 32-bit places in units of 8 bytes can address comfortably.
+/// Maximum extent size. It is well within the range of 32-bit offsets in units of 8 bytes.
 const EXTENT_SIZE_LIMIT: u64 = 1 << 30;
-/// Extents grow by this much, so that a fresh disk takes little.
+/// Maximum growth increment of an extent. Incremental allocation keeps a new disk small.
 const STEP_MAX: u64 = 16 * MIB;
-/// Space for some hundred batches of tombstones on a disk without a free byte.
+/// Maximum tombstone margin. It holds several hundred batches of tombstones on a completely full disk.
 const MARGIN_MAX: u64 = 2 * MIB;
 
-/// How a disk is run.
+/// The configuration of a disk.
 #[derive(Clone, Debug)]
 pub struct DiskConfig {
     /// The cluster the disk must belong to.
     pub cluster_id: u128,
     /// Extents are sealed at this size, in bytes. Small file systems get smaller ones.
     pub extent_size_max: u64,
-    /// Share of garbage in an extent from which on it is compacted, in percent.
+    /// Garbage ratio at which an extent is compacted, in percent.
     pub garbage_percent_max: u64,
-    /// Records written after which a checkpoint is due; a quarter of all entries, if that is more, so that writing
-    /// checkpoints stays a small share of all writing.
+    /// Minimum number of records written between checkpoints. The interval grows to a quarter of the index entries if
+    /// that is more, so that checkpoints remain a small fraction of all writes.
     pub checkpoint_records_min: u64,
-    /// Memory for the index, in bytes. A larger one lies on the disk for the most part.
+    /// Memory limit of the index, in bytes. A larger index is stored mostly on the disk.
     pub index_bytes_max: usize,
-    /// Parts of such an index that are written until they are merged.
+    /// Number of sorted runs that an on-disk index accumulates before they are merged.
     pub index_runs_max: usize,
     /// When compaction and checkpoints run.
     pub maintenance: Maintenance,
-    /// Extents whose files are kept open for reading. A large disk has more of them than a process may open files.
+    /// Maximum number of extent files kept open. A large disk has more extents than a process has file descriptors.
     pub open_files_max: usize,
-    /// Threads that read.
+    /// Number of reader threads.
     pub reader_count: u32,
-    /// Payload bytes that may wait to be written.
+    /// Maximum payload bytes in the write queue.
     pub write_queue_bytes: u32,
-    /// Bytes of reads that may wait or run.
+    /// Maximum bytes of queued and running reads.
     pub read_queue_bytes: u32,
 }
 
@@ -51,12 +51,12 @@ pub struct DiskConfig {
 pub enum Maintenance {
     /// As needed, on the disk's own thread.
     Background,
-    /// When asked for: by `compact`, and at `close`. For tests, which repeat the same calls in the same order.
+    /// Only on request: compaction in `compact`, and a checkpoint in `close`. Intended for deterministic tests.
     OnDemand,
 }
 
 impl DiskConfig {
-    /// The usual values, for a disk of cluster `cluster_id`.
+    /// Returns the default configuration for a disk of cluster `cluster_id`.
     pub fn new(cluster_id: u128) -> Self {
         Self {
             cluster_id,
@@ -74,16 +74,16 @@ impl DiskConfig {
     }
 }
 
-/// Sizes in bytes that follow from the configuration and the file system.
+/// Sizes in bytes, derived from the configuration and the capacity of the file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sizes {
-    /// An extent is sealed when the next record would pass this.
+    /// An extent is sealed when the next record would exceed this size.
     pub(crate) extent: u64,
-    /// Extents grow by this.
+    /// Growth increment of an extent.
     pub(crate) step: u64,
-    /// Allocated space of the open extent that only tombstones may take.
+    /// Allocated space in the open extent that only tombstones may use.
     pub(crate) margin: u64,
-    /// Free space of the file system that only tombstones and compaction may take.
+    /// Free space in the file system that only tombstones and compaction may use.
     pub(crate) reserve: u64,
 }
 
@@ -93,8 +93,8 @@ impl Sizes {
         let extent = config.extent_size_max.min(fitting).min(EXTENT_SIZE_LIMIT).next_multiple_of(BATCH_ALIGNMENT);
         let step = STEP_MAX.min(extent);
         let margin = (step / 8).min(MARGIN_MAX).next_multiple_of(BATCH_ALIGNMENT);
-        // A hundredth, but enough to compact with, and no more than compaction and deletes can use: file systems are
-        // shared, and nobody should be refused because of a tenth of a laptop's disk.
+        // The reserve is 1% of the file system, clamped to the amount that compaction and deletes can use. File systems
+        // are often shared, and a larger reserve would reject writes on a laptop with plenty of free space.
         let reserve = (space.total / 100).clamp(2 * extent, RESERVE_EXTENTS_MAX * extent);
         Self { extent, step, margin, reserve }
     }

@@ -1,4 +1,4 @@
-//! What the workers of one open disk share.
+//! State shared by the workers of one open disk.
 
 use std::io;
 use std::path::PathBuf;
@@ -18,13 +18,14 @@ use crate::report::Stats;
 use crate::superblock::{self, DiskIdentity};
 use crate::{Error, Result};
 
-/// The shared parts of an open disk. Locks in them are short; none is held during I/O but that of `extent_log`.
+/// The shared state of an open disk. Its locks are held briefly. Only that of `extent_log` and the index's spill and
+/// merge locks are held during I/O.
 pub(crate) struct Device {
     pub(crate) files: Arc<dyn Files>,
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) identity: DiskIdentity,
     pub(crate) path: PathBuf,
-    /// Where the extents are.
+    /// The directory that contains the extents.
     pub(crate) directory: PathBuf,
     pub(crate) sizes: Sizes,
     pub(crate) index: Index,
@@ -32,14 +33,14 @@ pub(crate) struct Device {
     pub(crate) extent_log: Mutex<ExtentLog>,
     pub(crate) health: Health,
     pub(crate) counters: Counters,
-    /// The last shard was refused for lack of space.
+    /// Whether the most recent shard was rejected for lack of space.
     pub(crate) is_full: AtomicBool,
-    /// Held until the disk is closed, or its last worker is gone.
+    /// The directory lock. Held until the disk is closed or its last worker has stopped.
     pub(crate) lock: Mutex<Option<Box<dyn FileLock>>>,
 }
 
 impl Device {
-    /// Counts a failed call and makes an error of it. A directory that is gone takes the disk out of service.
+    /// Counts an I/O error and converts it. Takes the disk out of service if its directory has disappeared.
     pub(crate) fn io_error(&self, operation: &'static str, path: PathBuf, error: io::Error) -> Error {
         self.counters.io_errors.add(1);
         match self.check() {
@@ -48,7 +49,7 @@ impl Device {
         }
     }
 
-    /// Looks whether the disk is still in its place.
+    /// Checks that the superblock and the extent directory still exist. Takes the disk out of service otherwise.
     pub(crate) fn check(&self) -> Result<()> {
         self.health.require_service()?;
         for witness in [superblock::witness(&self.path), self.directory.clone()] {
@@ -68,8 +69,8 @@ impl Device {
         self.health.fail("its directory has disappeared")
     }
 
-    /// Passes on what the index says. One that is damaged takes the disk out of service: nobody knows what is here
-    /// until the next opening has made it again from the extents.
+    /// Passes on the result of an index operation. A corrupt index takes the disk out of service, because the disk's
+    /// contents are unknown until the next open rebuilds the index from the extents.
     pub(crate) fn indexed<T>(&self, answer: Result<T>) -> Result<T> {
         answer.map_err(|error| {
             self.counters.io_errors.add(1);
@@ -84,14 +85,14 @@ impl Device {
         })
     }
 
-    /// What the index knows of a shard. Blocks if that is not in memory.
+    /// Returns the index entry of a shard. Blocks on I/O if the entry is not in memory.
     pub(crate) fn find(&self, identity: &ShardIdentity) -> Result<Option<Entry>> {
         self.indexed(self.index.get(identity))
     }
 
-    /// Quarantines a record in which damage was found; whether it was live until now.
+    /// Quarantines a damaged record. Returns whether the record was live before the call.
     pub(crate) fn quarantine(&self, identity: &ShardIdentity, position: Position) -> bool {
-        // If the index cannot tell, the next reader finds the damage again.
+        // If the index update fails, the next read detects the damage again.
         let is_new = self.indexed(self.index.mark_damaged(identity, position)).unwrap_or(false);
         if is_new {
             self.counters.corrupt_blocks.add(1);

@@ -1,4 +1,4 @@
-//! The disk: its public operations, and the workers behind them.
+//! The public operations of a disk, and the startup and shutdown of its workers.
 
 use std::ops::Range;
 use std::path::Path;
@@ -27,29 +27,29 @@ use crate::scrub::scrub;
 use crate::superblock::{self, DiskIdentity, Superblock};
 use crate::{Error, Result};
 
-/// Jobs that may wait to be written.
+/// Maximum number of jobs in the write queue.
 const WRITE_QUEUE_JOBS: usize = 1024;
-/// Reads that may wait or run.
+/// Maximum number of queued and running reads.
 const READ_QUEUE_JOBS: usize = 1024;
-/// Tombstones of one job: they go into one batch.
+/// Maximum number of tombstones in one job. A job is written in a single batch.
 const DELETE_CHUNK: usize = 128;
 
-/// A shard on its way to the disk.
+/// A shard to be written to the disk.
 #[derive(Clone, Debug)]
 pub struct Shard {
     /// Identity, payload and checksums.
     pub framed: FramedShard,
     /// Placement group.
     pub group: u32,
-    /// Epoch of the group's row.
+    /// Epoch of the placement group.
     pub epoch: u32,
     /// Intent epoch of the write.
     pub intent_epoch: u64,
 }
 
-/// One storage directory, open.
+/// An open storage directory.
 ///
-/// Dropped without [`Disk::close`], it stops as if the process had been killed: the next open recovers.
+/// Dropping it without [`Disk::close`] is equivalent to killing the process: the next open runs crash recovery.
 pub struct Disk {
     device: Arc<Device>,
     writes: Arc<Queue<Job>>,
@@ -61,7 +61,7 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Prepares the empty directory `path` (created if missing) as a disk. Blocks.
+    /// Formats the empty directory `path` as a disk, creating the directory if it is missing. Blocks.
     ///
     /// # Errors
     ///
@@ -70,7 +70,7 @@ impl Disk {
         superblock::format(&*env.files, path, identity)
     }
 
-    /// Reads what the disk at `path` says of itself, whether or not it is open. Blocks.
+    /// Reads the superblock of the disk at `path`, whether or not the disk is open. Blocks.
     ///
     /// # Errors
     ///
@@ -160,23 +160,24 @@ impl Disk {
         }
     }
 
-    /// Who the disk is.
+    /// Returns the cluster ID and the disk ID.
     pub fn identity(&self) -> DiskIdentity {
         self.device.identity
     }
 
-    /// The storage directory.
+    /// Returns the storage directory.
     pub fn path(&self) -> &Path {
         &self.device.path
     }
 
-    /// Stores `shard`, in place of an earlier one of the same identity. Durable on return.
+    /// Stores `shard`, replacing any earlier shard with the same identity. Durable on return.
     ///
-    /// Concurrent callers share one sync. Dropped before it resolves, the shard may or may not be stored.
+    /// Concurrent callers share one sync. If the future is dropped early, the shard may or may not be stored.
     ///
     /// # Errors
     ///
-    /// `Full`, `TooLarge`, `Io` (the disk goes on, do not count this shard), `Failed`, `Closed`.
+    /// `Full`, `TooLarge`, `Io` (the shard must not be counted as stored, but the disk may remain in service),
+    /// `Failed`, `Closed`.
     pub async fn append(&self, shard: Shard) -> Result<()> {
         let waiting = self.submit(Task::Put(shard)).await?;
         self.outcome(waiting).await
@@ -186,7 +187,7 @@ impl Disk {
     ///
     /// # Errors
     ///
-    /// As [`Disk::append`]; the first error met.
+    /// As [`Disk::append`]. The first error is returned.
     pub async fn append_all(&self, shards: Vec<Shard>) -> Result<()> {
         self.submit_all(shards.into_iter().map(Task::Put)).await
     }
@@ -195,7 +196,7 @@ impl Disk {
     ///
     /// # Errors
     ///
-    /// `Full` (only when not even the reserve is left), `Io`, `Failed`, `Closed`. Some may be deleted then.
+    /// `Full` (only when the reserve is exhausted too), `Io`, `Failed`, `Closed`. Some shards may have been deleted.
     pub async fn delete(&self, identities: Vec<ShardIdentity>) -> Result<()> {
         self.submit_all(identities.chunks(DELETE_CHUNK).map(|chunk| Task::Delete(chunk.to_vec()))).await
     }
@@ -239,7 +240,7 @@ impl Disk {
         waiting.await.unwrap_or_else(|_| Err(self.stopped()))
     }
 
-    /// Why a worker does not answer.
+    /// Returns the error for a worker that has stopped. Takes the disk out of service if it is still in service.
     fn stopped(&self) -> Error {
         match self.device.health.require_service() {
             Err(error) => error,
@@ -247,14 +248,14 @@ impl Disk {
         }
     }
 
-    /// Reads bytes `range` of a shard. Every touched block has been verified, others were not read.
+    /// Reads bytes `range` of a shard. Only the blocks that overlap the range are read, and each is verified.
     ///
     /// # Errors
     ///
     /// `NotFound`, `Corrupt`, `OutOfRange`, `Io`, `Failed`, `Closed`.
     pub async fn read(&self, identity: &ShardIdentity, range: Range<u64>) -> Result<Bytes> {
         self.device.health.require_service()?;
-        // What is known not to be there needs no reader.
+        // Fails early, without a reader thread, if the in-memory index shows that the read cannot succeed.
         if let Some(known) = self.device.index.known(identity) {
             readable(identity, known, &range)?;
         }
@@ -273,7 +274,7 @@ impl Disk {
         self.read(identity, 0..u64::from(entry.size)).await
     }
 
-    /// Runs `work` on one of the readers, which may block for the device; `size` is the memory it needs, in bytes.
+    /// Runs `work` on a reader thread, where it may block on I/O. `size` is the memory that it needs, in bytes.
     async fn on_reader<T: Send + 'static>(
         &self,
         size: usize,
@@ -295,23 +296,23 @@ impl Disk {
         let reading = Box::pin(async move {
             let result = if done.is_closed() { Err(Error::Closed) } else { work.await };
             drop(permits);
-            // A caller that went away needs no answer.
+            // The caller may have stopped waiting.
             let _ = done.send(result);
         });
         self.reads.push(reading).map_err(|_| self.stopped())?;
         receiver.await.unwrap_or_else(|_| Err(self.stopped()))
     }
 
-    /// What the index knows of a shard.
+    /// Returns the index entry of a shard, or `None` if the disk does not hold the shard.
     ///
     /// # Errors
     ///
-    /// `Io`, `Failed`, `Closed`, where the index is too large for memory and has to be read.
+    /// `Io`, `Failed`, `Closed`, only if the index does not fit in memory and must be read from the disk.
     pub async fn lookup(&self, identity: &ShardIdentity) -> Result<Option<ShardEntry>> {
         Ok(self.lookup_all(&[*identity]).await?.pop().flatten())
     }
 
-    /// What the index knows of each of `identities`, in their order.
+    /// Returns the index entry of each of `identities`, in the same order.
     ///
     /// # Errors
     ///
@@ -330,7 +331,7 @@ impl Disk {
         Ok(entries.into_iter().map(|entry| entry?.summary()).collect())
     }
 
-    /// Up to `limit` shards in order of identity, those after `after`. Pages are not one snapshot.
+    /// Lists up to `limit` shards after `after`, ordered by identity. Successive pages are not a consistent snapshot.
     ///
     /// # Errors
     ///
@@ -339,7 +340,7 @@ impl Disk {
         self.ask_index(move |device| device.indexed(device.index.inventory(after, limit))).await
     }
 
-    /// All shards of `writes`.
+    /// Lists all shards that belong to the write IDs in `writes`.
     ///
     /// # Errors
     ///
@@ -349,28 +350,29 @@ impl Disk {
         self.ask_index(move |device| device.indexed(device.index.of_writes(&writes))).await
     }
 
-    /// Asks the index here if it is in memory, on a reader if that may block.
+    /// Queries the index inline if it is entirely in memory, and otherwise on a reader thread.
     async fn ask_index<T: Send + 'static>(&self, ask: impl FnOnce(&Device) -> Result<T> + Send + 'static) -> Result<T> {
         if self.device.index.has_runs() { self.on_reader(0, ask).await } else { ask(&self.device) }
     }
 
-    /// How many shards are known to be damaged and wait to be appended again. Does no I/O.
+    /// Returns the number of shards that are known to be damaged and await repair. Does no I/O.
     pub fn damaged(&self) -> u64 {
         self.device.index.total().damaged
     }
 
-    /// Rereads about `budget` bytes of records from `cursor` on, and quarantines what is damaged.
+    /// Verifies about `budget` bytes of records, starting at `cursor`, and quarantines damaged shards.
     ///
     /// # Errors
     ///
-    /// `Failed`, `Closed`, `Io` when an extent cannot be opened. A place that cannot be read is a finding, no error.
+    /// `Failed`, `Closed`, or `Io` if an extent cannot be opened. An unreadable range is a finding, not an error.
     pub async fn scrub_next(&self, cursor: ScrubCursor, budget: u64) -> Result<ScrubStep> {
         let (device, writes) = (self.device.clone(), self.writes.clone());
         let step = async move { scrub(&device, &writes, cursor, budget).await };
         self.run_on_reader(Layout::shard(PAYLOAD_SIZE_MAX).size, step).await
     }
 
-    /// Empties and removes extents that are mostly garbage; how many. Also runs in the background by itself.
+    /// Compacts the extents that are mostly garbage, and returns the number removed. Compaction also runs automatically
+    /// in the background.
     ///
     /// # Errors
     ///
@@ -382,21 +384,21 @@ impl Disk {
         receiver.await.unwrap_or_else(|_| Err(self.stopped()))
     }
 
-    /// Looks whether the directory is still there and takes the disk out of service if not. Call it now and then.
+    /// Checks that the directory still exists, and takes the disk out of service otherwise. Call it periodically.
     pub async fn check(&self) -> DiskState {
-        // The state tells what the look found.
+        // The returned state reflects any failure of the check.
         let _ = self.on_reader(0, Device::check).await;
         self.state()
     }
 
-    /// Space taken and left.
+    /// Returns the used and available space.
     ///
     /// # Errors
     ///
     /// `Io`, `Failed`, `Closed`.
     pub async fn usage(&self) -> Result<Usage> {
         self.on_reader(0, |device| {
-            // A shard may be refused while the space is looked up: that is news.
+            // The flag is read first, so that a rejection during the space query is not cleared by an outdated result.
             let was_full = device.is_full();
             let space = device.files.space(&device.path);
             let space = space.map_err(|error| device.io_error("statfs", device.path.clone(), error))?;
@@ -417,21 +419,21 @@ impl Disk {
         .await
     }
 
-    /// Counters since the disk was opened.
+    /// Returns the counters accumulated since the disk was opened.
     pub fn stats(&self) -> Stats {
         self.device.stats()
     }
 
-    /// Whether the disk takes part. Does no I/O.
+    /// Returns the service state of the disk. Does no I/O.
     pub fn state(&self) -> DiskState {
         self.device.health.state()
     }
 
-    /// Finishes what is queued, seals the open extent, writes a checkpoint and stops the workers.
+    /// Completes the queued writes, seals the open extent, writes a checkpoint and stops the workers.
     ///
     /// # Errors
     ///
-    /// `Io`, `Failed`: nothing acknowledged is lost, the next open scans more.
+    /// `Io`, `Failed`. No acknowledged data is lost, but the next open has to scan more records.
     pub async fn close(&self) -> Result<()> {
         let sealed = async { self.outcome(self.submit(Task::Close).await?).await }.await;
         let (done, receiver) = oneshot::channel();

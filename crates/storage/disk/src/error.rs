@@ -1,4 +1,4 @@
-//! Why an operation on the disk failed.
+//! The error type of disk operations.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,52 +6,52 @@ use std::sync::Arc;
 
 use erasure::ShardIdentity;
 
-/// Why an operation on the disk failed, and by that what to do next.
+/// The error of a disk operation. Each variant implies a different remedy.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// Create the directory or mount the device, then start again.
+    /// The directory does not exist. Create it or mount the device, then restart.
     #[error("{path:?} does not exist: create the directory, or mount the disk that belongs there")]
     Missing {
         /// The storage directory.
         path: PathBuf,
     },
-    /// Name a directory.
+    /// The path is not a directory.
     #[error("{path:?} is not a directory: name a directory")]
     NotADirectory {
-        /// What was named.
+        /// The path that was given.
         path: PathBuf,
     },
-    /// Format the directory, if it is the right one.
+    /// The directory has no superblock. Format it, if it is the intended directory.
     #[error("{path:?} holds no storage: it was never formatted, or the disk that belongs there is not mounted")]
     NotFormatted {
         /// The storage directory.
         path: PathBuf,
     },
-    /// Choose another directory.
+    /// The directory contains unrelated files. Choose another one.
     #[error("{path:?} is not empty and not ours (it holds {name:?}): choose an empty directory")]
     NotEmpty {
         /// The directory.
         path: PathBuf,
-        /// The first foreign name in it.
+        /// The first unrelated entry in the directory.
         name: String,
     },
-    /// Open the directory instead of formatting it.
+    /// The directory already holds a disk. Open it instead of formatting it.
     #[error("{path:?} holds storage already: remove its contents by hand if they are no longer wanted")]
     AlreadyFormatted {
         /// The storage directory.
         path: PathBuf,
     },
-    /// Give each cluster its own directories.
+    /// The disk belongs to another cluster. Each cluster needs its own directories.
     #[error("{path:?} belongs to cluster {found:032x}, not to {expected:032x}: remove it from this command line")]
     AnotherCluster {
         /// The storage directory.
         path: PathBuf,
-        /// Cluster named in the superblock.
+        /// Cluster ID recorded in the superblock.
         found: u128,
         /// Cluster that opened the directory.
         expected: u128,
     },
-    /// Run the version of the program that wrote the directory, or a newer one.
+    /// The format version is unsupported. Run the release that wrote the directory, or a newer one.
     #[error("{path:?} has format version {found}, this program reads {supported}: run the version that wrote it")]
     UnknownVersion {
         /// The file that carries the version.
@@ -61,68 +61,68 @@ pub enum Error {
         /// Version that this program reads and writes.
         supported: u32,
     },
-    /// Stop the other process.
+    /// Another process holds the directory lock.
     #[error("{path:?} is in use by another process: stop it, or choose another directory")]
     InUse {
         /// The storage directory.
         path: PathBuf,
     },
-    /// Replace the disk by an empty one and let repair fill it.
+    /// Both superblock copies are damaged. Replace the disk with an empty one, which repair then fills.
     #[error("both superblocks of {path:?} are damaged: empty the directory and let repair fill it again")]
     DamagedSuperblock {
         /// The storage directory.
         path: PathBuf,
     },
-    /// The disk does not hold the shard: take others.
+    /// The disk does not hold the shard. Read other shards of the stripe.
     #[error("no shard {identity} on this disk")]
     NotFound {
         /// The shard.
         identity: ShardIdentity,
     },
-    /// Take other shards of the stripe and write this one again.
+    /// The shard is damaged. Read other shards of the stripe, and rewrite this one.
     #[error("shard {identity} is damaged on this disk")]
     Corrupt {
         /// The shard.
         identity: ShardIdentity,
     },
-    /// The caller's mistake: ask for bytes that the shard has.
+    /// The requested range is invalid or extends beyond the shard. This is a bug in the caller.
     #[error("bytes up to {end} of shard {identity} were asked for, which has {size}")]
     OutOfRange {
         /// The shard.
         identity: ShardIdentity,
-        /// End of the range asked for.
+        /// End of the requested range.
         end: u64,
         /// Size of the shard, in bytes.
         size: u64,
     },
-    /// The caller's mistake: cut shards smaller.
+    /// The shard exceeds the maximum record size. This is a bug in the caller.
     #[error("a shard of {size} bytes is larger than a record may be")]
     TooLarge {
         /// Size of the shard, in bytes.
         size: u64,
     },
-    /// Write elsewhere until space returns. Reads and deletes go on.
+    /// The disk is full. Write to other disks until space is freed. Reads and deletes still work.
     #[error("the disk at {path:?} is full")]
     Full {
         /// The storage directory.
         path: PathBuf,
     },
-    /// The disk is out of service until it is opened again: use others.
+    /// The disk is out of service until it is reopened. Use other disks.
     #[error("the disk at {path:?} is out of service: {reason}")]
     Failed {
         /// The storage directory.
         path: PathBuf,
-        /// What happened.
+        /// The cause of the failure.
         reason: String,
     },
-    /// This call failed; the disk may go on. Use other disks for what it was to do.
+    /// An I/O operation failed, but the disk may remain in service. Use other disks for this request.
     #[error("{operation} failed on {path:?}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         operation: &'static str,
         /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: Arc<io::Error>,
     },
     /// The disk was closed by its owner.

@@ -1,4 +1,4 @@
-//! The extents' files: created durably, opened on demand, removed once retired.
+//! Extent files: durable creation, a cache of open files, and deletion after retirement.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,7 +19,7 @@ const SUFFIX: &str = ".extent";
 /// Where the first batch starts.
 pub(crate) const RECORDS_START: u64 = BATCH_ALIGNMENT;
 
-/// An extent as it stands.
+/// The current state of an extent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Extent {
     pub(crate) id: u32,
@@ -32,18 +32,18 @@ pub(crate) struct Extent {
 /// How an extent is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Access {
-    /// By the page cache: little at a time, and likely again.
+    /// Through the page cache. Used for small reads, which are likely to be repeated.
     Cached,
-    /// Past the page cache.
+    /// With direct I/O, bypassing the page cache.
     Direct,
 }
 
 impl Access {
-    /// From here on a read is worth a transfer of its own. Smaller ones are where seeking costs more than the bytes,
-    /// and where a cache that holds them again holds many.
+    /// Minimum size of a direct read. Smaller reads are dominated by seek time, and the page cache can hold many of
+    /// them.
     const DIRECT_SIZE_MIN: usize = 128 * 1024;
 
-    /// How to read `size` bytes for a client.
+    /// Returns the access mode for a client read of `size` bytes.
     pub(crate) fn for_size(size: usize) -> Self {
         if size < Self::DIRECT_SIZE_MIN { Self::Cached } else { Self::Direct }
     }
@@ -70,7 +70,7 @@ struct Opened {
 }
 
 impl Extents {
-    /// No extents yet, in `directory`; so many of their files will be kept open.
+    /// Creates an empty set of extents in `directory`, which keeps at most `open_files_max` files open.
     pub(crate) fn new(files: Arc<dyn Files>, directory: PathBuf, open_files_max: usize) -> Self {
         Self { files, directory, open_files_max, state: Mutex::default() }
     }
@@ -83,7 +83,7 @@ impl Extents {
         self.state.lock().extents.insert(extent.id, extent);
     }
 
-    /// Adds a new extent whose file is open already, past the page cache.
+    /// Adds a new extent whose file is already open for direct I/O.
     pub(crate) fn insert_open(&self, extent: Extent, file: Arc<dyn File>) {
         let mut state = self.state.lock();
         state.extents.insert(extent.id, extent);
@@ -94,7 +94,7 @@ impl Extents {
         self.state.lock().extents.get(&id).copied()
     }
 
-    /// The extent with the lowest number at or above `id`.
+    /// Returns the extent with the lowest number at or above `id`.
     pub(crate) fn at_or_after(&self, id: u32) -> Option<Extent> {
         self.state.lock().extents.range(id..).next().map(|(_, extent)| *extent)
     }
@@ -119,7 +119,7 @@ impl Extents {
         }
     }
 
-    /// The file of extent `id`, kept open for a while.
+    /// Returns the file of extent `id`. Open files are kept in an LRU cache.
     pub(crate) fn file(&self, id: u32, access: Access) -> io::Result<Arc<dyn File>> {
         if let Some(file) = self.state.lock().used((id, access)) {
             return Ok(file);
@@ -137,7 +137,7 @@ impl Extents {
         self.files.exists(&self.path(id))
     }
 
-    /// Forgets extent `id` and removes its file, if it is not lost already. Readers that hold the file read on.
+    /// Unregisters extent `id` and deletes its file, if the file exists. Readers that have it open can continue.
     pub(crate) fn remove(&self, id: u32) -> Result<()> {
         {
             let mut state = self.state.lock();
@@ -170,21 +170,22 @@ impl State {
     }
 }
 
-/// Path of extent `id`.
+/// Returns the path of extent `id`.
 pub(crate) fn path(directory: &Path, id: u32) -> PathBuf {
     directory.join(format!("{id:08x}{SUFFIX}"))
 }
 
-/// The number in the name of an extent's file; `None` for other names.
+/// Parses the extent number from a file name. Returns `None` for other files.
 pub(crate) fn parse_name(name: &str) -> Option<u32> {
     let digits = name.strip_suffix(SUFFIX)?;
     let canonical = digits.len() == 8 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
     let id = if canonical { u32::from_str_radix(digits, 16).ok()? } else { return None };
-    // The last number is never given out, so that there always is a next one.
+    // The highest number is never assigned, so that incrementing a number cannot overflow.
     (id != u32::MAX).then_some(id)
 }
 
-/// Creates the file of a new extent with space for `allocated` bytes. On return file, header and name are durable.
+/// Creates an extent file with space for `allocated` bytes. The file, its header and its directory entry are durable on
+/// return.
 pub(crate) fn create(
     files: &dyn Files,
     directory: &Path,
@@ -200,14 +201,14 @@ pub(crate) fn create(
     match filled {
         Ok(()) => Ok(file),
         Err(error) => {
-            // Gives the space back; a file without an entry in the extent log is removed by recovery anyhow.
+            // Frees the space. If this fails, recovery removes the empty file.
             let _ = files.remove(&path);
             Err(Error::io("create", path, error))
         }
     }
 }
 
-/// Reserves space where the file system can, and merely extends the file where it cannot.
+/// Preallocates `size` bytes. Only extends the file if the file system does not support preallocation.
 pub(crate) fn allocate(file: &dyn File, size: u64) -> io::Result<()> {
     match file.allocate(size) {
         Err(error) if error.kind() == io::ErrorKind::Unsupported => file.set_size(size),
@@ -215,7 +216,7 @@ pub(crate) fn allocate(file: &dyn File, size: u64) -> io::Result<()> {
     }
 }
 
-/// First bytes of an extent.
+/// The header at the start of an extent file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ExtentHeader {
     pub(crate) id: u32,
@@ -233,7 +234,7 @@ impl ExtentHeader {
         frame.seal()
     }
 
-    /// Reads the header of `file`; `None` if there is no intact one of this version.
+    /// Reads the header of `file`. Returns `None` if it is damaged or has another format version.
     pub(crate) fn read(file: &dyn File) -> io::Result<Option<Self>> {
         let mut bytes = [0; HEADER_SIZE];
         match file.read_exact_at(&mut bytes, 0) {

@@ -15,9 +15,9 @@ const VERSION: u8 = 1;
 const ENTRY_SIZE: usize = 64;
 const NAME: &str = "roots";
 const NEW_NAME: &str = "roots.new";
-/// The file grows by this much, ahead of need: entries must fit on a full disk.
+/// Growth increment of the file. Space is preallocated, because entries must fit on a full disk.
 const STEP_BYTES: u64 = 64 * 1024;
-/// Free entries below which the file grows.
+/// The file grows when fewer than this many free entries remain.
 const SPARE_ENTRIES: u64 = 256;
 
 /// An event in the life of an extent.
@@ -36,13 +36,13 @@ pub(crate) enum Event {
         extent: u32,
         nonce: u64,
     },
-    /// Every extent below was once created.
+    /// All extent numbers below `extent` have been used.
     FirstFree {
         extent: u32,
     },
 }
 
-/// What the log says of an extent that is not retired.
+/// The logged state of an extent that is not retired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Known {
     pub(crate) nonce: u64,
@@ -50,7 +50,7 @@ pub(crate) struct Known {
     pub(crate) end: Option<u64>,
 }
 
-/// What the whole log says.
+/// The state that results from replaying the whole log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct History {
     /// Extents that exist.
@@ -59,7 +59,7 @@ pub(crate) struct History {
     pub(crate) retired: BTreeMap<u32, u64>,
     /// Lowest number never used.
     pub(crate) first_free: u32,
-    /// Entries with a wrong checksum.
+    /// Number of damaged entries.
     pub(crate) damaged: u64,
 }
 
@@ -83,7 +83,7 @@ impl History {
         }
     }
 
-    /// The shortest log that says the same.
+    /// Returns the shortest sequence of events that reproduces this state.
     fn events(&self) -> Vec<Event> {
         let mut events = vec![Event::FirstFree { extent: self.first_free }];
         for (&extent, known) in &self.extents {
@@ -148,7 +148,7 @@ pub(crate) struct ExtentLog {
     used: u64,
     /// Entries the file has space for.
     capacity: u64,
-    /// A failed write or sync: the file takes nothing any more.
+    /// Set after a failed write or sync. All further appends are rejected.
     poisoned: bool,
 }
 
@@ -179,8 +179,8 @@ impl ExtentLog {
             }
             used = number + 1;
         }
-        // After a failed sync the kernel may show entries that the device never got, and count them as clean. Nobody
-        // may act on those: written again, they are dirty, and this sync covers them.
+        // After a failed sync, the page cache may hold entries that are marked clean but never reached the device.
+        // Rewriting them marks them dirty, so that this sync makes them durable before recovery acts on them.
         let read = &bytes[..used * ENTRY_SIZE];
         file.write_all_at(&[read], 0).map_err(|error| Error::io("write", &path, error))?;
         file.sync_data().map_err(|error| Error::io("sync", &path, error))?;
@@ -188,7 +188,7 @@ impl ExtentLog {
         Ok((Self { file, path, disk_id, used: used as u64, capacity, poisoned: false }, history))
     }
 
-    /// Writes a new log that says what `history` says, in place of any other.
+    /// Writes a new log that reproduces `history`, and atomically replaces any existing log.
     fn create(files: &dyn Files, directory: &Path, disk_id: u128, history: &History) -> Result<Self> {
         let (path, new_path) = (directory.join(NAME), directory.join(NEW_NAME));
         if files.exists(&new_path).map_err(|error| Error::io("stat", &new_path, error))? {
@@ -206,7 +206,8 @@ impl ExtentLog {
         Ok(Self { file, path, disk_id, used, capacity: size / ENTRY_SIZE as u64, poisoned: false })
     }
 
-    /// Replaces a log that is mostly history, once the files of retired extents are durably gone.
+    /// Rewrites the log if most of its entries are obsolete. The deletion of all retired extent files must already be
+    /// durable.
     pub(crate) fn shorten(&mut self, files: &dyn Files, directory: &Path, history: &mut History) -> Result<()> {
         history.retired.clear();
         let needed = history.events().len() as u64;
@@ -217,7 +218,7 @@ impl ExtentLog {
         Ok(())
     }
 
-    /// Rereads the log and adds again what it no longer says of `extents`; which of them that were.
+    /// Rereads the log and appends again any lost entries for `extents`. Returns the numbers of the affected extents.
     pub(crate) fn repair(&mut self, files: &dyn Files, extents: &[Extent]) -> Result<Vec<u32>> {
         let file = files.open(&self.path, OpenMode::Read).map_err(|error| Error::io("open", &self.path, error))?;
         file.drop_cache();
@@ -243,7 +244,7 @@ impl ExtentLog {
         Ok(repaired)
     }
 
-    /// Adds an event; durable on return. After an error the log refuses everything until it is opened again.
+    /// Appends an event. Durable on return. After a failed write or sync, all appends fail until the log is reopened.
     pub(crate) fn append(&mut self, event: Event) -> Result<()> {
         if self.poisoned {
             let error = std::io::Error::other("an earlier write to it failed");
@@ -259,7 +260,7 @@ impl ExtentLog {
         Ok(())
     }
 
-    /// Grows the file before it is full. With entries to spare, a full disk may refuse that.
+    /// Grows the file before it is full. A failed allocation is ignored while free entries remain.
     fn grow_ahead(&mut self) -> Result<()> {
         if self.used + SPARE_ENTRIES <= self.capacity {
             return Ok(());
@@ -321,7 +322,7 @@ mod tests {
         let (mut extent_log, _) = ExtentLog::open(&files, directory(), 5).unwrap();
         extent_log.append(Event::Created { extent: 1, nonce: 11 }).unwrap();
         extent_log.append(Event::Created { extent: 2, nonce: 22 }).unwrap();
-        // Entry 0 names the first free extent, entry 2 is the last.
+        // Entry 0 records the first free extent. Entry 2 is the last entry.
         files.flip_bit(&env::Flip { path: directory().join(NAME), offset: 2 * 64 + 20, bit: 3 });
         let (mut extent_log, history) = ExtentLog::open(&files, directory(), 5).unwrap();
         assert_eq!((history.damaged, history.extents.len(), extent_log.used), (1, 1, 3));
@@ -329,8 +330,8 @@ mod tests {
         assert_eq!(ExtentLog::open(&files, directory(), 5).unwrap().1.extents.len(), 2);
     }
 
-    /// After a failed sync the next process sees an entry that the device may not have; once it acted on it, it must
-    /// stay.
+    /// After a failed sync, the next process may read an entry that never reached the device. Once read, that entry
+    /// must survive power loss.
     #[test]
     fn what_was_read_once_is_read_again() {
         for seed in 0..40 {

@@ -1,24 +1,24 @@
-//! Fixed fields of the on-disk structures: little-endian integers under a CRC.
+//! Fixed-size on-disk structures: little-endian fields protected by a CRC.
 
-/// CRC-32C of `bytes`.
+/// Returns the CRC-32C of `bytes`.
 pub(crate) fn crc(bytes: &[u8]) -> u32 {
     crc_fast::crc32_iscsi(bytes)
 }
 
-/// Bytes of a structure whose last four are the CRC of those before.
+/// An encoded structure whose last four bytes are the CRC of the preceding bytes.
 pub(crate) struct Frame<const SIZE: usize> {
     bytes: [u8; SIZE],
 }
 
 impl<const SIZE: usize> Frame<SIZE> {
-    /// Starts a structure with `magic`; all else is zero.
+    /// Creates a zero-filled structure that starts with `magic`.
     pub(crate) fn new(magic: &[u8]) -> Self {
         let mut frame = Self { bytes: [0; SIZE] };
         frame.put(0, magic);
         frame
     }
 
-    /// Takes `bytes` if `magic` and CRC are right.
+    /// Returns the frame if its length, magic number and CRC are valid.
     pub(crate) fn check(bytes: &[u8], magic: &[u8]) -> Option<Self> {
         let bytes: [u8; SIZE] = bytes.try_into().ok()?;
         let frame = Self { bytes };
@@ -26,7 +26,7 @@ impl<const SIZE: usize> Frame<SIZE> {
         intact.then_some(frame)
     }
 
-    /// Sets the CRC and gives the bytes.
+    /// Stores the CRC and returns the encoded bytes.
     pub(crate) fn seal(mut self) -> [u8; SIZE] {
         let crc = crc(&self.bytes[..SIZE - 4]);
         self.put(SIZE - 4, &crc.to_le_bytes());

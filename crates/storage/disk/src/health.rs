@@ -1,4 +1,4 @@
-//! Whether the disk takes part, and what it has counted.
+//! The service state and the counters of a disk.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,12 +8,12 @@ use parking_lot::Mutex;
 use crate::report::DiskState;
 use crate::{Error, Result};
 
-/// Failed batches in a row after which the disk goes out of service.
+/// Number of consecutive failed batches that takes the disk out of service.
 const STRIKES_IN_ROW_MAX: u32 = 3;
-/// Failed batches in all after which the disk goes out of service, whatever worked in between.
+/// Total number of failed batches, consecutive or not, that takes the disk out of service.
 const STRIKES_MAX: u32 = 16;
 
-/// The disk's state, changed by whoever meets trouble.
+/// The service state of the disk. Any worker that encounters a failure updates it.
 pub(crate) struct Health {
     path: PathBuf,
     state: Mutex<Condition>,
@@ -35,7 +35,7 @@ impl Health {
         self.state.lock().state.clone()
     }
 
-    /// Refuses work for a disk that is out of service.
+    /// Returns an error if the disk has failed or is closed.
     pub(crate) fn require_service(&self) -> Result<()> {
         match &self.state.lock().state {
             DiskState::InService | DiskState::Suspect { .. } => Ok(()),
@@ -44,7 +44,7 @@ impl Health {
         }
     }
 
-    /// A batch could not be made durable.
+    /// Records a failed batch. The disk becomes suspect, or fails if a limit is reached.
     pub(crate) fn strike(&self, reason: &str) {
         let mut condition = self.state.lock();
         condition.strikes_in_row += 1;
@@ -58,7 +58,7 @@ impl Health {
         }
     }
 
-    /// A batch became durable.
+    /// Records a successful batch, which returns a suspect disk to normal service.
     pub(crate) fn clear(&self) {
         let mut condition = self.state.lock();
         condition.strikes_in_row = 0;
@@ -68,7 +68,7 @@ impl Health {
         }
     }
 
-    /// Takes the disk out of service for good and gives the error for whoever noticed.
+    /// Takes the disk out of service until it is reopened, and returns the corresponding error.
     pub(crate) fn fail(&self, reason: &str) -> Error {
         self.state.lock().fail(&self.path, reason);
         Error::Failed { path: self.path.clone(), reason: reason.to_owned() }
@@ -96,7 +96,7 @@ impl Condition {
 pub(crate) struct Counters {
     pub(crate) appends: Counter,
     pub(crate) appended_bytes: Counter,
-    /// Records written, whatever they say.
+    /// Records written, including tombstones and compaction copies.
     pub(crate) records: Counter,
     pub(crate) deletes: Counter,
     pub(crate) syncs: Counter,
@@ -108,7 +108,7 @@ pub(crate) struct Counters {
     pub(crate) scrubbed_bytes: Counter,
 }
 
-/// A number that only rises.
+/// A monotonically increasing counter.
 #[derive(Default)]
 pub(crate) struct Counter(AtomicU64);
 

@@ -1,11 +1,12 @@
-//! Local disk engine: keeps erasure-coded shards in append-only extents on one device.
+//! Local disk engine: stores erasure-coded shards in append-only extent files on one device.
 //!
-//! A write passes through [`Disk::append`] and waits in `commit` for a shared sync. A read asks `index` for the
-//! record's place, and verifies what it reads. `scrub` rereads everything slowly; `compact` copies what is live out of
-//! extents that are mostly garbage; `recover` rebuilds the index from a checkpoint and the records after it.
+//! A write enters through [`Disk::append`] and waits in `commit` for a shared sync (group commit). A read looks up the
+//! record's position in `index` and verifies the checksums of the data it reads. `scrub` rereads all data to detect
+//! corruption. `compact` copies the live records out of extents that are mostly garbage. `recover` rebuilds the index
+//! from a checkpoint and the records after it.
 //!
-//! Invariant: an acknowledged shard survives power loss, or it is reported damaged; never neither. This crate knows
-//! nothing of objects, buckets or other disks.
+//! Invariant: an acknowledged shard either survives power loss or is reported as damaged. This crate is independent of
+//! objects, buckets and other disks.
 
 mod batch;
 mod checkpoint;

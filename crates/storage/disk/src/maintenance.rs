@@ -1,4 +1,4 @@
-//! The worker that keeps the disk tidy: compaction and checkpoints.
+//! The background worker for compaction, index merges and checkpoints.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,15 +14,15 @@ use crate::queue::{EndWithWorker, Queue};
 
 /// Work for the maintainer.
 pub(crate) enum MaintenanceTask {
-    /// Something changed: see whether anything is worth doing.
+    /// Checks whether any maintenance is due, and runs it.
     Look,
-    /// Compact, and tell how many extents were removed.
+    /// Compacts, and reports the number of extents removed.
     Compact(oneshot::Sender<Result<u64>>),
-    /// Write the last checkpoint and end.
+    /// Writes the final checkpoint and stops the worker.
     Close(oneshot::Sender<Result<()>>),
 }
 
-/// Wakes the maintainer, at most once until it looks.
+/// Wakes the maintainer. Wakeups are coalesced, so that at most one is pending.
 #[derive(Clone)]
 pub(crate) struct Wakeup {
     queue: Arc<Queue<MaintenanceTask>>,
@@ -38,13 +38,13 @@ impl Wakeup {
 
     pub(crate) fn now(&self) {
         if self.is_wanted && !self.is_pending.swap(true, Ordering::AcqRel) {
-            // A maintainer that has ended needs no waking.
+            // The push fails only if the maintainer has stopped.
             let _ = self.queue.push(MaintenanceTask::Look);
         }
     }
 }
 
-/// The worker's work.
+/// The state of the maintenance worker.
 pub(crate) struct Maintainer {
     device: Arc<Device>,
     queue: Arc<Queue<MaintenanceTask>>,
@@ -67,7 +67,7 @@ impl Maintainer {
         Self { device, queue, compactor, wakeup, checkpoint_records_min, checkpointed: 0 }
     }
 
-    /// Works until the queue ends.
+    /// Processes tasks until the queue is closed or a `Close` task arrives.
     pub(crate) async fn run(mut self) {
         let _end = EndWithWorker(self.queue.clone());
         while let Some(task) = self.queue.take().await {
@@ -78,7 +78,7 @@ impl Maintainer {
                 }
                 MaintenanceTask::Compact(done) => {
                     let result = self.tidy().await;
-                    // A caller that went away needs no answer.
+                    // The caller may have stopped waiting.
                     let _ = done.send(result);
                 }
                 MaintenanceTask::Close(done) => {
@@ -109,8 +109,8 @@ impl Maintainer {
         }
     }
 
-    /// Compacts extents and merges runs of the index, in turns: neither waits for all of the other. Returns how many
-    /// extents were removed.
+    /// Alternates between extent compaction and index merge steps, so that a long merge does not delay compaction.
+    /// Returns the number of extents removed.
     async fn tidy(&self) -> Result<u64> {
         let mut removed = 0;
         loop {
@@ -122,7 +122,7 @@ impl Maintainer {
         }
     }
 
-    /// Spares the next opening the reading of old records.
+    /// Persists the index as a checkpoint or a sorted run, so that the next open need not replay old records.
     fn keep_index(&self) -> Result<()> {
         let index = &self.device.index;
         match index.unless_spilled(|| checkpoint::write(&self.device)) {

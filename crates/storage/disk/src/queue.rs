@@ -1,4 +1,4 @@
-//! What stands between callers and the workers that block for the device.
+//! Queues between asynchronous callers and the workers that block on I/O.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use crate::{Error, Result};
 
-/// First in, first out. Bounded by its users: they take permits of a semaphore before they push.
+/// A FIFO queue. It has no limit of its own: producers acquire semaphore permits before they push.
 pub(crate) struct Queue<T> {
     state: Mutex<State<T>>,
     changed: Notify,
@@ -24,7 +24,7 @@ impl<T> Queue<T> {
         Self { state: Mutex::new(State { items: VecDeque::new(), is_closed: false }), changed: Notify::new() }
     }
 
-    /// Adds `item`; gives it back if the queue is closed.
+    /// Appends `item`. Returns it as the error if the queue is closed.
     pub(crate) fn push(&self, item: T) -> std::result::Result<(), T> {
         let mut state = self.state.lock();
         if state.is_closed {
@@ -41,7 +41,8 @@ impl<T> Queue<T> {
         self.wait_for(|items| items.pop_front()).await
     }
 
-    /// Waits for items and moves all of them behind those of `target`; `false` once closed and empty.
+    /// Waits for items and appends all of them to `target`. Returns `false` once the queue is closed and there are no
+    /// items.
     pub(crate) async fn take_all(&self, target: &mut VecDeque<T>) -> bool {
         let moved = self.wait_for(|items| {
             target.append(items);
@@ -50,11 +51,11 @@ impl<T> Queue<T> {
         moved.await.is_some()
     }
 
-    /// Waits until `take` finds something; `None` once the queue is closed and it finds nothing.
+    /// Waits until `take` returns a value. Returns `None` if the queue is closed and `take` returns nothing.
     async fn wait_for<R>(&self, mut take: impl FnMut(&mut VecDeque<T>) -> Option<R>) -> Option<R> {
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());
-            // Registered before the look, so that what comes in between is not missed, and wakes one taker each.
+            // Registering before the check prevents lost wakeups. Each push then wakes one consumer.
             changed.as_mut().enable();
             {
                 let mut state = self.state.lock();
@@ -67,19 +68,19 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Refuses new items and drops what is queued.
+    /// Closes the queue and drops the queued items.
     pub(crate) fn abandon(&self) {
         let mut state = self.state.lock();
         state.is_closed = true;
         let dropped = std::mem::take(&mut state.items);
         drop(state);
         self.changed.notify_waiters();
-        // Their owners' replies run outside the lock.
+        // Dropping an item wakes its caller, which should happen outside the lock.
         drop(dropped);
     }
 }
 
-/// Ends a queue with the worker that takes from it, even by panic: nobody waits for a worker that is gone.
+/// A guard that closes a queue when its worker exits or panics, so that callers never wait for a dead worker.
 pub(crate) struct EndWithWorker<T>(pub(crate) Arc<Queue<T>>);
 
 impl<T> Drop for EndWithWorker<T> {
@@ -88,7 +89,7 @@ impl<T> Drop for EndWithWorker<T> {
     }
 }
 
-/// Bounds what may wait for a worker, in number and in bytes.
+/// Limits the number of queued jobs and their total size in bytes.
 pub(crate) struct QueueLimit {
     jobs: Arc<Semaphore>,
     bytes: Arc<Semaphore>,
@@ -100,7 +101,7 @@ impl QueueLimit {
         Self { jobs: Arc::new(Semaphore::new(jobs)), bytes: Arc::new(Semaphore::new(bytes as usize)), bytes_max: bytes }
     }
 
-    /// Waits for space. Something larger than all the space gets all of it.
+    /// Waits for capacity for a job of `size` bytes. A job that exceeds the byte limit takes the entire capacity.
     pub(crate) async fn enter(&self, size: usize) -> Result<Vec<OwnedSemaphorePermit>> {
         let size = u32::try_from(size).unwrap_or(u32::MAX).min(self.bytes_max);
         let job = self.jobs.clone().acquire_owned().await.map_err(|_| Error::Closed)?;

@@ -1,4 +1,4 @@
-//! Reads byte ranges of shards: only the touched blocks, each verified before it leaves.
+//! Range reads of shards. Only the blocks that overlap the range are read, and each is verified before it is returned.
 
 use std::io;
 use std::ops::Range;
@@ -13,7 +13,7 @@ use crate::index::{Entry, State};
 use crate::record::{Header, Kind, Layout, checksum_of};
 use crate::{Error, Result};
 
-/// Times a record may move away under a reader before that counts as trouble.
+/// Maximum number of attempts to read a record that compaction keeps moving. The read then fails with `Corrupt`.
 const MOVES_MAX: u32 = 8;
 
 impl Device {
@@ -36,7 +36,7 @@ impl Device {
                     return Err(self.io_error("open", self.extents.path(id), error));
                 }
                 _ => {
-                    // Compaction moves the entry before it removes the file.
+                    // Compaction updates the index entry before it deletes the file.
                     let now = self.locate(identity, range)?;
                     if now.position == entry.position {
                         return Err(self.lost_extent(identity, &entry));
@@ -53,7 +53,7 @@ impl Device {
         Err(Error::Corrupt { identity: *identity })
     }
 
-    /// The extent's file is gone: with the whole disk, or alone.
+    /// Handles a missing extent file. Fails the disk if its directory is gone too, and otherwise quarantines the shard.
     fn lost_extent(&self, identity: &ShardIdentity, entry: &Entry) -> Error {
         if let Err(failed) = self.check() {
             return failed;
@@ -76,7 +76,7 @@ impl Device {
                 self.quarantine(identity, entry.position);
                 Err(Error::Corrupt { identity: *identity })
             }
-            // The file was cut short: what is missing does not come back.
+            // The file was truncated, so the data is permanently lost.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 self.quarantine(identity, entry.position);
                 Err(Error::Corrupt { identity: *identity })
@@ -86,7 +86,7 @@ impl Device {
     }
 }
 
-/// The entry of shard `identity`, if it has bytes `range` to read.
+/// Returns the entry of shard `identity` if the shard is live and contains bytes `range`.
 pub(crate) fn readable(identity: &ShardIdentity, entry: Option<Entry>, range: &Range<u64>) -> Result<Entry> {
     let entry = entry.ok_or(Error::NotFound { identity: *identity })?;
     let size = u64::from(entry.size);
@@ -100,7 +100,7 @@ pub(crate) fn readable(identity: &ShardIdentity, entry: Option<Entry>, range: &R
     }
 }
 
-/// Reads the header, the checksum table and the touched blocks; `None` if anything does not match.
+/// Reads the header, the checksum table and the blocks that overlap `range`. Returns `None` if verification fails.
 fn read_verified(
     file: &dyn File,
     identity: &ShardIdentity,
@@ -115,7 +115,7 @@ fn read_verified(
         if start == end { blocks_start } else { end.next_multiple_of(BLOCK_SIZE).min(entry.size as usize) };
     let blocks_size = blocks_end.saturating_sub(blocks_start);
 
-    // One read where header and blocks are neighbours, two where blocks lie between them.
+    // One read suffices if the requested blocks directly follow the checksum table. Otherwise two are needed.
     let offset = entry.position.offset;
     let (head, blocks) = if first_block == 0 {
         let mut head = file.read_at(offset, layout.head_size + blocks_size)?;
@@ -136,7 +136,7 @@ fn read_verified(
     Ok(Some(blocks.slice(start - blocks_start..end - blocks_start)))
 }
 
-/// Whether `head` begins with the header that the index expects.
+/// Returns whether `head` starts with a header that matches the index entry.
 fn is_head_of(head: &[u8], identity: &ShardIdentity, entry: &Entry) -> bool {
     let header = Header::decode(&head[..crate::record::HEADER_SIZE]);
     header.is_some_and(|header| {
@@ -152,13 +152,13 @@ fn are_blocks_intact(head: &[u8], identity: &ShardIdentity, first_block: usize, 
     })
 }
 
-/// As [`read_whole`], but an error counts only if it comes twice: a whole record must not be taken for damaged after a
-/// passing trouble.
+/// Calls [`read_whole`] and retries once after an error, so that a transient error does not mark an intact record as
+/// damaged.
 pub(crate) fn reread_whole(file: &dyn File, header: &Header) -> io::Result<Option<FramedShard>> {
     read_whole(file, header).or_else(|_| read_whole(file, header))
 }
 
-/// Reads and verifies the whole record behind `header`; `None` if it is damaged.
+/// Reads and verifies the entire record that `header` describes. Returns `None` if it is damaged.
 pub(crate) fn read_whole(file: &dyn File, header: &Header) -> io::Result<Option<FramedShard>> {
     let layout = header.layout();
     let buffer = match file.read_at(header.place.offset, layout.size) {

@@ -1,4 +1,4 @@
-//! What is appended to an extent: a shard with its checksums, or a tombstone. See `docs/formats/disk.md`.
+//! The record format of extents. A record is a shard with its checksums, or a tombstone. See `docs/formats/disk.md`.
 
 use erasure::{BlockChecksum, FramedShard, ShardIdentity, block_count};
 
@@ -10,7 +10,7 @@ pub(crate) const FOOTER_SIZE: usize = 24;
 pub(crate) const RECORD_ALIGNMENT: u8 = 8;
 /// Batches start at multiples of this: the largest sector of current devices.
 pub(crate) const BATCH_ALIGNMENT: u64 = BATCH_UNIT as u64;
-/// The same as a size in memory.
+/// `BATCH_ALIGNMENT` as a `usize`.
 pub(crate) const BATCH_UNIT: usize = 4096;
 const _: () = assert!(BATCH_UNIT.is_multiple_of(env::DIRECT_ALIGNMENT), "batches are written directly");
 /// Largest payload of a record, in bytes.
@@ -21,14 +21,14 @@ const FOOTER_MAGIC: &[u8; 4] = b"SEND";
 const VERSION: u8 = 1;
 const CHECKSUM_SIZE: usize = size_of::<BlockChecksum>();
 
-/// What a record says.
+/// The type of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Shard,
     Tombstone,
 }
 
-/// Where a record stands in its extent.
+/// The location of a record in its extent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     /// Nonce of the extent.
@@ -74,7 +74,7 @@ impl Header {
         frame.seal()
     }
 
-    /// Decodes a header; `None` for anything that is not one of this version.
+    /// Decodes a header. Returns `None` if it is invalid or has another format version.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let frame = Frame::<HEADER_SIZE>::check(bytes, MAGIC)?;
         let kind = match (frame.u8(4), frame.u8(5)) {
@@ -129,7 +129,7 @@ impl Layout {
     }
 }
 
-/// Header and checksum table of a shard's record.
+/// Encodes the header and the checksum table of a shard record.
 pub(crate) fn encode_head(header: &Header, shard: &FramedShard) -> Vec<u8> {
     let mut head = header.encode().to_vec();
     for checksum in shard.checksums() {
@@ -138,7 +138,7 @@ pub(crate) fn encode_head(header: &Header, shard: &FramedShard) -> Vec<u8> {
     head
 }
 
-/// What follows the payload of the record that begins with `head`: padding and footer.
+/// Encodes the padding and the footer that follow the payload of the record that starts with `head`.
 pub(crate) fn encode_tail(head: &[u8], layout: &Layout, payload_size: usize) -> Vec<u8> {
     let mut tail = vec![0; layout.footer_offset - layout.head_size - payload_size];
     tail.extend_from_slice(&encode_footer(head));
@@ -161,31 +161,31 @@ fn footer_crc(head: &[u8], footer: &[u8]) -> u32 {
     crc(&covered)
 }
 
-/// Whether `footer` closes the record that begins with `head`, by the CRC: enough to find the end of a log.
+/// Returns whether the CRC in `footer` matches `head`. This check is sufficient to find the end of a log.
 pub(crate) fn footer_closes(head: &[u8], footer: &[u8]) -> bool {
     footer.len() == FOOTER_SIZE
         && footer[16..20] == FOOTER_MAGIC[..]
         && footer[20..] == footer_crc(head, footer).to_le_bytes()
 }
 
-/// Whether `footer` is that of `head`, by CRC and hash: what scrubbing asks.
+/// Returns whether both the CRC and the hash in `footer` match `head`. Scrubbing uses this stronger check.
 pub(crate) fn footer_matches(head: &[u8], footer: &[u8]) -> bool {
     *footer == encode_footer(head)
 }
 
-/// Checksum of block `number` in the checksum table of `head`.
+/// Returns the checksum of block `number` from the checksum table in `head`.
 pub(crate) fn checksum_of(head: &[u8], number: usize) -> BlockChecksum {
     let start = HEADER_SIZE + number * CHECKSUM_SIZE;
     *head[start..].first_chunk().expect("the table has an entry for each block")
 }
 
-/// Bytes to the units in which records are addressed.
+/// Converts a byte offset to the 8-byte units in which records are addressed.
 pub(crate) fn to_units(offset: u64) -> u32 {
     debug_assert!(offset.is_multiple_of(RECORD_ALIGNMENT.into()));
     u32::try_from(offset / u64::from(RECORD_ALIGNMENT)).expect("extents are smaller than 32 GiB")
 }
 
-/// Units in which records are addressed to bytes.
+/// Converts 8-byte units to a byte offset.
 pub(crate) fn from_units(units: u32) -> u64 {
     u64::from(units) * u64::from(RECORD_ALIGNMENT)
 }

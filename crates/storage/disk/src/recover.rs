@@ -1,4 +1,4 @@
-//! Rebuilds what was in memory from what is on the disk: a checkpoint, and the records after it.
+//! Recovery: rebuilds the in-memory state from the persisted index and replays the records after it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,10 +21,10 @@ use crate::{Error, Result};
 /// Records applied to the index at once.
 const APPLY_BATCH: usize = 1024;
 
-/// Bytes written again at once.
+/// Chunk size for rewriting the last batch, in bytes.
 const REWRITE_SIZE: usize = 1 << 20;
 
-/// What recovery gives to the disk.
+/// The state that recovery has rebuilt.
 pub(crate) struct Recovered {
     pub(crate) index: Index,
     pub(crate) extents: Extents,
@@ -34,7 +34,8 @@ pub(crate) struct Recovered {
     pub(crate) report: Recovery,
 }
 
-/// Recovers the extents in `run_directory`, of which so many will be kept open.
+/// Recovers the extents in `run_directory`. If the persisted index is corrupt, discards it and starts over. At most
+/// `open_files_max` extent files are kept open afterwards.
 pub(crate) fn recover(run_directory: &RunDirectory, limits: Limits, open_files_max: usize) -> Result<Recovered> {
     match recover_once(run_directory, limits, open_files_max) {
         Err(error) if is_damage(&error) => {
@@ -64,7 +65,7 @@ fn recover_once(run_directory: &RunDirectory, limits: Limits, open_files_max: us
     recoverer.start(&present)?;
     for &id in &present {
         recoverer.read_extent(id)?;
-        // Before, nothing new is in the index, and not all extents are known that it names.
+        // Earlier extents add nothing to the index, and the index may still reference extents that are not loaded yet.
         if recoverer.place.extent <= id {
             recoverer.tend_index();
         }
@@ -82,13 +83,14 @@ struct Recoverer<'a> {
     history: History,
     extents: Extents,
     index: Index,
-    /// All records before it are in the checkpoint, or in the runs.
+    /// The checkpoint or the sorted runs cover all records before this position.
     place: Position,
     report: Recovery,
 }
 
 impl Recoverer<'_> {
-    /// Finishes what compaction began; numbers of the extents that are left.
+    /// Deletes the files of retired extents, which completes interrupted compactions. Returns the numbers of the
+    /// remaining extents.
     fn remove_retired(&mut self) -> Result<Vec<u32>> {
         let names = self.files.list(self.directory).map_err(|error| Error::io("list", self.directory, error))?;
         let mut present = Vec::new();
@@ -110,7 +112,7 @@ impl Recoverer<'_> {
         self.files.remove(&path).map_err(|error| Error::io("remove", path, error))
     }
 
-    /// Takes over the index as it was kept: in runs or in a checkpoint, whichever covers more.
+    /// Loads the persisted index from the sorted runs or the checkpoint, preferring the one that covers more records.
     fn start(&mut self, present: &[u32]) -> Result<()> {
         let (runs, checkpoint) = (self.index.listed_place(), checkpoint::place(self.files, self.directory));
         let is_started = runs < checkpoint && self.start_from_checkpoint(present)?
@@ -120,7 +122,7 @@ impl Recoverer<'_> {
         self.index.clean()
     }
 
-    /// Starts from the runs, unless they name an extent that is another one now.
+    /// Loads the sorted runs, unless they reference an extent whose number has been reused.
     fn start_from_runs(&mut self, present: &[u32]) -> Result<bool> {
         let Some((place, extents)) = self.index.open_runs() else { return Ok(false) };
         if self.foreign(&extents, present)?.is_empty() {
@@ -132,7 +134,7 @@ impl Recoverer<'_> {
         Ok(false)
     }
 
-    /// Takes over the checkpoint's entries, except those of extents that are other ones now.
+    /// Loads the checkpoint, except for entries that reference an extent whose number has been reused.
     fn start_from_checkpoint(&mut self, present: &[u32]) -> Result<bool> {
         let Some(checkpoint) = checkpoint::open(self.files, self.directory, self.disk_id) else { return Ok(false) };
         let foreign = self.foreign(&checkpoint.extents, present)?;
@@ -143,7 +145,7 @@ impl Recoverer<'_> {
         Ok(true)
     }
 
-    /// Extents in `present` that have another nonce than in `known`.
+    /// Returns the extents in `present` whose nonce differs from the one in `known`.
     fn foreign(&self, known: &BTreeMap<u32, u64>, present: &[u32]) -> Result<BTreeSet<u32>> {
         let mut foreign = BTreeSet::new();
         for id in present {
@@ -156,14 +158,14 @@ impl Recoverer<'_> {
         Ok(foreign)
     }
 
-    /// Notes that records before `place` need no reading, and that `extents` were there once.
+    /// Records that replay starts at `place`, and that the numbers of `extents` must not be reused.
     fn cover(&mut self, place: Position, extents: &BTreeMap<u32, u64>) {
         self.place = place;
         let highest = extents.keys().next_back().map_or(0, |id| id + 1);
         self.history.first_free = self.history.first_free.max(highest);
     }
 
-    /// Keeps an index within its memory that grows while old records are read.
+    /// Spills and merges the index as needed, so that it stays within its memory limit during replay.
     fn tend_index(&self) {
         let tended = self.index.spill_if_due(&self.extents).and_then(|_| {
             while self.index.merge_next(&self.extents)? {}
@@ -174,7 +176,7 @@ impl Recoverer<'_> {
         }
     }
 
-    /// Nonce of an extent, from the extent log or else its own header.
+    /// Returns the nonce of an extent from the extent log, or else from the extent's header.
     fn nonce(&self, id: u32) -> Result<Option<u64>> {
         if let Some(known) = self.history.extents.get(&id) {
             return Ok(Some(known.nonce));
@@ -207,7 +209,8 @@ impl Recoverer<'_> {
         }
     }
 
-    /// A file that is in no log and says nothing of itself: its creation was interrupted, or it is damaged.
+    /// Handles a file that is not in the extent log and has no valid header. If it has no records, its creation was
+    /// interrupted and it is deleted. Otherwise it is kept and reported as damaged.
     fn read_unknown(&mut self, id: u32) -> Result<()> {
         let file = self.open(id, OpenMode::Read)?;
         let size = file.size().map_err(|error| self.read_error(id, error))?;
@@ -223,7 +226,7 @@ impl Recoverer<'_> {
         Ok(())
     }
 
-    /// Where to start reading an extent; `None` if the checkpoint covers it.
+    /// Returns the offset at which replay starts in an extent, or `None` if the persisted index covers the extent.
     fn start_of(&self, id: u32) -> Option<u64> {
         match id.cmp(&self.place.extent) {
             std::cmp::Ordering::Less => None,
@@ -253,15 +256,15 @@ impl Recoverer<'_> {
         Ok(())
     }
 
-    /// Reads an extent that was never sealed, or of which that is not known any more, drops its torn tail, and seals
-    /// it.
+    /// Replays an extent that was never sealed or whose seal entry is lost, truncates its torn tail, and seals it.
     fn read_open(&mut self, id: u32, nonce: u64) -> Result<()> {
         let file = self.open(id, OpenMode::ReadWrite)?;
         let size = file.size().map_err(|error| self.read_error(id, error))?;
         let start_of_scan = self.start_of(id);
         let start = start_of_scan.unwrap_or(RECORDS_START);
         let mut scanner = Scanner::open(file.clone(), nonce, start, size);
-        // Headers of the batch at hand: it counts once a later one shows that it was synced, or its blocks do.
+        // Headers of the current batch. The batch is accepted once a later batch proves that it was synced, or once its
+        // blocks are verified.
         let mut batch: Vec<Header> = Vec::new();
         let mut end = start;
         while let Some(item) = scanner.next().map_err(|error| self.read_error(id, error))? {
@@ -288,7 +291,8 @@ impl Recoverer<'_> {
             self.index.mark_damaged(&header.identity, position)?;
             self.find(Some(header), position, Damage::Unreadable);
         }
-        // What the checkpoint names was synced: behind it nothing is torn, it is damaged at most.
+        // Records that the persisted index references were synced. They may be damaged, but are never part of a torn
+        // tail.
         let named = if start_of_scan.is_none() { self.index.end_of(id)? } else { None };
         let end = torn_at.unwrap_or(end).max(named.unwrap_or_default());
         if end <= RECORDS_START {
@@ -300,7 +304,7 @@ impl Recoverer<'_> {
         self.seal(id, nonce, end, &*file)
     }
 
-    /// What was read may still be in the page cache only: sync it, then say that it was.
+    /// Syncs the extent and then logs it as sealed. The replayed records may have existed only in the page cache.
     fn seal(&mut self, id: u32, nonce: u64, end: u64, file: &dyn File) -> Result<()> {
         file.sync_data().map_err(|error| Error::io("sync", self.extents.path(id), error))?;
         self.extent_log.append(Event::Sealed { extent: id, nonce, end })?;
@@ -312,7 +316,7 @@ impl Recoverer<'_> {
         Ok(())
     }
 
-    /// An extent that never got a record.
+    /// Retires and deletes an extent that contains no records.
     fn discard(&mut self, id: u32, nonce: u64) -> Result<()> {
         self.extent_log.append(Event::Retired { extent: id, nonce })?;
         self.history.retired.insert(id, nonce);
@@ -331,7 +335,7 @@ impl Recoverer<'_> {
         Ok(())
     }
 
-    /// Takes a damaged record as what its header says, if that is intact, so that it is known to be damaged.
+    /// Reports a damaged record. If its header is intact, the shard is also indexed and marked as damaged.
     fn note_damage(&mut self, extent: u32, offset: u64, header: Option<Header>) -> Result<()> {
         let position = Position { extent, offset };
         if let Some(header) = header {
@@ -349,7 +353,8 @@ impl Recoverer<'_> {
         self.report.findings.push(Finding { identity, extent, offset, damage });
     }
 
-    /// Drops entries whose extent is gone. With a retired extent they were dead; with a lost one, their shards are.
+    /// Drops the index entries whose extent no longer exists. Entries of a retired extent were dead. Shards of a lost
+    /// extent are reported as findings.
     fn drop_lost(&mut self, present: &[u32]) -> Result<()> {
         let lost: BTreeMap<u32, Known> = self
             .history
@@ -373,7 +378,7 @@ impl Recoverer<'_> {
 
     fn finish(mut self, present: &[u32]) -> Result<Recovered> {
         if !self.history.retired.is_empty() {
-            // Also the ones discarded just now.
+            // Also makes the deletion of the extents discarded during this recovery durable.
             self.files.sync_directory(self.directory).map_err(|error| Error::io("sync", self.directory, error))?;
         }
         let above_present = present.last().map_or(0, |id| id + 1);
@@ -394,14 +399,14 @@ impl Recoverer<'_> {
     }
 }
 
-/// Writes bytes of the last batch again as they are. After a failed sync the kernel may show bytes that the device
-/// never got, and count them as clean: only dirty ones are covered by the sync before sealing.
+/// Rewrites the bytes of the last batch unchanged. After a failed sync, the page cache may hold pages that are marked
+/// clean but never reached the device. The sync before sealing covers only dirty pages.
 fn write_again(file: &dyn File, range: Range<u64>) -> io::Result<()> {
     let mut start = range.start;
     while start < range.end {
         let size = (range.end - start).min(REWRITE_SIZE as u64);
         let mut buffer = vec![0; usize::try_from(size).expect("at most REWRITE_SIZE")];
-        // What cannot be read was not shown either.
+        // An unreadable range is not in the page cache, so it needs no rewrite.
         if file.read_exact_at(&mut buffer, start).is_ok() {
             file.write_all_at(&[&buffer], start)?;
         }
@@ -424,12 +429,12 @@ fn change(extent: u32, header: &Header) -> Change {
     }
 }
 
-/// The last batch of an extent that was never sealed, after a look at its blocks.
+/// The result of verifying the blocks of the last batch in an unsealed extent.
 struct LastBatch {
     intact: Vec<Header>,
-    /// Where the first record starts whose blocks are not intact.
+    /// Offset of the first record whose blocks fail verification.
     torn_at: Option<u64>,
-    /// Records among the intact ones that cannot be read: the device may have had them.
+    /// The records in `intact` that cannot be read. They are kept, because they may have been durable.
     unreadable: Vec<Header>,
 }
 
@@ -438,12 +443,12 @@ impl LastBatch {
         let mut checked = Self { intact: Vec::new(), torn_at: None, unreadable: Vec::new() };
         for header in headers {
             let is_whole = match header.kind {
-                // Its header is all of it.
+                // A tombstone consists only of its header.
                 Kind::Tombstone => true,
                 Kind::Shard => match reread_whole(file, &header) {
                     Ok(shard) => shard.is_some(),
                     Err(_) => {
-                        // One bad place, or the whole device?
+                        // If the extent header is unreadable too, the whole device has failed and recovery stops.
                         ExtentHeader::read(file)?;
                         checked.unreadable.push(header);
                         true

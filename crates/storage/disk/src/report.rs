@@ -1,27 +1,27 @@
-//! What the disk tells about itself.
+//! Status, usage and damage reports of a disk.
 
 use erasure::ShardIdentity;
 
-/// Whether the disk takes part.
+/// The service state of a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskState {
     /// Reads and writes work.
     InService,
-    /// The last write failed; the disk goes on with a new extent. Prefer others for writing.
+    /// The last write failed, and the disk continues with a new extent. Prefer other disks for writes.
     Suspect {
-        /// What happened.
+        /// The cause of the failure.
         reason: String,
     },
-    /// Every call is refused until the disk is opened again.
+    /// All I/O is rejected until the disk is reopened.
     Failed {
-        /// What happened.
+        /// The cause of the failure.
         reason: String,
     },
     /// Closed by its owner.
     Closed,
 }
 
-/// What a disk knows of a shard without reading it.
+/// The metadata of a shard that is available from the index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShardEntry {
     /// Size of the payload, in bytes.
@@ -30,7 +30,7 @@ pub struct ShardEntry {
     pub group: u32,
     /// Intent epoch of its write.
     pub intent_epoch: u64,
-    /// Found damaged: reads fail until the shard is appended again.
+    /// Whether the shard is known to be damaged. Reads then fail until the shard is appended again.
     pub damaged: bool,
 }
 
@@ -39,51 +39,51 @@ pub struct ShardEntry {
 pub struct InventoryEntry {
     /// The shard.
     pub identity: ShardIdentity,
-    /// What is known of it.
+    /// The shard's metadata.
     pub entry: ShardEntry,
 }
 
-/// What is wrong with a place on the disk.
+/// The kind of damage found on the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Damage {
     /// Bytes do not match their checksum.
     Corrupt,
-    /// The device cannot read the place.
+    /// The device returns read errors for the range.
     Unreadable,
     /// The extent's file is gone.
     ExtentMissing,
 }
 
-/// Damage in a place that must hold data.
+/// Damage found in a range that should hold data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The shard that is lost on this disk; `None` when nobody can tell, or when the place held tombstones only,
-    /// or entries of the log of extents.
+    /// The shard that is lost on this disk. `None` if the shard is unknown, or if the range held only tombstones or
+    /// extent log entries.
     pub identity: Option<ShardIdentity>,
     /// Number of the extent.
     pub extent: u32,
     /// Byte offset in the extent.
     pub offset: u64,
-    /// What is wrong there.
+    /// The kind of damage.
     pub damage: Damage,
 }
 
-/// What opening a disk found.
+/// The report of the recovery that runs when a disk is opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {
     /// Shards in the index.
     pub shards: u64,
     /// Records read to bring the index up to date (all of them, if the checkpoint was missing or unusable).
     pub records_scanned: u64,
-    /// Whether a checkpoint spared the scan of older records.
+    /// Whether a checkpoint or sorted runs were loaded, so that older records were not scanned.
     pub used_checkpoint: bool,
-    /// Extents that were still open, and were sealed at the end of what is intact. More than none after a crash.
+    /// Number of unsealed extents that recovery sealed after their last intact record. Nonzero indicates a crash.
     pub open_extents: u64,
-    /// Damage found; every named shard reads as damaged or missing, so that repair writes it again.
+    /// The damage found. Every listed shard reads as damaged or missing, so that repair rewrites it.
     pub findings: Vec<Finding>,
 }
 
-/// Where a scrub goes on. The default is the beginning.
+/// The position at which a scrub resumes. The default is the start of the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ScrubCursor {
     /// Number of the extent.
@@ -92,18 +92,18 @@ pub struct ScrubCursor {
     pub offset: u64,
 }
 
-/// What one step of a scrub did.
+/// The result of one scrub step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScrubStep {
-    /// Damage found and not known before; the named shards read as damaged from now on.
+    /// Newly found damage. The listed shards read as damaged from now on.
     pub findings: Vec<Finding>,
     /// Bytes read.
     pub bytes: u64,
-    /// Where to go on; `None` once everything has been read.
+    /// The cursor for the next step, or `None` if the scrub is complete.
     pub next: Option<ScrubCursor>,
 }
 
-/// Space, in bytes.
+/// Space usage of a disk. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
     /// Size of the file system.
@@ -112,13 +112,13 @@ pub struct Usage {
     pub available: u64,
     /// Kept free for deletions and compaction.
     pub reserve: u64,
-    /// Taken by the records in extents, whatever they hold.
+    /// Space used by all records in extents, live or dead.
     pub extents: u64,
-    /// Taken by records of shards that exist.
+    /// Space used by the records that the index references, including tombstones.
     pub live: u64,
     /// Shards that exist, damaged ones included.
     pub shards: u64,
-    /// New shards are refused.
+    /// Whether new shards are rejected for lack of space.
     pub full: bool,
 }
 
@@ -127,7 +127,7 @@ pub struct Usage {
 pub struct Stats {
     /// Shards appended and acknowledged.
     pub appends: u64,
-    /// Payload bytes of those.
+    /// Payload bytes of the acknowledged shards.
     pub appended_bytes: u64,
     /// Shards deleted.
     pub deletes: u64,
@@ -137,11 +137,11 @@ pub struct Stats {
     pub reads: u64,
     /// Payload bytes returned by reads.
     pub read_bytes: u64,
-    /// Shards, tombstones and entries of the log of extents that were found damaged, each once.
+    /// Shards, tombstones and extent log entries that were found damaged. Each is counted once.
     pub corrupt_blocks: u64,
     /// Calls to the file system that failed.
     pub io_errors: u64,
-    /// Extents in existence.
+    /// Current number of extents.
     pub extents: u64,
     /// Extents emptied and removed by compaction.
     pub compacted_extents: u64,

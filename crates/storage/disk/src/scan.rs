@@ -1,4 +1,4 @@
-//! Reads an extent from front to back: records, the zeros between batches, damage, and the end.
+//! Sequential scan of an extent. Yields records and damaged ranges, skips padding, and detects the end of the log.
 
 use std::io;
 use std::ops::Range;
@@ -9,19 +9,19 @@ use env::File;
 use crate::extent::Extent;
 use crate::record::{BATCH_ALIGNMENT, FOOTER_SIZE, HEADER_SIZE, Header, Layout, RECORD_ALIGNMENT, footer_closes};
 
-/// Bytes read at once while going from record to record.
+/// Size of the scanner's read buffer, in bytes.
 const WINDOW_SIZE: usize = 64 * 1024;
-/// Granularity in which unreadable places are skipped.
+/// Granularity at which unreadable ranges are skipped.
 const PAGE_SIZE: usize = 4096;
-/// What unreadable bytes read as: no record, no padding.
+/// Fill byte for unreadable pages. It is valid neither as a record nor as padding.
 const UNREADABLE: u8 = 0xff;
 
-/// What stands at a place.
+/// An item found by the scanner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Item {
-    /// A record with an intact frame. Its blocks were not looked at.
+    /// A record whose header, checksum table and footer are intact. Its blocks have not been verified.
     Record(Header),
-    /// Bytes that must hold records and do not.
+    /// A range that should hold records but does not.
     Damage {
         range: Range<u64>,
         /// Header of the damaged record, if that is intact.
@@ -29,7 +29,7 @@ pub(crate) enum Item {
     },
 }
 
-/// Goes through the records of one extent.
+/// An iterator over the records of one extent.
 pub(crate) struct Scanner {
     window: Window,
     nonce: u64,
@@ -38,40 +38,40 @@ pub(crate) struct Scanner {
     tail: Tail,
 }
 
-/// What to make of the last bytes.
+/// The interpretation of invalid bytes at the end of an extent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Tail {
-    /// All bytes up to the end were synced: what is no record is damage.
+    /// The whole extent was synced, so invalid bytes are damage.
     Sealed,
-    /// The log may end before.
+    /// The log may end before the file does, so invalid bytes may be a torn tail.
     Open,
 }
 
 impl Scanner {
-    /// Scans records of `extent` from `start` to its end, which all were synced once.
+    /// Scans `extent` from `start` to its end. All records in that range must have been synced.
     pub(crate) fn sealed(file: Arc<dyn File>, extent: &Extent, start: u64) -> Self {
         let window = Window::new(file, extent.end);
-        // A checkpoint counts the padding behind the last batch; the end of a sealed extent does not.
+        // A checkpoint's position includes the padding after the last batch. The end of a sealed extent does not.
         let next = start.min(extent.end);
         Self { window, nonce: extent.nonce, next, end: extent.end, tail: Tail::Sealed }
     }
 
-    /// Scans an extent whose last records may be torn. `size` is that of the file.
+    /// Scans an extent whose last records may be torn. `size` is the file size.
     pub(crate) fn open(file: Arc<dyn File>, nonce: u64, start: u64, size: u64) -> Self {
         Self { window: Window::new(file, size), nonce, next: start.min(size), end: size, tail: Tail::Open }
     }
 
-    /// Where the scan stands: the end of the last item.
+    /// Returns the current offset, which is the end of the last item.
     pub(crate) fn position(&self) -> u64 {
         self.next
     }
 
-    /// Bytes that could not be read, so far.
+    /// Returns the number of unreadable bytes encountered so far.
     pub(crate) fn unreadable_bytes(&self) -> u64 {
         self.window.unreadable_bytes
     }
 
-    /// The next record or damaged range; `None` at the end of the log.
+    /// Returns the next record or damaged range, or `None` at the end of the log.
     pub(crate) fn next(&mut self) -> io::Result<Option<Item>> {
         self.skip_padding()?;
         if self.end <= self.next {
@@ -91,7 +91,7 @@ impl Scanner {
         Ok(Some(Item::Damage { range: start..resume, header }))
     }
 
-    /// Moves over zeros up to the next batch.
+    /// Skips the zero padding before the next batch.
     fn skip_padding(&mut self) -> io::Result<()> {
         let boundary = self.next.next_multiple_of(BATCH_ALIGNMENT).min(self.end);
         let gap = usize::try_from(boundary - self.next).expect("below the alignment");
@@ -101,7 +101,7 @@ impl Scanner {
         Ok(())
     }
 
-    /// The header that belongs at `offset`, if one is there.
+    /// Returns the header at `offset`, if it is valid and was written for this extent and offset.
     fn header_at(&mut self, offset: u64) -> io::Result<Option<Header>> {
         if self.end < offset + HEADER_SIZE as u64 {
             return Ok(None);
@@ -114,7 +114,7 @@ impl Scanner {
         Ok(header.filter(fits))
     }
 
-    /// Whether checksum table and footer are intact.
+    /// Returns whether the checksum table and the footer are intact.
     fn is_whole(&mut self, header: &Header) -> io::Result<bool> {
         let layout = header.layout();
         if layout == Layout::tombstone() {
@@ -126,14 +126,15 @@ impl Scanner {
         Ok(footer_closes(&head, footer))
     }
 
-    /// Where to go on after damage at `start`. `None`: nothing that was synced follows, the log ended at `start`.
+    /// Returns the offset at which to resume after invalid bytes at `start`. Returns `None` if no later batch proves
+    /// that they were synced, in which case the log ends at `start`.
     fn resume_after(&mut self, start: u64) -> io::Result<Option<u64>> {
         let mut next_record = None;
         let mut offset = start + u64::from(RECORD_ALIGNMENT);
         while offset < self.end {
             if let Some(header) = self.header_at(offset)? {
                 let next_record = *next_record.get_or_insert(offset);
-                // A later batch was written only after the sync of the one that `start` belongs to, with all in it.
+                // A later batch is written only after the whole batch that contains `start` has been synced.
                 let was_synced = self.tail == Tail::Sealed || start < header.place.batch;
                 if was_synced {
                     return Ok(Some(next_record));
@@ -145,7 +146,7 @@ impl Scanner {
     }
 }
 
-/// A file seen through a buffer that moves forward.
+/// A buffered sliding window over a file.
 struct Window {
     file: Arc<dyn File>,
     size: u64,
@@ -159,7 +160,7 @@ impl Window {
         Self { file, size, start: 0, buffer: Vec::new(), unreadable_bytes: 0 }
     }
 
-    /// `length` bytes at `offset`, which lie inside the file.
+    /// Returns `length` bytes at `offset`. The range must be within the file.
     fn bytes(&mut self, offset: u64, length: usize) -> io::Result<&[u8]> {
         let end = offset + length as u64;
         assert!(end <= self.size, "bytes up to {end} of {}", self.size);
@@ -178,7 +179,7 @@ impl Window {
         if self.file.read_exact_at(&mut self.buffer, offset).is_ok() {
             return Ok(());
         }
-        // Somewhere in here is a bad place, or the file is shorter than it was: find out what can be read.
+        // The range contains a bad sector, or the file was truncated. Retry page by page.
         let mut readable = 0;
         let mut last_error = None;
         for (page, start) in self.buffer.chunks_mut(PAGE_SIZE).zip((offset..).step_by(PAGE_SIZE)) {
@@ -200,8 +201,8 @@ impl Window {
         }
     }
 
-    /// Whether not even the extent's header can be read, and not because the file was cut short: that is the device,
-    /// not a place on it.
+    /// Returns whether reading the extent header fails for a reason other than truncation. This indicates a failed
+    /// device rather than a bad sector.
     fn is_device_dead(&self) -> bool {
         let result = self.file.read_exact_at(&mut [0; HEADER_SIZE], 0);
         result.is_err_and(|error| error.kind() != io::ErrorKind::UnexpectedEof)

@@ -1,4 +1,4 @@
-//! Rereads everything slowly and quarantines what no longer matches its checksum.
+//! Scrubbing: incrementally rereads the stored data and quarantines shards that fail checksum verification.
 
 use std::io;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::report::{Damage, Finding, ScrubCursor, ScrubStep};
 use crate::scan::{Item, Scanner};
 use crate::{Error, Result};
 
-/// Rereads about `budget` bytes of records from `cursor` on.
+/// Verifies about `budget` bytes of records, starting at `cursor`.
 pub(crate) async fn scrub(device: &Device, writer: &Queue<Job>, cursor: ScrubCursor, budget: u64) -> Result<ScrubStep> {
     device.check()?;
     let mut step = ScrubStep { findings: Vec::new(), bytes: 0, next: None };
@@ -38,10 +38,12 @@ pub(crate) async fn scrub(device: &Device, writer: &Queue<Job>, cursor: ScrubCur
     Ok(step)
 }
 
-/// Rereads the log of extents. An extent whose sealing is forgotten would be taken for torn where it is damaged.
+/// Verifies and repairs the extent log. If an extent's seal entry were lost, recovery could mistake damage in that
+/// extent for a torn tail.
 fn repair_extent_log(device: &Device) -> Result<Vec<Finding>> {
     let mut extent_log = device.extent_log.lock();
-    // Under the lock: what is created, sealed or retired meanwhile is told to the log first.
+    // The extents are listed under the log's lock. Creation, sealing and retirement are logged first, so the list is
+    // never ahead of the log.
     let extents = device.extents.all();
     let repaired = extent_log.repair(&*device.files, &extents).inspect_err(|_| device.counters.io_errors.add(1))?;
     drop(extent_log);
@@ -50,7 +52,7 @@ fn repair_extent_log(device: &Device) -> Result<Vec<Finding>> {
     Ok(repaired.into_iter().map(finding).collect())
 }
 
-/// Rereads one extent from `start`; where it stopped, if the budget was used up before the end.
+/// Scrubs one extent from `start`. Returns the offset at which to resume if the budget runs out before the end.
 async fn scrub_extent(
     device: &Device,
     writer: &Queue<Job>,
@@ -94,8 +96,8 @@ async fn scrub_extent(
     }
 }
 
-/// Rereads a record if it is the one that holds for its shard; in an open extent, any. What is known to be damaged
-/// needs no second look.
+/// Verifies a record if it is the live record of its shard. Dead and quarantined records are skipped, except in an open
+/// extent, where every shard record is verified.
 fn scrub_record(device: &Device, file: &Arc<dyn File>, extent: &Extent, header: &Header) -> Result<Option<Damage>> {
     let position = Position { extent: extent.id, offset: header.place.offset };
     let entry = device.find(&header.identity)?;
@@ -116,14 +118,15 @@ fn scrub_record(device: &Device, file: &Arc<dyn File>, extent: &Extent, header: 
     }
 }
 
-/// Quarantines the shard of a damaged record, unless another record holds for it.
+/// Quarantines the shard of a damaged record, unless a newer record has superseded it.
 fn lose_record(device: &Device, extent: &Extent, header: &Header, damage: Damage) -> Option<Finding> {
     let position = Position { extent: extent.id, offset: header.place.offset };
     let is_new = device.quarantine(&header.identity, position);
     is_new.then_some(Finding { identity: Some(header.identity), extent: extent.id, offset: position.offset, damage })
 }
 
-/// An extent without its file: either compaction was quicker, or it is lost.
+/// Handles an extent file that cannot be opened. Unless compaction has just removed the extent, a missing file means
+/// that its shards are lost.
 fn missing_extent(device: &Device, extent: &Extent, error: &io::Error, step: &mut ScrubStep) -> Result<Option<u64>> {
     device.check()?;
     if device.extents.get(extent.id).is_none() {

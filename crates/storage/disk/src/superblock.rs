@@ -1,4 +1,4 @@
-//! Who the disk is: two copies of a small file, and the checks that keep us off the wrong directory.
+//! The superblock, which identifies a disk and is stored in two copies, and the checks against using a wrong directory.
 
 use std::path::{Path, PathBuf};
 
@@ -16,24 +16,24 @@ const LOCK: &str = "lock";
 /// Directory of the extents inside the storage directory.
 const EXTENTS: &str = "extents";
 
-/// Who a disk is.
+/// The identity of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskIdentity {
-    /// The cluster it belongs to.
+    /// ID of the cluster that the disk belongs to.
     pub cluster_id: u128,
-    /// The disk.
+    /// ID of the disk.
     pub disk_id: u128,
 }
 
-/// What a disk says of itself.
+/// The contents of a disk's superblock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Superblock {
-    /// Who it is.
+    /// The cluster ID and the disk ID.
     pub identity: DiskIdentity,
-    /// Number of times the superblock was changed, 1 at first.
+    /// Starts at 1 and is incremented each time the superblock changes.
     pub generation: u64,
-    /// Whether the directory was the root of its file system when the disk was opened last. In a plain directory it is
-    /// then a copy, or was moved: whoever knows other disks compares how old it is.
+    /// Whether the directory was a mount point when the disk was last opened. If it is now a plain directory, the disk
+    /// was copied or moved, and the caller should compare it with other disks to see whether it is stale.
     pub is_mount_point: bool,
 }
 
@@ -48,7 +48,8 @@ impl Superblock {
         frame.seal()
     }
 
-    /// The version comes first: what another version means by the rest is not ours to read.
+    /// Decodes a superblock. Returns `None` if it is damaged, and the version as an error if that is unsupported. The
+    /// other fields of an unsupported version are not interpreted.
     fn decode(bytes: &[u8]) -> Option<std::result::Result<Self, u32>> {
         let frame = Frame::<SIZE>::check(bytes, MAGIC)?;
         let version = frame.u32(8);
@@ -61,8 +62,8 @@ impl Superblock {
     }
 }
 
-/// Makes the empty directory `path` (created if missing) a disk. The superblocks come last: without them the
-/// directory still counts as empty, so that an interrupted format is simply repeated.
+/// Formats the empty directory `path`, creating it if it is missing. The superblocks are written last. Without them the
+/// directory is still treated as empty, so an interrupted format can be repeated.
 pub(crate) fn format(files: &dyn Files, path: &Path, identity: DiskIdentity) -> Result<()> {
     create_durably(files, path)?;
     let names = files.list(path).map_err(|error| Error::io("list", path, error))?;
@@ -94,7 +95,7 @@ fn refuse_storage(files: &dyn Files, path: &Path) -> Result<()> {
     if refused { Err(Error::AlreadyFormatted { path: path.to_path_buf() }) } else { Ok(()) }
 }
 
-/// Whether the directory was ever opened as a disk.
+/// Returns whether the extent directory has any files, which means that the disk has been opened before.
 fn has_extents(files: &dyn Files, path: &Path) -> Result<bool> {
     let extents = path.join(EXTENTS);
     Ok(files.exists(&extents).map_err(|error| Error::io("stat", &extents, error))?
@@ -114,7 +115,7 @@ fn create_durably(files: &dyn Files, path: &Path) -> Result<()> {
     for directory in parents.into_iter().rev() {
         match files.sync_directory(directory) {
             Ok(()) => {}
-            // A directory that we may not even read existed before us, and so did the name in it.
+            // A directory that this process cannot read existed before, and so did the entry in it.
             Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {}
             Err(error) => return Err(Error::io("sync", directory, error)),
         }
@@ -122,7 +123,7 @@ fn create_durably(files: &dyn Files, path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The directory that holds the name `path`.
+/// Returns the directory that contains the entry for `path`.
 fn parent(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
@@ -162,12 +163,12 @@ pub(crate) fn read(files: &dyn Files, path: &Path) -> Result<Superblock> {
     match best {
         Some(superblock) => Ok(superblock),
         None if seen && has_extents(files, path)? => Err(Error::DamagedSuperblock { path: owned() }),
-        // Nothing, or what an interrupted format left before the first copy was complete.
+        // No copy exists, or a format was interrupted before the first copy was complete.
         None => Err(Error::NotFormatted { path: owned() }),
     }
 }
 
-/// The bytes of one copy, empty if it is damaged beyond reading; `None` if there is none.
+/// Reads one superblock copy. Returns no bytes if it is unreadable, and `None` if it does not exist.
 fn read_copy(files: &dyn Files, path: &Path) -> Result<Option<Vec<u8>>> {
     let file = match files.open(path, OpenMode::Read) {
         Ok(file) => file,
@@ -187,7 +188,7 @@ fn read_copy(files: &dyn Files, path: &Path) -> Result<Option<Vec<u8>>> {
     }
 }
 
-/// Writes damaged or missing copies again. Call with the disk locked.
+/// Rewrites damaged or missing copies. The caller must hold the disk lock.
 pub(crate) fn repair(files: &dyn Files, path: &Path, superblock: &Superblock) -> Result<()> {
     for name in COPIES {
         let bytes = read_copy(files, &path.join(name))?;
@@ -200,7 +201,7 @@ pub(crate) fn repair(files: &dyn Files, path: &Path, superblock: &Superblock) ->
     Ok(())
 }
 
-/// Notes whether the directory is the root of a file system, if that has changed since. Call with the disk locked.
+/// Updates the mount point flag in the superblock if it has changed. The caller must hold the disk lock.
 pub(crate) fn settle(files: &dyn Files, path: &Path, superblock: &Superblock) -> Result<()> {
     let is_mount_point = files.directory_id(path).map_err(|error| Error::io("stat", path, error))?.is_mount_point;
     if is_mount_point == superblock.is_mount_point {
@@ -213,7 +214,7 @@ pub(crate) fn settle(files: &dyn Files, path: &Path, superblock: &Superblock) ->
     COPIES.iter().try_for_each(|name| write(files, path, name, &settled))
 }
 
-/// The directory of the extents. Made again if it is gone: its shards are lost, the disk is not.
+/// Returns the extent directory, and recreates it if it is missing. Its shards are then lost, but the disk is usable.
 pub(crate) fn require_extents(files: &dyn Files, path: &Path) -> Result<PathBuf> {
     let extents = path.join(EXTENTS);
     if !files.exists(&extents).map_err(|error| Error::io("stat", &extents, error))? {
@@ -230,7 +231,7 @@ pub(crate) fn lock(files: &dyn Files, path: &Path) -> Result<Box<dyn env::FileLo
     lock.ok_or_else(|| Error::InUse { path: path.to_path_buf() })
 }
 
-/// A file that exists as long as the disk is in its place.
+/// Returns the path of a file whose existence shows that the disk is still present.
 pub(crate) fn witness(path: &Path) -> PathBuf {
     path.join(COPIES[0])
 }

@@ -1,9 +1,9 @@
-//! The unit in which a run is read: sorted entries under a checksum. See `docs/formats/disk.md`.
+//! Blocks of a sorted run: sorted entries protected by a checksum, and read as a unit. See `docs/formats/disk.md`.
 
 use crate::frame::crc;
 use crate::index::entry::{Key, PACKED_SIZE, Packed};
 
-/// What the smallest read of a device brings.
+/// Block size in bytes, equal to the smallest read of a device.
 pub(super) const BLOCK_SIZE: usize = 4096;
 const KEY_SIZE: usize = size_of::<Key>();
 const ENTRY_SIZE: usize = KEY_SIZE + PACKED_SIZE;
@@ -16,7 +16,7 @@ const NONCE: usize = NUMBER + 4;
 const CRC: usize = BLOCK_SIZE - 4;
 const _: () = assert!(NONCE + 8 <= CRC, "the trailer fits");
 
-/// Where a block belongs: one that stands elsewhere is damage.
+/// The expected location of a block. A block found at another location is treated as damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Address {
     /// Nonce of the run.
@@ -24,7 +24,7 @@ pub(super) struct Address {
     pub(super) number: u32,
 }
 
-/// Encodes up to [`BLOCK_ENTRIES`] entries, which ascend by key.
+/// Encodes up to [`BLOCK_ENTRIES`] entries, which must be sorted by key.
 pub(super) fn encode(entries: &[(Key, Packed)], address: Address) -> [u8; BLOCK_SIZE] {
     let mut block = [0; BLOCK_SIZE];
     for ((key, packed), slot) in entries.iter().zip(block.chunks_exact_mut(ENTRY_SIZE)) {
@@ -40,14 +40,14 @@ pub(super) fn encode(entries: &[(Key, Packed)], address: Address) -> [u8; BLOCK_
     block
 }
 
-/// Whether `block` is the one that belongs at `address`.
+/// Returns whether `block` has a valid checksum and was written for `address`.
 pub(super) fn is_intact(block: &[u8], address: Address) -> bool {
     block[CRC..] == crc(&block[..CRC]).to_le_bytes()
         && block[NUMBER..NONCE] == address.number.to_le_bytes()
         && block[NONCE..NONCE + 8] == address.nonce.to_le_bytes()
 }
 
-/// Entries of an intact block.
+/// Returns the entries of a verified block.
 pub(super) fn entries(block: &[u8]) -> impl Iterator<Item = (Key, Packed)> + '_ {
     let count = usize::from(u16::from_le_bytes(*block[COUNT..].first_chunk().expect("inside the block")));
     block[..COUNT].chunks_exact(ENTRY_SIZE).take(count).map(|entry| {

@@ -1,11 +1,11 @@
-//! What the index knows of a shard, and of an extent.
+//! Index entries of shards, and usage totals of extents.
 
 use erasure::ShardIdentity;
 
 use crate::record::{Layout, from_units, to_units};
 use crate::report::ShardEntry;
 
-/// A place in the log. Later records have higher places.
+/// A position in the log. Later records have higher positions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Position {
     pub(crate) extent: u32,
@@ -13,13 +13,13 @@ pub(crate) struct Position {
     pub(crate) offset: u64,
 }
 
-/// What an entry stands for.
+/// The state of an index entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     Live,
     /// Found damaged; a new record of the shard repairs it.
     Damaged,
-    /// The entry is the tombstone.
+    /// The entry points to a tombstone.
     Deleted,
 }
 
@@ -31,24 +31,25 @@ pub(crate) struct Entry {
     pub(crate) group: u32,
     pub(crate) intent_epoch: u64,
     pub(crate) state: State,
-    /// Records of the shard in existence, dead ones included. [`COPIES_MANY`] never goes down again.
+    /// Number of the shard's records on the disk, including dead ones. The count sticks at [`COPIES_MANY`].
     pub(crate) copies: u8,
 }
 
-/// As many copies as can be counted. A tombstone of such a shard is kept for good, which is safe.
+/// The value at which the record count saturates. The tombstone of such a shard is kept forever, which is safe.
 pub(crate) const COPIES_MANY: u8 = 7;
 /// Size of a packed entry, in bytes.
 pub(crate) const PACKED_SIZE: usize = 24;
 
-/// The order of encoded identities is that of identities.
+/// An encoded shard identity. The encoding preserves the sort order.
 pub(crate) type Key = [u8; ShardIdentity::ENCODED_SIZE];
 
-/// An entry in 24 bytes: a large disk has hundreds of millions. As in the checkpoint, `docs/formats/disk.md`.
+/// An entry packed into 24 bytes, because a large disk has hundreds of millions. Checkpoints use the same encoding; see
+/// `docs/formats/disk.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Packed([u8; PACKED_SIZE]);
 
 impl Entry {
-    /// Bytes its record takes.
+    /// Returns the size of the entry's record, in bytes.
     pub(crate) fn record_size(&self) -> u64 {
         let layout = match self.state {
             State::Live | State::Damaged => Layout::shard(self.size as usize),
@@ -57,7 +58,7 @@ impl Entry {
         layout.size as u64
     }
 
-    /// Place after its record.
+    /// Returns the offset at which the entry's record ends.
     pub(crate) fn record_end(&self) -> u64 {
         self.position.offset + self.record_size()
     }
@@ -80,19 +81,19 @@ impl Entry {
 }
 
 impl Packed {
-    /// Stands in a newer layer of the index for a shard that has no entry any more, though an older layer has one.
+    /// A deletion marker in a newer layer of the index, which hides the shard's entry in older layers.
     pub(crate) const GONE: Self = {
         let mut bytes = [0; PACKED_SIZE];
         bytes[11] = 3 << 3;
         Self(bytes)
     };
 
-    /// Takes bytes from a sorted run, where everything that [`Packed::bytes`] gives may stand.
+    /// Wraps bytes from a sorted run, which may hold any result of [`Packed::bytes`], including the deletion marker.
     pub(crate) fn from_run(bytes: [u8; PACKED_SIZE]) -> Self {
         Self(bytes)
     }
 
-    /// The entry, unless this says that there is none.
+    /// Returns the entry, or `None` for the deletion marker.
     pub(crate) fn entry(&self) -> Option<Entry> {
         (self.0[11] >> 3 & 3 != 3).then(|| self.unpack())
     }
@@ -101,7 +102,7 @@ impl Packed {
         &self.0
     }
 
-    /// Takes bytes from a checkpoint; `None` if they are no entry.
+    /// Wraps bytes from a checkpoint. Returns `None` for a deletion marker, which is invalid there.
     pub(crate) fn from_bytes(bytes: [u8; PACKED_SIZE]) -> Option<Self> {
         (bytes[11] >> 3 & 3 != 3).then_some(Self(bytes))
     }
@@ -124,7 +125,7 @@ impl Packed {
     }
 }
 
-/// What of an extent the index points to.
+/// Totals of the records in an extent that the index references.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
     /// Bytes of records.
@@ -154,12 +155,12 @@ impl Tally {
         }
     }
 
-    /// Records of shards that exist.
+    /// Returns the number of shards, which excludes tombstones.
     pub(crate) fn shards(&self) -> u64 {
         self.records - self.tombstones
     }
 
-    /// Takes back what `add` did for the same entry.
+    /// Reverses `add` for the same entry.
     pub(crate) fn subtract(&mut self, entry: &Entry) {
         self.bytes -= entry.record_size();
         self.records -= 1;
@@ -168,7 +169,7 @@ impl Tally {
     }
 }
 
-/// A change that a durable record makes.
+/// The index update that results from a durable record.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Change {
     Put { identity: ShardIdentity, position: Position, size: u32, group: u32, intent_epoch: u64 },
@@ -184,7 +185,7 @@ impl Change {
 }
 
 impl Entry {
-    /// What callers see; `None` for a tombstone.
+    /// Returns the public view of the entry, or `None` for a tombstone.
     pub(crate) fn summary(&self) -> Option<ShardEntry> {
         let damaged = match self.state {
             State::Live => false,

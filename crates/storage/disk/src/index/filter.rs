@@ -1,10 +1,11 @@
-//! A Bloom filter over write ids: tells of most writes that a run has no shard of them, without a look at the run.
+//! A Bloom filter over write IDs, which lets most lookups skip a run that has no shard of the write.
 //!
-//! By write and not by shard, so that it also answers for all shards of a write at once. Write ids are random numbers.
+//! The filter is keyed by write instead of by shard, so that it also serves queries for all shards of a write. Write
+//! IDs are random numbers.
 
 use crate::index::Key;
 
-/// Bits after which more of them are of no use.
+/// Maximum bits per entry. More bits bring no practical benefit.
 const BITS_PER_ENTRY_MAX: usize = 16;
 
 /// Burton H. Bloom, Space/time trade-offs in hash coding with allowable errors, CACM 1970. Probes by two hashes: Kirsch
@@ -16,15 +17,15 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    /// A filter for so many entries. Without any bits it holds everything to be possible.
+    /// Creates a filter for `entries` entries. A filter with zero bits matches every key.
     pub(super) fn new(entries: usize, bits_per_entry: usize) -> Self {
         let bits_per_entry = bits_per_entry.min(BITS_PER_ENTRY_MAX);
-        // ln 2 of the bits are the best number of probes.
+        // The optimal number of probes is ln 2 times the bits per entry.
         let probes = u8::try_from((bits_per_entry * 69).div_ceil(100)).expect("at most a dozen");
         Self { words: vec![0; (entries * bits_per_entry).div_ceil(64)], probes }
     }
 
-    /// Takes the bytes that `bytes` gave.
+    /// Decodes the output of `bytes`.
     pub(super) fn from_bytes(bytes: &[u8], probes: u8) -> Self {
         let words = bytes.chunks_exact(8).map(|word| u64::from_le_bytes(*word.first_chunk().expect("8 bytes")));
         Self { words: words.collect(), probes }
@@ -44,7 +45,7 @@ impl Filter {
         }
     }
 
-    /// Whether a shard of the same write as `key` may have been inserted.
+    /// Returns whether a shard of the same write as `key` may have been inserted.
     pub(super) fn may_contain(&self, key: &Key) -> bool {
         self.places(key).all(|(word, bit)| self.words[word] & bit != 0)
     }
@@ -57,7 +58,7 @@ impl Filter {
         let probes = if bits == 0 { 0 } else { u64::from(self.probes) };
         (0..probes).map(move |probe| {
             let hash = hash.wrapping_add(step.wrapping_mul(probe));
-            // The upper half of the product is below `bits`, without a division.
+            // Multiply-shift range reduction: the upper half of the product is below `bits`, with no division.
             let place = u64::try_from((u128::from(hash) * u128::from(bits)) >> 64).expect("the upper half");
             (usize::try_from(place / 64).expect("inside the words"), 1 << (place % 64))
         })
@@ -81,7 +82,7 @@ mod tests {
         ShardIdentity { write_id: number, stripe, index: 1 }.encode()
     }
 
-    /// Share of absent writes that are held to be possible.
+    /// Returns the false positive rate of a filter.
     fn false_positives(bits_per_entry: usize, shift: u32) -> f64 {
         let mut filter = Filter::new(20_000, bits_per_entry);
         (0..20_000).for_each(|number| filter.insert(&key(number << shift, 0)));

@@ -1,4 +1,5 @@
-//! The list of runs: which files make up the index, and which records they cover. See `docs/formats/disk.md`.
+//! The run list (LSM manifest): the files that make up the index, and the records that they cover. See
+//! `docs/formats/disk.md`.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,12 +20,12 @@ const HEADER_SIZE: usize = 64;
 const EXTENT_SIZE: usize = 32;
 const RUN_SIZE: usize = 40;
 
-/// What the list says.
+/// The contents of the run list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct List {
-    /// All records before this place are in the runs.
+    /// The runs cover all records before this log position.
     pub(super) place: Position,
-    /// Extents that existed: their nonces, and what of them the runs point to.
+    /// The extents that existed, each with its nonce and the totals of the records that the runs reference.
     pub(super) extents: BTreeMap<u32, (u64, Tally)>,
     /// Runs that may overlap, newest first.
     pub(super) young: Vec<RunDescriptor>,
@@ -50,12 +51,12 @@ pub(super) fn write(run_directory: &RunDirectory, list: &List) -> io::Result<()>
     run_directory.files.sync_directory(&run_directory.directory)
 }
 
-/// Whether a list is among the `names` in the directory.
+/// Returns whether the directory listing `names` contains a run list.
 pub(super) fn is_among(names: &[String]) -> bool {
     names.iter().any(|name| name == NAME)
 }
 
-/// Removes the list, durably: the runs do not count any more.
+/// Durably removes the list, which invalidates all runs.
 pub(super) fn remove(run_directory: &RunDirectory) -> io::Result<()> {
     match run_directory.files.remove(&run_directory.directory.join(NAME)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -63,7 +64,7 @@ pub(super) fn remove(run_directory: &RunDirectory) -> io::Result<()> {
     }
 }
 
-/// Reads the list; `None` if there is none, or none that can be trusted.
+/// Reads the list. Returns `None` if it is missing, unreadable, or damaged in both copies.
 pub(super) fn read(run_directory: &RunDirectory) -> Option<List> {
     let path = run_directory.directory.join(NAME);
     let read = || {

@@ -1,4 +1,4 @@
-//! Starts the index from what was kept of it, wherever it fits by now.
+//! Loads the index from a checkpoint or from sorted runs, and converts between the two to fit the memory limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,7 +15,7 @@ use crate::index::spill::with_nonces;
 use crate::index::{Index, list, run_directory};
 
 impl Index {
-    /// Takes over the entries of a checkpoint but for those in `foreign` extents; `false` if it is damaged.
+    /// Loads the entries of a checkpoint, except those in `foreign` extents. Returns `false` if it is damaged.
     pub(crate) fn load(&self, checkpoint: &Checkpoint, foreign: &BTreeSet<u32>) -> bool {
         let entries_max = self.limits.entries_max();
         let is_ours = |packed: &Packed| !foreign.contains(&packed.unpack().position.extent);
@@ -25,7 +25,7 @@ impl Index {
             if is_ours(&packed) {
                 let entry = packed.unpack();
                 tallies.entry(entry.position.extent).or_default().add(&entry);
-                // The rest is read again, if it is needed.
+                // Collects at most one entry above the limit. A larger checkpoint is read again below.
                 if entries.len() <= entries_max {
                     entries.push((key, packed));
                 }
@@ -44,7 +44,7 @@ impl Index {
         true
     }
 
-    /// Makes runs of a checkpoint that does not fit into memory, as earlier releases wrote them.
+    /// Converts a checkpoint that does not fit in memory into sorted runs. Earlier releases wrote such checkpoints.
     fn import(&self, checkpoint: &Checkpoint, count: u64, is_wanted: impl Fn(&Packed) -> bool) -> io::Result<()> {
         let mut output = Output::new(self, usize::try_from(count).unwrap_or(usize::MAX), count);
         let mut result = Ok(());
@@ -59,8 +59,8 @@ impl Index {
         self.publish(&mut self.spilled.lock(), Runs { base, ..Runs::default() }, checkpoint.place, extents)
     }
 
-    /// Starts from the runs on the disk, if there are any that can be used. Returns the place that they cover, and the
-    /// nonces of the extents that stood then.
+    /// Loads the runs on the disk, if they are usable. Returns the log position that they cover, and the nonces of the
+    /// extents that existed at that time.
     pub(crate) fn open_runs(&self) -> Option<(Position, BTreeMap<u32, u64>)> {
         let list = list::read(&self.run_directory)?;
         let open = |descriptor: &RunDescriptor| Run::open(&self.run_directory, *descriptor).map(Arc::new);
@@ -85,17 +85,17 @@ impl Index {
         Some((place, nonces))
     }
 
-    /// The place that the runs on the disk cover, if their list is whole.
+    /// Returns the log position that the runs on the disk cover, if the run list is intact.
     pub(crate) fn listed_place(&self) -> Option<Position> {
         list::read(&self.run_directory).map(|list| list.place)
     }
 
-    /// Forgets the runs that `open_runs` found.
+    /// Discards the state that `open_runs` loaded.
     pub(crate) fn reset(&self) {
         *self.map.write() = Map::default();
     }
 
-    /// Removes what is not in use: runs, their list, or a checkpoint that they have overtaken.
+    /// Deletes unused index files: runs, the run list, or a checkpoint that the runs supersede.
     pub(crate) fn clean(&self) -> Result<()> {
         let runs = self.map.read().runs.clone();
         let names = self.run_directory.files.list(&self.run_directory.directory);
@@ -115,7 +115,8 @@ impl Index {
         Ok(())
     }
 
-    /// Takes everything into memory if it fits well: enough of it was deleted, or there is more memory than before.
+    /// Loads all runs into memory if the index needs at most half of the memory limit. This happens after many
+    /// deletions, or after the limit is raised.
     pub(crate) fn gather_if_small(&self) -> Result<()> {
         let is_small = 2 * self.total().records <= self.limits.entries_max() as u64;
         if !is_small || !self.has_runs() {
@@ -129,7 +130,7 @@ impl Index {
         Ok(())
     }
 
-    /// Removes the runs that were gathered, once a checkpoint stands for them.
+    /// Deletes the runs that `gather_if_small` loaded into memory. Call it once a checkpoint has replaced them.
     pub(crate) fn clean_gathered(&self) -> Result<()> {
         let has_list = !std::mem::take(&mut self.spilled.lock().list).is_empty();
         if has_list { self.clean() } else { Ok(()) }

@@ -1,4 +1,4 @@
-//! What of the index is in memory: the newest entries, and how much of each extent is live.
+//! The in-memory part of the index: the newest entries, and the live totals of each extent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,27 +11,26 @@ use crate::index::runs::{LiveExtents, Runs};
 /// Entries in order of their keys.
 pub(super) type Entries = BTreeMap<Key, Packed>;
 
-/// The layers of the index. What a newer one says of a shard holds.
+/// The layers of the index. A newer layer takes precedence over an older one.
 #[derive(Default)]
 pub(super) struct Map {
     /// The newest entries; all of them, as long as there are no runs.
     pub(super) entries: Entries,
-    /// Entries that are on their way into a run.
+    /// Entries that are being written to a run.
     pub(super) frozen: Arc<Entries>,
     /// The oldest entries.
     pub(super) runs: Arc<Runs>,
-    /// What `runs` say of the shards that are about to change. Read before, since nobody waits for a device under the
-    /// lock.
+    /// Entries prefetched from `runs` for the shards that are about to change, so that no I/O happens under the lock.
     pub(super) recalled: Entries,
     pub(super) tallies: BTreeMap<u32, Tally>,
-    /// All records before this place are in the index.
+    /// The index covers all records before this log position.
     pub(super) applied: Position,
-    /// Entries in memory below which no run is written: after a failure, not at once again.
+    /// No spill happens until the number of in-memory entries exceeds this. It delays the retry of a failed spill.
     pub(super) spill_from: usize,
 }
 
 impl Map {
-    /// What memory says of a shard; `None` if only the runs know.
+    /// Looks up a shard in memory. The outer `None` means that the runs must be searched.
     pub(super) fn known(&self, key: &Key) -> Option<Option<Entry>> {
         match self.entries.get(key).or_else(|| self.frozen.get(key)) {
             Some(packed) => Some(packed.entry()),
@@ -39,7 +38,7 @@ impl Map {
         }
     }
 
-    /// The entry of a shard that is in memory or was recalled.
+    /// Returns the entry of a shard from memory or from the prefetched entries.
     pub(super) fn get(&self, identity: &ShardIdentity) -> Option<Entry> {
         let key = identity.encode();
         self.known(&key).unwrap_or_else(|| self.recalled.get(&key).and_then(Packed::entry))
@@ -60,7 +59,7 @@ impl Map {
                 let copies = (copies + 1).min(COPIES_MANY);
                 self.replace(identity, Entry { position, size, group, intent_epoch, state: State::Live, copies });
             }
-            // Records that the tombstone could outlive come before it: there are none.
+            // A tombstone only hides earlier records, and this shard has none.
             (Change::Delete { .. }, None) => {}
             (Change::Delete { .. }, Some(_)) => {
                 let (size, group, intent_epoch) = (0, 0, 0);
@@ -69,7 +68,8 @@ impl Map {
         }
     }
 
-    /// Counts down the records of a shard, one of which is gone with its extent; drops a tombstone without a cause.
+    /// Decrements the record count of a shard after an extent with one of its records was retired. Drops the shard's
+    /// tombstone when no record remains.
     pub(super) fn release(&mut self, identity: &ShardIdentity) {
         let Some(mut entry) = self.get(identity) else { return };
         if entry.copies != COPIES_MANY {
@@ -108,7 +108,7 @@ impl Map {
         }
     }
 
-    /// Drops what points to the extents `gone`, where others `stand`.
+    /// Drops the entries that reference the extents in `gone`. `stand` lists the extents that still exist.
     pub(super) fn forget_extents(&mut self, gone: &BTreeSet<u32>, stand: &BTreeSet<u32>) {
         if !gone.is_empty() {
             let points_there =
@@ -119,19 +119,19 @@ impl Map {
             }
             self.tallies.retain(|extent, _| !gone.contains(extent));
         }
-        // Places in runs are lower than this one, and numbers of new extents are higher.
+        // The runs reference no extent above the applied position, and new extents get higher numbers.
         let extents = LiveExtents { old: stand.clone(), new_from: self.applied.extent + 1 };
         self.runs = Arc::new(Runs { extents, ..Runs::clone(&self.runs) });
     }
 
-    /// Makes space for new entries: the others are kept until they are in a run.
+    /// Freezes the current entries for a spill and starts an empty layer. The frozen entries remain readable.
     pub(super) fn freeze(&mut self) -> Arc<Entries> {
         assert!(self.frozen.is_empty(), "one run is written at a time");
         self.frozen = Arc::new(std::mem::take(&mut self.entries));
         self.frozen.clone()
     }
 
-    /// Takes back what was frozen, as it is in no run.
+    /// Merges the frozen entries back after a failed spill.
     pub(super) fn thaw(&mut self, frozen: Entries) {
         let newer = std::mem::replace(&mut self.entries, frozen);
         self.entries.extend(newer);

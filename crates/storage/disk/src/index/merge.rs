@@ -1,5 +1,5 @@
-//! Merges runs, so that few have to be asked: the young ones into the base, one part of it after the other. If they are
-//! small, as after many restarts, with each other.
+//! Merges sorted runs to limit the number that a lookup must probe. Young runs are merged into the base one key range
+//! at a time. Small young runs, as left by many restarts, are merged with each other instead.
 
 use std::io;
 use std::sync::Arc;
@@ -14,34 +14,34 @@ use crate::index::runs::{Chain, Merge, Runs};
 use crate::index::spill::YOUNG_BITS;
 use crate::index::{Index, Spilled};
 
-/// How far merging is.
+/// The progress of merging.
 #[derive(Default)]
 pub(super) struct Merging {
     pass: Option<Pass>,
-    /// Young runs before which no pass begins: after a failure, not at once again.
+    /// Minimum number of young runs for starting a pass. It is raised to delay the retry of a failed merge.
     runs_min: usize,
 }
 
-/// A pass over all keys. After a restart it begins anew: what is merged twice is the same as once.
+/// A merge pass over all keys. It starts over after a restart, which is safe because merging is idempotent.
 pub(super) struct Pass {
-    /// The young runs that go into the base.
+    /// The young runs that are merged into the base.
     sources: Vec<Arc<Run>>,
-    /// Lower keys are merged.
+    /// All keys below this one have been merged.
     from: Key,
 }
 
-/// What a step is about: keys from where the pass stands up to `end`.
+/// The key range of one merge step, from the pass's current key up to `end`.
 struct Range {
-    /// Runs of the base that lie there.
+    /// The base runs in the range.
     parts: Vec<Arc<Run>>,
-    /// The first key of the next one.
+    /// The first key of the next range, or `None` for the last range.
     end: Option<Key>,
-    /// More than there are.
+    /// An upper bound on the number of entries in the range.
     entries: usize,
 }
 
 impl Index {
-    /// Merges some of the young runs into the base, once there are too many of them; whether it did anything.
+    /// Runs one merge step if a pass is in progress or there are too many young runs. Returns whether a step ran.
     pub(crate) fn merge_next(&self, extents: &Extents) -> Result<bool> {
         let mut merging = self.merging.lock();
         let runs = self.young_count();
@@ -50,8 +50,8 @@ impl Index {
             None if runs < self.limits.runs_max.max(1).max(merging.runs_min) => return Ok(false),
             None => {
                 merging.runs_min = runs + 2;
-                // What points to extents that were gone at the opening is left out: the list must not count it any
-                // more.
+                // The merge drops entries of extents that were missing when the disk was opened. Spilling first updates
+                // the run list, so that its totals exclude them too.
                 self.spill(extents)?;
                 let sources = self.map.read().runs.young.clone();
                 let entries = sources.iter().map(|run| run.descriptor.entries as usize).sum();
@@ -75,7 +75,7 @@ impl Index {
         Ok(true)
     }
 
-    /// Makes one run of the young `sources`, which are the oldest and have so many `entries`.
+    /// Merges `sources`, the oldest young runs, into one young run. `entries` is their total number of entries.
     fn merge_young(&self, sources: &[Arc<Run>], entries: usize) -> io::Result<()> {
         let chains = sources.iter().map(|run| Chain::new(vec![run.clone()], Key::default(), WINDOW_BLOCKS)).collect();
         let mut merge = Merge::new(chains)?;
@@ -88,7 +88,7 @@ impl Index {
         self.publish_merged(&mut spilled, runs, &unused)
     }
 
-    /// As much as makes a run that is half full at least, if there is that much.
+    /// Selects the next key range. It is large enough to fill half of a base run, unless too few entries remain.
     fn next_range(&self, pass: &Pass) -> Range {
         let runs = self.map.read().runs.clone();
         let parts = &runs.base[runs.base.partition_point(|part| part.run_index.first() < pass.from)..];
@@ -114,7 +114,7 @@ impl Index {
         output.finish(result)
     }
 
-    /// Puts the runs `made` in the place of those that went into them.
+    /// Replaces the inputs of a merge step with its output runs `made`.
     fn replace(&self, pass: &Pass, range: &Range, made: Vec<Arc<Run>>) -> io::Result<()> {
         let mut spilled = self.spilled.lock();
         let mut runs = Runs::clone(&self.map.read().runs);
@@ -135,7 +135,7 @@ impl Index {
     }
 }
 
-/// Gives `output` the entries before `end` that count.
+/// Copies the entries before `end` to `output`, omitting deletion markers and entries of removed extents.
 fn fill(output: &mut Output<'_>, mut merge: Merge, runs: &Runs, end: Option<Key>) -> io::Result<()> {
     while merge.peek().is_some_and(|key| end.is_none_or(|end| key < end)) {
         if let Some((key, packed)) = merge.next()?.filter(|(_, packed)| runs.extents.has(*packed)) {
@@ -145,10 +145,10 @@ fn fill(output: &mut Output<'_>, mut merge: Merge, runs: &Runs, end: Option<Key>
     Ok(())
 }
 
-/// Runs of the base that are being made, all of about the same size.
+/// The output of a merge: new base runs of roughly equal size.
 pub(super) struct Output<'a> {
     index: &'a Index,
-    /// Entries of each.
+    /// Maximum number of entries per run.
     entries_max: usize,
     filter_bits: usize,
     made: Vec<Arc<Run>>,
@@ -156,7 +156,7 @@ pub(super) struct Output<'a> {
 }
 
 impl<'a> Output<'a> {
-    /// For `entries` entries at most, in an index of `total`.
+    /// Creates the output for at most `entries` entries, in an index of `total` entries.
     pub(super) fn new(index: &'a Index, entries: usize, total: u64) -> Self {
         let count = entries.div_ceil(index.limits.part_entries(total)).max(1);
         let filter_bits = index.limits.base_bits(total);
@@ -182,7 +182,7 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
-    /// The runs, if the `result` of filling them is good; otherwise nothing is left of them.
+    /// Completes and returns the runs if `result` is `Ok`. On any error, deletes all of them.
     pub(super) fn finish(mut self, result: io::Result<()>) -> io::Result<Vec<Arc<Run>>> {
         let result = result.and_then(|()| self.end_run());
         if result.is_err() {

@@ -1,29 +1,30 @@
-//! Where each shard is, and what of each extent is live.
+//! The shard index: the location of each shard, and the live data in each extent.
 //!
-//! The index is a cache of the records. Only the writer (and recovery) changes places, always upwards, so that
-//! replaying a record twice changes nothing. A deleted shard keeps an entry as long as records of it exist: its
-//! tombstone must outlive them, or reading the log again would bring the shard back.
+//! The index is a cache of the records. Only the writer and recovery change positions, and only to higher ones, so
+//! replay is idempotent. A deleted shard keeps an entry as long as any of its records exist. Its tombstone must outlive
+//! those records, or a replay of the log would resurrect the shard.
 //!
-//! All of it is in memory (`map`) as long as it fits; `checkpoint` keeps it over a restart. Once it does not fit, it is
-//! a log-structured merge tree: memory is written out as a sorted run (`spill`) again and again, and runs are merged
-//! (`merge`). A look-up asks memory, then the runs that may know by their filters: one small read for a shard that is
-//! there, hardly any for one that is not.
+//! While the index fits in memory (`map`), `checkpoint` persists it across restarts. A larger index becomes a
+//! log-structured merge tree: memory is repeatedly written out as a sorted run (`spill`), and runs are merged
+//! (`merge`). A lookup searches memory, then the runs whose Bloom filters match. It costs one small read for an
+//! existing shard, and usually none for a missing one.
 //!
-//! # Why no old run misleads
+//! # Why stale runs are safe
 //!
-//! Runs may be older than the log, after a crash or after an older release, which knows nothing of them, has written,
-//! deleted and compacted. They are right nevertheless, as an old checkpoint is:
+//! Runs may lag behind the log after a crash, or after an older release that ignores them has written, deleted and
+//! compacted. Like an old checkpoint, they still produce a correct index:
 //!
-//! 1. The list of runs names a place. The runs say what the records before that place say, and those never change.
-//! 2. Every record behind the place is read when the disk is opened, and overrides what the runs say of its shard.
-//! 3. An extent goes only after what was live in it, tombstones included, was written again, behind the place. So an
-//!    entry that points to an extent that is gone was overridden, or its shard was deleted and is forgotten: it does
-//!    not count.
-//! 4. Numbers of extents are never given twice. Should one be (the log of extents was lost), its nonce differs from the
-//!    one in the list, and the runs are not used.
-//! 5. Runs and list carry nonces and checksums, and no file is ever changed. A run that no list names is removed.
-//! 6. A checkpoint beside the list is that of an older release, or was overtaken: the one with the higher place is
-//!    used.
+//! 1. The run list records a log position. The runs reflect the records before it, which are immutable.
+//! 2. Every record after that position is replayed when the disk is opened, and overrides the shard's entry in the
+//!    runs.
+//! 3. An extent is removed only after its live records, including tombstones, have been rewritten after that position.
+//!    An entry that references a removed extent is therefore superseded, or its shard was deleted and its tombstone
+//!    dropped. Such entries are ignored.
+//! 4. Extent numbers are never reused. If one is, because the extent log was lost, its nonce differs from the one in
+//!    the list, and the runs are not used.
+//! 5. Runs and the list carry nonces and checksums, and no file is modified in place. An unlisted run is deleted.
+//! 6. A checkpoint that exists alongside the list was written by an older release, or is superseded. The one with the
+//!    higher position is used.
 
 mod block;
 mod entry;
@@ -61,15 +62,15 @@ use map::Map;
 use merge::Merging;
 use run::WINDOW_BLOCKS;
 
-/// Entries looked at under one lock.
+/// Number of entries read under one lock acquisition.
 const PAGE_ENTRIES: usize = 4096;
 
-/// How large the index may become in memory.
+/// The size limits of the index.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// Bytes for all of it.
+    /// Total memory limit, in bytes.
     pub(crate) bytes_max: usize,
-    /// Runs written until they are merged.
+    /// Number of young runs that triggers a merge.
     pub(crate) runs_max: usize,
 }
 
@@ -83,17 +84,17 @@ pub(crate) struct Index {
     merging: Mutex<Merging>,
 }
 
-/// What is on the disk of the index.
+/// The state of the on-disk part of the index.
 #[derive(Default)]
 struct Spilled {
     list: List,
-    /// Number of the last run that was begun.
+    /// Number of the most recently created run.
     last_number: u32,
     /// Whether a run turned out to be damaged beyond repair.
     is_abandoned: bool,
 }
 
-/// Entries in a row.
+/// A page of consecutive entries.
 struct Page {
     entries: Vec<(Key, Packed)>,
     /// Where the next page begins; `None` after the last one.
@@ -101,18 +102,18 @@ struct Page {
 }
 
 impl Index {
-    /// An empty one.
+    /// Creates an empty index.
     pub(crate) fn new(run_directory: RunDirectory, limits: Limits) -> Self {
         Self { map: RwLock::default(), run_directory, limits, spilled: Mutex::default(), merging: Mutex::default() }
     }
 
-    /// What memory says of a shard, without I/O; `None` if only the runs know.
+    /// Looks up a shard in memory, without I/O. The outer `None` means that the runs must be searched.
     pub(crate) fn known(&self, identity: &ShardIdentity) -> Option<Option<Entry>> {
         self.map.read().known(&identity.encode())
     }
 
-    /// The entry of a shard. Blocks for the device once the index does not fit into memory, as do the others that
-    /// return a `Result`.
+    /// Returns the entry of a shard. Like the other methods that return a `Result`, it may block on I/O once the index
+    /// does not fit in memory.
     pub(crate) fn get(&self, identity: &ShardIdentity) -> Result<Option<Entry>> {
         let key = identity.encode();
         loop {
@@ -125,8 +126,8 @@ impl Index {
             };
             let found = runs.find(&key);
             let map = self.map.read();
-            // Whatever changed the entry meanwhile put it into memory, and from there perhaps into a new run. Runs that
-            // are replaced go away, too: then an error means nothing.
+            // A concurrent update is either in memory or in a new run. If the set of runs has changed, the lookup is
+            // retried. Any error is then ignored, because replaced runs are deleted.
             if Arc::ptr_eq(&runs, &map.runs) {
                 let found = found.map_err(|error| self.read_error(error))?;
                 return Ok(map.known(&key).unwrap_or_else(|| found.and_then(|packed| packed.entry())));
@@ -134,7 +135,7 @@ impl Index {
         }
     }
 
-    /// Changes the entries of `identities`, which `change` finds in the map.
+    /// Prefetches the entries of `identities` from the runs, then calls `change` under the write lock.
     fn change<T>(&self, identities: &[ShardIdentity], mut change: impl FnMut(&mut Map) -> T) -> Result<T> {
         loop {
             let (runs, unknown) = {
@@ -157,7 +158,7 @@ impl Index {
         }
     }
 
-    /// Applies the changes of a synced batch, in order of place, up to `applied`.
+    /// Applies the changes of a synced batch in log order, and advances the applied position to `applied`.
     pub(crate) fn apply(&self, changes: &[Change], applied: Position) -> Result<()> {
         let identities: Vec<ShardIdentity> = changes.iter().map(Change::identity).collect();
         self.change(&identities, |map| {
@@ -166,7 +167,7 @@ impl Index {
         })
     }
 
-    /// Quarantines the record at `position`, if it is still the shard's; whether it was live until now.
+    /// Quarantines the record at `position` if it is the shard's live record. Returns whether it was.
     pub(crate) fn mark_damaged(&self, identity: &ShardIdentity, position: Position) -> Result<bool> {
         self.change(&[*identity], |map| {
             let live = map.get(identity).filter(|entry| entry.state == State::Live && entry.position == position);
@@ -177,7 +178,8 @@ impl Index {
         })
     }
 
-    /// Counts down the records of `identities`, which are gone with their extent; drops tombstones without a cause.
+    /// Decrements the record counts of `identities`, whose records were in a retired extent. Drops tombstones that no
+    /// longer hide any record.
     pub(crate) fn release(&self, identities: &[ShardIdentity]) -> Result<()> {
         self.change(identities, |map| identities.iter().for_each(|identity| map.release(identity)))
     }
@@ -186,12 +188,12 @@ impl Index {
         self.map.read().tallies.get(&extent).copied().unwrap_or_default()
     }
 
-    /// Of all extents together.
+    /// Returns the totals over all extents.
     pub(crate) fn total(&self) -> Tally {
         self.map.read().tallies.values().fold(Tally::default(), |sum, tally| sum.plus(tally))
     }
 
-    /// Extents that entries point to.
+    /// Returns the extents that the index references.
     pub(crate) fn extents(&self) -> BTreeSet<u32> {
         self.map.read().tallies.keys().copied().collect()
     }
@@ -200,7 +202,7 @@ impl Index {
         self.map.read().applied
     }
 
-    /// Entries whose records lie, in part, in bytes `range` of `extent`. Looks at every entry.
+    /// Returns the entries whose records overlap bytes `range` of `extent`. Scans the whole index.
     pub(crate) fn in_range(&self, extent: u32, range: &Range<u64>) -> Result<Vec<(ShardIdentity, Entry)>> {
         self.select(|entry| {
             let touches = entry.position.offset < range.end && range.start < entry.record_end();
@@ -208,7 +210,7 @@ impl Index {
         })
     }
 
-    /// Where the last record of `extent` ends that an entry points to. Looks at every entry.
+    /// Returns the end offset of the last referenced record in `extent`. Scans the whole index.
     pub(crate) fn end_of(&self, extent: u32) -> Result<Option<u64>> {
         let mut end = None;
         self.walk(|_, entry| {
@@ -219,8 +221,8 @@ impl Index {
         Ok(end)
     }
 
-    /// Drops the entries that point to other extents than those that `stand`, and gives those that point to `lost`
-    /// ones. Looks at every entry, if there are such extents.
+    /// Drops the entries that reference an extent outside `stand`, the set of existing extents. Returns those that
+    /// reference a `lost` extent. Scans the whole index if there are any.
     pub(crate) fn drop_extents(
         &self,
         stand: &BTreeSet<u32>,
@@ -245,7 +247,7 @@ impl Index {
         Ok(selected)
     }
 
-    /// Looks at every entry. What changes meanwhile may be seen before or after.
+    /// Visits every entry. A concurrently changed entry may be seen in its old or its new state.
     fn walk(&self, mut look: impl FnMut(&Key, Entry)) -> Result<()> {
         let mut from = Some(Key::default());
         while let Some(start) = from {
@@ -258,7 +260,8 @@ impl Index {
         Ok(())
     }
 
-    /// Entries from `from` on, up to `limit` or a few more. There may be none although others follow.
+    /// Returns a page of entries starting at `from`, with up to `limit` from each layer. A page may be empty even
+    /// though more entries follow.
     fn page(&self, from: &Key, limit: usize) -> Result<Page> {
         loop {
             let runs = self.map.read().runs.clone();
@@ -268,7 +271,7 @@ impl Index {
                 continue;
             }
             let older = older.map_err(|error| self.read_error(error))?;
-            // A layer that has more to say says nothing of what comes behind its last entry here.
+            // A layer that reached the limit may have more entries, so the page must end at that layer's last key.
             let mut last = Key::from([u8::MAX; size_of::<Key>()]);
             let mut found = BTreeMap::new();
             let frozen = map.frozen.range(*from..).take(limit).map(|(key, packed)| (*key, *packed));
@@ -284,7 +287,7 @@ impl Index {
         }
     }
 
-    /// Up to `limit` packed entries after `after`, for a checkpoint.
+    /// Returns up to `limit` in-memory entries after `after`, for a checkpoint.
     pub(crate) fn packed_after(&self, after: Option<Key>, limit: usize) -> Vec<(Key, Packed)> {
         let map = self.map.read();
         let lower = after.map_or(std::ops::Bound::Unbounded, std::ops::Bound::Excluded);
@@ -295,7 +298,7 @@ impl Index {
             .collect()
     }
 
-    /// Up to `limit` shards that exist after `after`.
+    /// Lists up to `limit` shards after `after`, excluding deleted ones.
     pub(crate) fn inventory(&self, after: Option<ShardIdentity>, limit: usize) -> Result<Vec<InventoryEntry>> {
         let mut shards = Vec::new();
         let mut from = after.map_or(Some(Key::default()), |after| successor(&after.encode()));
@@ -308,7 +311,7 @@ impl Index {
         Ok(shards)
     }
 
-    /// The shards of `writes` that exist.
+    /// Lists the shards of `writes`, excluding deleted ones.
     pub(crate) fn of_writes(&self, writes: &[u128]) -> Result<Vec<InventoryEntry>> {
         writes.iter().try_fold(Vec::new(), |mut shards, write_id| {
             shards.extend(self.of_write(*write_id)?);
@@ -338,7 +341,7 @@ impl Index {
     }
 }
 
-/// Whether an error of the index means that its runs are damaged beyond repair.
+/// Returns whether an index error means that the runs are damaged beyond repair.
 pub(crate) fn is_damage(error: &Error) -> bool {
     matches!(error, Error::Io { source, .. } if source.kind() == io::ErrorKind::InvalidData)
 }
@@ -347,7 +350,7 @@ fn inventory_entry((key, packed): &(Key, Packed)) -> Option<InventoryEntry> {
     Some(InventoryEntry { identity: ShardIdentity::decode(key), entry: packed.entry()?.summary()? })
 }
 
-/// The next higher key.
+/// Returns the next higher key, or `None` for the highest key.
 fn successor(key: &Key) -> Option<Key> {
     let mut next = *key;
     for byte in next.iter_mut().rev() {

@@ -1,7 +1,7 @@
-//! A sorted run: entries of the index in a file that never changes, in the order of their keys.
+//! A sorted run: an immutable file of index entries, ordered by key.
 //!
 //! See O'Neil et al., The log-structured merge-tree, Acta Informatica 1996, and `docs/formats/disk.md`. A damaged block
-//! is made again from the others of its parity group.
+//! is reconstructed from the other blocks of its parity group.
 
 use std::io;
 use std::path::PathBuf;
@@ -14,14 +14,15 @@ use crate::index::entry::{Key, Packed};
 use crate::index::run_directory::RunDirectory;
 use crate::index::run_index::{RunIndex, Sizes};
 
-/// Most parity blocks of a run. Neighbours are in different groups, since damage comes in pieces.
+/// Maximum number of parity blocks in a run. Adjacent blocks are in different groups, because damage is often
+/// contiguous.
 pub(super) const PARITY_BLOCKS: u32 = 1024;
-/// Blocks of a group, or up to twice as many, until there are too many groups.
+/// Target number of blocks in a parity group. Groups hold up to twice as many, or more once `PARITY_BLOCKS` is reached.
 const GROUP_BLOCKS: u32 = 16;
-/// Blocks read at once while going through a run.
+/// Number of blocks per read during a sequential scan of a run.
 pub(super) const WINDOW_BLOCKS: u32 = 64;
 
-/// What the list of runs says of one.
+/// The entry for one run in the run list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RunDescriptor {
     pub(super) number: u32,
@@ -31,7 +32,7 @@ pub(super) struct RunDescriptor {
     pub(super) run_index: Sizes,
 }
 
-/// A run in use. Its file is opened for each look: there may be many of them, and a process may not open as many.
+/// An active run. Its file is opened for each access, because there may be more runs than file descriptors.
 pub(super) struct Run {
     pub(super) descriptor: RunDescriptor,
     pub(super) run_index: RunIndex,
@@ -40,7 +41,7 @@ pub(super) struct Run {
 }
 
 impl RunDescriptor {
-    /// Where the index of the run begins, behind blocks and parity.
+    /// Returns the file offset of the run's index, which follows the data and parity blocks.
     pub(super) fn index_offset(&self) -> u64 {
         u64::from(self.blocks + parity_blocks(self.blocks)) * BLOCK_SIZE as u64
     }
@@ -50,7 +51,7 @@ impl RunDescriptor {
     }
 }
 
-/// Parity blocks of a run of so many others: a power of two.
+/// Returns the number of parity blocks for `blocks` data blocks. It is a power of two.
 pub(super) fn parity_blocks(blocks: u32) -> u32 {
     1 << (blocks / GROUP_BLOCKS).clamp(1, PARITY_BLOCKS).ilog2()
 }
@@ -65,17 +66,17 @@ impl Run {
         }
     }
 
-    /// `InvalidData` if there is no file, as when what it says is damaged.
+    /// Opens the run's file. A missing file is reported as `InvalidData`, like a damaged one.
     fn file(&self) -> io::Result<Arc<dyn File>> {
         let open = || self.files.open(&self.path, OpenMode::Read);
-        // An error counts only if it comes twice.
+        // Retries once, in case the error is transient.
         open().or_else(|_| open()).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => damage(format!("{} is gone", self.path.display())),
             _ => error,
         })
     }
 
-    /// Opens a run as it was listed.
+    /// Opens a run from its descriptor. A damaged run index is rebuilt from the entries.
     pub(super) fn open(run_directory: &RunDirectory, descriptor: RunDescriptor) -> io::Result<Self> {
         let run = Self::new(run_directory, descriptor, RunIndex::new(0, 0));
         let mut bytes = vec![0; descriptor.run_index.total()];
@@ -95,7 +96,7 @@ impl Run {
         Ok(Self::new(run_directory, descriptor, run_index))
     }
 
-    /// What the run says of `key`. Reads at most one block, as long as nothing is damaged.
+    /// Looks up `key`. Reads at most one block, unless that block is damaged.
     pub(super) fn find(&self, key: &Key) -> io::Result<Option<Packed>> {
         if !self.run_index.filter.may_contain(key) {
             return Ok(None);
@@ -106,8 +107,8 @@ impl Run {
         Ok(found.filter(|(found, _)| found == key).map(|(_, packed)| packed))
     }
 
-    /// Reads block `number` and verifies it. `InvalidData` if it is damaged beyond repair; other errors are the
-    /// device's.
+    /// Reads and verifies block `number`. Fails with `InvalidData` if it is damaged beyond repair. Other errors come
+    /// from the device.
     fn read_block(&self, file: &dyn File, number: u32) -> io::Result<Vec<u8>> {
         let mut block = vec![0; BLOCK_SIZE];
         for _ in 0..2 {
@@ -119,7 +120,7 @@ impl Run {
         self.repair(file, number)
     }
 
-    /// Makes a block from the others of its group, which XOR to the parity.
+    /// Reconstructs a block as the XOR of its group's other blocks and parity block.
     fn repair(&self, file: &dyn File, number: u32) -> io::Result<Vec<u8>> {
         let blocks = self.descriptor.blocks;
         let groups = parity_blocks(blocks);
@@ -140,7 +141,7 @@ impl Run {
             return Ok(repaired);
         }
         match error {
-            // Nothing can be read: that is the device, not a place on it.
+            // Every read failed, which indicates a failed device rather than a bad sector.
             Some(error) if !any_was_read && error.kind() != io::ErrorKind::UnexpectedEof => Err(error),
             _ => Err(damage(format!("block {number} of {} is damaged", self.path.display()))),
         }
@@ -151,19 +152,19 @@ fn damage(what: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
-/// Goes through a run in order.
+/// An iterator over the entries of a run, in key order.
 pub(super) struct Cursor {
     run: Arc<Run>,
     file: Arc<dyn File>,
     next_block: u32,
     /// Blocks read at once.
     window: u32,
-    /// Read and not yet taken, last one first.
+    /// Buffered entries, in reverse order.
     entries: Vec<(Key, Packed)>,
 }
 
 impl Cursor {
-    /// Begins at `from`, reading `window` blocks at once.
+    /// Creates a cursor that starts at `from` and reads `window` blocks at a time.
     pub(super) fn new(run: Arc<Run>, from: &Key, window: u32) -> io::Result<Self> {
         let block = run.run_index.block_of(from).unwrap_or(0);
         let mut cursor = Self { window, ..Self::at_block(run, block)? };
@@ -190,7 +191,7 @@ impl Cursor {
     }
 
     fn fill(&mut self) -> io::Result<()> {
-        // Windows begin at multiples of their size, so that a walk in pages finds the rest of one in the page cache.
+        // Windows are aligned to their size, so that a paged scan finds the rest of a window in the page cache.
         let end = (self.next_block + 1).next_multiple_of(self.window).min(self.run.descriptor.blocks);
         let mut window = vec![0; (end - self.next_block) as usize * BLOCK_SIZE];
         let read = self.file.read_exact_at(&mut window, u64::from(self.next_block) * BLOCK_SIZE as u64);

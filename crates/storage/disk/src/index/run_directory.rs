@@ -1,4 +1,4 @@
-//! Where the runs of a disk are kept.
+//! Names, creates and deletes the files of sorted runs.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use env::{Entropy, File, Files, OpenMode};
 
 const SUFFIX: &str = ".run";
 
-/// The directory of the extents, where runs are kept, too.
+/// The extent directory, which also holds the sorted runs.
 #[derive(Clone)]
 pub(crate) struct RunDirectory {
     pub(crate) files: Arc<dyn Files>,
@@ -22,12 +22,12 @@ impl RunDirectory {
         self.directory.join(format!("{number:08x}{SUFFIX}"))
     }
 
-    /// Makes the file of a run. `AlreadyExists` if there is one.
+    /// Creates the file of a run. Fails with `AlreadyExists` if the file exists.
     pub(super) fn create_run(&self, number: u32) -> io::Result<Arc<dyn File>> {
         self.files.open(&self.run_path(number), OpenMode::CreateNew)
     }
 
-    /// Removes a run that no list names. One that cannot be removed is left for the next opening.
+    /// Deletes an unlisted run. If that fails, the next open deletes it.
     pub(super) fn remove_run(&self, number: u32) {
         let path = self.run_path(number);
         if let Err(error) = self.files.remove(&path) {
@@ -36,7 +36,7 @@ impl RunDirectory {
     }
 }
 
-/// The number in the name of a run's file; `None` for other names.
+/// Parses the run number from a file name. Returns `None` for other files.
 pub(super) fn run_number(name: &str) -> Option<u32> {
     let digits = name.strip_suffix(SUFFIX).filter(|digits| digits.len() == 8)?;
     u32::from_str_radix(digits, 16).ok()

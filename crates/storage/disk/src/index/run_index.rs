@@ -1,30 +1,30 @@
-//! What is in memory of a run: which block may hold a shard, and whether it has any of a write.
+//! The in-memory index of a run: fence pointers that locate a key's block, and a Bloom filter over write IDs.
 
 use crate::frame::crc;
 use crate::index::block::BLOCK_ENTRIES;
 use crate::index::entry::Key;
 use crate::index::filter::Filter;
 
-/// What is in memory of a run.
+/// The fence pointers and the Bloom filter of a run.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct RunIndex {
     fences: Fences,
     pub(super) filter: Filter,
-    /// Keys seen.
+    /// Number of keys added.
     pub(super) entries: u32,
     last: Option<Key>,
 }
 
-/// For each block the shortest beginning of its first key that sorts behind all keys before it. Of the first block the
-/// whole key.
+/// Fence pointers: for each block, the shortest prefix of its first key that sorts after all earlier keys. The fence of
+/// the first block is the whole key.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Fences {
     bytes: Vec<u8>,
-    /// Where each ends in `bytes`.
+    /// End offset of each fence in `bytes`.
     ends: Vec<u32>,
 }
 
-/// What is needed to read the index of a run, beside its bytes.
+/// The parameters needed to decode a run index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sizes {
     pub(super) fences: u32,
@@ -35,13 +35,13 @@ pub(super) struct Sizes {
 }
 
 impl RunIndex {
-    /// An empty one, for as many entries as will be added or a few more.
+    /// Creates an empty run index. `entries` is an upper bound on the number of keys to be added.
     pub(super) fn new(entries: usize, bits_per_entry: usize) -> Self {
         let filter = Filter::new(entries, bits_per_entry);
         Self { fences: Fences::default(), filter, entries: 0, last: None }
     }
 
-    /// Takes the next key of the run.
+    /// Adds the next key of the run.
     pub(super) fn add(&mut self, key: &Key) {
         if (self.entries as usize).is_multiple_of(BLOCK_ENTRIES) {
             self.fences.add(self.last.as_ref(), key);
@@ -51,12 +51,12 @@ impl RunIndex {
         self.entries += 1;
     }
 
-    /// The first key.
+    /// Returns the first key of the run.
     pub(super) fn first(&self) -> Key {
         *self.fences.get(0).first_chunk().expect("runs have entries, and the first fence is a whole key")
     }
 
-    /// The block that holds `key` if any does; `None` if it sorts before all.
+    /// Returns the only block that can contain `key`, or `None` if `key` sorts before the first block.
     pub(super) fn block_of(&self, key: &Key) -> Option<u32> {
         let (mut low, mut high) = (0, self.fences.ends.len());
         while low < high {
@@ -66,14 +66,14 @@ impl RunIndex {
         u32::try_from(low).expect("blocks are counted in 32 bits").checked_sub(1)
     }
 
-    /// At least as many entries as there are from `from` on and before `end`.
+    /// Returns an upper bound on the number of entries from `from` (inclusive) to `end` (exclusive).
     pub(super) fn entries_between(&self, from: &Key, end: Option<&Key>) -> usize {
         let first = self.block_of(from).unwrap_or(0) as usize;
         let behind = end.map_or(self.fences.ends.len(), |end| self.block_of(end).map_or(0, |last| last as usize + 1));
         (behind.saturating_sub(first) * BLOCK_ENTRIES).min(self.entries as usize)
     }
 
-    /// As it is kept in the run's file.
+    /// Encodes the run index for storage in the run's file.
     pub(super) fn encode(&self) -> (Vec<u8>, Sizes) {
         let mut bytes = Vec::new();
         for fence in (0..self.fences.ends.len()).map(|block| self.fences.get(block)) {
@@ -92,7 +92,7 @@ impl RunIndex {
         (bytes, sizes)
     }
 
-    /// Takes what `encode` gave for a run of so many `entries`; `None` if the bytes are damaged.
+    /// Decodes the output of `encode` for a run with `entries` entries. Returns `None` if the bytes are damaged.
     pub(super) fn decode(bytes: &[u8], sizes: Sizes, entries: u32) -> Option<Self> {
         if crc(bytes) != sizes.crc {
             return None;
@@ -140,7 +140,7 @@ mod tests {
 
     use super::*;
 
-    /// Shards of many writes, and a write of many shards.
+    /// Returns keys for many writes with one shard each, and for one write with many shards.
     fn keys() -> Vec<Key> {
         let shard = |write_id: u128, stripe| ShardIdentity { write_id, stripe, index: 0 }.encode();
         let mut keys: Vec<Key> = (1..1000).map(|number| shard(number << 115, 3)).collect();

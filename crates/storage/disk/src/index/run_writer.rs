@@ -1,4 +1,4 @@
-//! How a run is written.
+//! Writes a sorted run: data blocks, parity blocks and the run index.
 
 use std::io;
 use std::sync::Arc;
@@ -24,14 +24,14 @@ pub(super) struct RunWriter<'a> {
     /// Entries of the next block.
     entries: Vec<(Key, Packed)>,
     blocks: u32,
-    /// Blocks on their way to the file.
+    /// Encoded blocks that have not been written yet.
     buffer: Vec<u8>,
     written: u64,
     parity: Vec<u8>,
 }
 
 impl<'a> RunWriter<'a> {
-    /// Begins run `number` in an empty `file`.
+    /// Starts run `number` in the empty `file`.
     pub(super) fn new(run_directory: &'a RunDirectory, number: u32, file: Arc<dyn File>, run_index: RunIndex) -> Self {
         let mut nonce = [0; 8];
         run_directory.entropy.fill(&mut nonce);
@@ -49,7 +49,7 @@ impl<'a> RunWriter<'a> {
         }
     }
 
-    /// Entries so far.
+    /// Returns the number of entries added so far.
     pub(super) fn len(&self) -> usize {
         self.run_index.entries as usize
     }
@@ -81,7 +81,7 @@ impl<'a> RunWriter<'a> {
         Ok(())
     }
 
-    /// Ends the run. On return its bytes are durable, its name is not.
+    /// Completes the run. Its contents are durable on return, but its directory entry is not.
     pub(super) fn finish(mut self) -> io::Result<Run> {
         if !self.entries.is_empty() {
             self.end_block()?;
@@ -102,7 +102,7 @@ impl<'a> RunWriter<'a> {
         Ok(Run::new(self.run_directory, descriptor, self.run_index))
     }
 
-    /// As many parity blocks as there should be, now that the number of the others is known.
+    /// Folds the accumulated parity into the final number of parity blocks, which depends on the number of data blocks.
     fn folded_parity(&mut self) -> Vec<u8> {
         let size = parity_blocks(self.blocks) as usize * BLOCK_SIZE;
         let rest = self.parity.split_off(size);
@@ -112,7 +112,7 @@ impl<'a> RunWriter<'a> {
         std::mem::take(&mut self.parity)
     }
 
-    /// Writes `entries`, one at least, as the whole run. After an error nothing is left of it.
+    /// Writes `entries`, which must not be empty, as the whole run. Deletes the file on error.
     pub(super) fn write_all(mut self, mut entries: impl Iterator<Item = io::Result<(Key, Packed)>>) -> io::Result<Run> {
         let (run_directory, number) = (self.run_directory, self.number);
         let added = entries.try_for_each(|entry| {

@@ -1,4 +1,4 @@
-//! All runs of a disk, as one older layer of its index.
+//! The set of a disk's sorted runs, queried as the oldest layer of the index.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::index::entry::{Key, Packed};
 use crate::index::run::{Cursor, Run};
 
-/// The runs. A set of them never changes: it is replaced.
+/// An immutable set of runs. A change replaces the whole set.
 #[derive(Clone, Default)]
 pub(super) struct Runs {
     /// Runs that may overlap, newest first.
@@ -18,17 +18,17 @@ pub(super) struct Runs {
     pub(super) extents: LiveExtents,
 }
 
-/// Extents that entries of runs may point to. Those of others are left from an extent that is gone: they do not count.
+/// The extents that run entries may validly reference. Entries that reference any other extent are stale and ignored.
 #[derive(Clone, Default)]
 pub(super) struct LiveExtents {
-    /// The ones that stood when the disk was opened.
+    /// The extents that existed when the disk was opened.
     pub(super) old: BTreeSet<u32>,
-    /// Lowest number of those that came after.
+    /// The lowest number of the extents created since then.
     pub(super) new_from: u32,
 }
 
 impl LiveExtents {
-    /// Whether `packed` is an entry that counts.
+    /// Returns whether `packed` references a live extent. Returns `false` for a deletion marker.
     pub(super) fn has(&self, packed: Packed) -> bool {
         packed.entry().is_some_and(|entry| {
             let id = entry.position.extent;
@@ -46,7 +46,7 @@ impl Runs {
         self.young.iter().chain(&self.base)
     }
 
-    /// The entry of `key`.
+    /// Returns the newest entry for `key`, unless it is stale or a deletion marker.
     pub(super) fn find(&self, key: &Key) -> io::Result<Option<Packed>> {
         for run in self.young.iter().chain(self.part_of(key)) {
             if let Some(packed) = run.find(key)? {
@@ -56,13 +56,13 @@ impl Runs {
         Ok(None)
     }
 
-    /// The run of the base that may hold `key`.
+    /// Returns the base run that may contain `key`.
     fn part_of(&self, key: &Key) -> Option<&Arc<Run>> {
         let after = self.base.partition_point(|part| part.run_index.first() <= *key);
         after.checked_sub(1).map(|number| &self.base[number])
     }
 
-    /// Up to `limit` entries from `from` on, in order, reading `window` blocks at once.
+    /// Returns up to `limit` entries in key order, starting at `from`. Reads `window` blocks at a time.
     pub(super) fn page(&self, from: &Key, limit: usize, window: u32) -> io::Result<Vec<(Key, Packed)>> {
         let base = self.base.partition_point(|part| part.run_index.first() <= *from).saturating_sub(1);
         let young = self.young.iter().map(|run| vec![run.clone()]);
@@ -70,7 +70,7 @@ impl Runs {
         self.collect(chains.map(|parts| Chain::new(parts, *from, window)).collect(), limit, None)
     }
 
-    /// All entries of the write that `from`, its lowest key, belongs to.
+    /// Returns all entries of one write, whose keys range from `from` to `last`.
     pub(super) fn of_write(&self, from: &Key, last: &Key) -> io::Result<Vec<(Key, Packed)>> {
         let base = self.base.partition_point(|part| part.run_index.first() <= *from).saturating_sub(1);
         let parts = self.base[base..].iter().take_while(|part| part.run_index.first() <= *last);
@@ -96,7 +96,7 @@ impl Runs {
     }
 }
 
-/// Runs that follow each other, read as one.
+/// An iterator over consecutive, non-overlapping runs.
 pub(super) struct Chain {
     parts: std::vec::IntoIter<Arc<Run>>,
     cursor: Option<Cursor>,
@@ -122,11 +122,10 @@ impl Chain {
     }
 }
 
-/// Entries of several chains in the order of their keys. Of each key the newest entry, which is that of the first
-/// chain.
+/// A k-way merge of chains in key order. For duplicate keys it yields the newest entry, which is in the earliest chain.
 pub(super) struct Merge {
     chains: Vec<Chain>,
-    /// The next entry of each chain, with its number. The lowest key comes first, and of equal ones the first chain.
+    /// A min-heap of each chain's next entry, ordered by key and then by chain number.
     heads: BinaryHeap<Reverse<(Key, usize, Packed)>>,
 }
 

@@ -1,4 +1,4 @@
-//! Writes what is in memory of the index as a sorted run, once there is too much of it.
+//! Spills the in-memory index entries to a sorted run when they exceed their limit.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,33 +16,34 @@ use crate::index::run_writer::RunWriter;
 use crate::index::runs::Runs;
 use crate::index::{Index, Limits, Spilled};
 
-/// Bytes of memory that an entry takes in the map: 45, and what the tree keeps free.
+/// Memory per entry in the map, in bytes: 45 bytes of data, plus the B-tree's unused space.
 const ENTRY_COST: usize = 68;
-/// Of the memory of an index with runs, one part in so many is for new entries; most is for filters.
+/// An index with runs uses `1 / FRESH_SHARE` of its memory for new entries. Most of the rest holds Bloom filters.
 const FRESH_SHARE: usize = 8;
-/// Runs of the base, if they are full.
+/// Maximum number of base runs, if all are full.
 const PARTS_MAX: usize = 64;
-/// Bits per entry in the filters of young runs. There are several of them, and all are asked.
+/// Bits per entry in the filters of young runs. The value is high because a lookup probes all young runs.
 pub(super) const YOUNG_BITS: usize = 16;
 
 impl Limits {
-    /// Entries that fit into memory.
+    /// Returns the number of entries that fit in memory.
     pub(super) fn entries_max(&self) -> usize {
         self.bytes_max / ENTRY_COST
     }
 
-    /// Entries that may be in memory of an index with runs.
+    /// Returns the maximum number of in-memory entries for an index with runs.
     pub(super) fn fresh_max(&self) -> usize {
         self.entries_max() / FRESH_SHARE
     }
 
-    /// Entries of a run of the base, in an index of `total`: few enough to be merged at once, and not too many runs.
+    /// Returns the number of entries per base run for an index of `total` entries. The size keeps merge steps short and
+    /// limits the number of runs.
     pub(super) fn part_entries(&self, total: u64) -> usize {
         self.entries_max().max(usize::try_from(total).unwrap_or(usize::MAX) / PARTS_MAX).max(1)
     }
 
-    /// Bits per entry in the filters of the base, if the index has so many entries: what is left, which is 8 for 20 TB
-    /// of shards of 26 KB in a gibibyte.
+    /// Returns the bits per entry for the filters of base runs, which share 70% of the memory limit. With 1 GiB of
+    /// memory and 20 TB of 26 KB shards, that is about 8 bits.
     pub(super) fn base_bits(&self, entries: u64) -> usize {
         let bits = self.bytes_max as u64 * 8 / 10 * 7 / entries.max(1);
         usize::try_from(bits).unwrap_or(usize::MAX)
@@ -50,7 +51,7 @@ impl Limits {
 }
 
 impl Index {
-    /// Writes the entries in memory as a run if there are too many of them; whether there were.
+    /// Spills the in-memory entries to a run if they exceed their limit. Returns whether they did.
     pub(crate) fn spill_if_due(&self, extents: &Extents) -> Result<bool> {
         let is_due = {
             let map = self.map.read();
@@ -59,23 +60,23 @@ impl Index {
         };
         if is_due {
             self.spill(extents)?;
-            // Whoever writes faster than runs are merged has to help.
+            // Backpressure: a writer that outpaces the background merge runs merge steps itself.
             while 2 * self.limits.runs_max <= self.young_count() && self.merge_next(extents)? {}
         }
         Ok(is_due)
     }
 
-    /// Young runs: each look-up may have to ask all of them.
+    /// Returns the number of young runs. A lookup may have to probe all of them.
     pub(super) fn young_count(&self) -> usize {
         self.map.read().runs.young.len()
     }
 
-    /// Whether the index has grown out of memory: runs keep it over a restart, not a checkpoint.
+    /// Returns whether the index has spilled to the disk. It is then persisted as runs instead of a checkpoint.
     pub(crate) fn has_runs(&self) -> bool {
         !self.map.read().runs.is_empty()
     }
 
-    /// Does `work` while all of the index is in memory, and stays there; `None` if it is not.
+    /// Calls `work` while spills are blocked. Returns `None` without calling it if the index already has runs.
     pub(crate) fn unless_spilled<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
         let _spilled = self.spilled.lock();
         (!self.has_runs()).then(work)
@@ -96,7 +97,7 @@ impl Index {
             Ok(()) => {
                 map.spill_from = 0;
                 drop(map);
-                // Takes a while, and nobody needs to wait for it.
+                // Freeing the entries is slow, so it happens after the map's lock is released.
                 drop((written, frozen));
                 Ok(())
             }
@@ -129,7 +130,7 @@ impl Index {
         Ok(())
     }
 
-    /// Begins a run with a number that no other one has.
+    /// Creates a run with an unused number.
     pub(super) fn create_run(&self, spilled: &mut Spilled, run_index: RunIndex) -> io::Result<RunWriter<'_>> {
         loop {
             spilled.last_number += 1;
@@ -140,7 +141,7 @@ impl Index {
         }
     }
 
-    /// Lists `runs`, durably, and looks into them from now on.
+    /// Durably writes the run list for `runs`, then switches lookups to them.
     pub(super) fn publish(
         &self,
         spilled: &mut Spilled,
@@ -149,12 +150,12 @@ impl Index {
         extents: BTreeMap<u32, (u64, Tally)>,
     ) -> io::Result<()> {
         if spilled.is_abandoned {
-            // Listed again, the damaged run would mislead the next opening, too.
+            // A new list would make the next open load the damaged run again.
             return Err(io::Error::other("the runs are damaged"));
         }
         let descriptors = |runs: &[Arc<Run>]| runs.iter().map(|run| run.descriptor).collect();
         let list = List { place, extents, young: descriptors(&runs.young), base: descriptors(&runs.base) };
-        // The names of new runs come before the list that has them.
+        // The directory entries of new runs must be durable before the list that references them.
         self.run_directory.files.sync_directory(&self.run_directory.directory)?;
         list::write(&self.run_directory, &list)?;
         spilled.list = list;
@@ -162,13 +163,13 @@ impl Index {
         Ok(())
     }
 
-    /// Gives up the runs for good: the next opening reads the extents instead, whatever this index still writes.
+    /// Permanently discards the runs and prevents any new run list. The next open rebuilds the index from the extents.
     pub(crate) fn abandon(&self) {
         self.spilled.lock().is_abandoned = true;
         self.remove_list();
     }
 
-    /// Lets the runs that are listed count no more.
+    /// Deletes the run list, which invalidates the runs on the disk.
     pub(super) fn remove_list(&self) {
         if let Err(error) = list::remove(&self.run_directory) {
             tracing::warn!(directory = %self.run_directory.directory.display(), %error, "cannot remove the list of the index's runs");
@@ -176,7 +177,7 @@ impl Index {
     }
 }
 
-/// Adds the nonces of extents to their tallies. An extent that is gone has none, and needs none.
+/// Combines the tallies of extents with their nonces. A removed extent needs no nonce and gets zero.
 pub(super) fn with_nonces(tallies: &BTreeMap<u32, Tally>, nonces: BTreeMap<u32, u64>) -> BTreeMap<u32, (u64, Tally)> {
     let mut extents: BTreeMap<u32, (u64, Tally)> = tallies.iter().map(|(id, tally)| (*id, (0, *tally))).collect();
     for (id, nonce) in nonces {
