@@ -1,4 +1,4 @@
-//! Which group a new stripe goes to.
+//! Selects the placement group for a new stripe.
 
 use std::hash::Hasher;
 
@@ -7,16 +7,16 @@ use jumphash::CustomJumpHasher;
 use crate::identity::{DiskId, GroupId, StripeId};
 use crate::table::Table;
 
-/// The groups that accept new stripes, sorted; made once for each table version and set of healthy disks.
+/// The sorted list of groups that accept new stripes. It is computed once per table version and set of healthy disks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WritableGroups {
     groups: Vec<GroupId>,
 }
 
 impl WritableGroups {
-    /// The group for a new stripe, by jump consistent hash (Lamping and Veach, 2014) over the writable groups.
+    /// Selects the group for a new stripe by jump consistent hash (Lamping and Veach, 2014) over the writable groups.
     ///
-    /// `None` when no group is writable.
+    /// Returns `None` if no group is writable.
     pub fn choose(&self, stripe: StripeId) -> Option<GroupId> {
         let count = u32::try_from(self.groups.len()).expect("at most 65536 groups");
         if count == 0 {
@@ -25,19 +25,19 @@ impl WritableGroups {
         Some(self.groups[jump(stripe.hash(), count) as usize])
     }
 
-    /// How many groups are writable.
+    /// Returns the number of writable groups.
     pub fn len(&self) -> usize {
         self.groups.len()
     }
 
-    /// Whether no group is writable.
+    /// Returns whether no group is writable.
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty()
     }
 }
 
 impl Table {
-    /// The groups in which at least `live_min` slots have a write target that `is_writable`.
+    /// Returns the groups in which at least `live_min` slots have a write target that satisfies `is_writable`.
     pub fn writable_groups(&self, live_min: usize, is_writable: impl Fn(DiskId) -> bool) -> WritableGroups {
         let live = |disk: &DiskId| is_writable(*disk);
         let groups = self.groups().filter(|(_, group)| {
@@ -48,7 +48,7 @@ impl Table {
     }
 }
 
-/// Hands the stripe's own hash to the jump hash, which would otherwise hash it once more, seeded at random.
+/// Passes the stripe's hash through unchanged. The default hasher would hash it again with a random seed.
 #[derive(Clone)]
 struct Prehashed(u64);
 
@@ -70,7 +70,7 @@ mod tests {
 
     use super::*;
 
-    /// The ten lines of the paper's figure 1, in its own terms.
+    /// The reference implementation from figure 1 of the paper, with the paper's variable names.
     fn jump_as_published(mut key: u64, buckets: i64) -> i64 {
         let (mut b, mut j) = (-1i64, 0i64);
         while j < buckets {

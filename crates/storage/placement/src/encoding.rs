@@ -1,6 +1,6 @@
-//! The table and the plan as bytes; `docs/formats/placement-table.md` is the specification.
+//! Binary encoding of tables and plans, as specified in `docs/formats/placement-table.md`.
 //!
-//! Canonical: equal tables have equal bytes, and bytes that no table encodes to are refused.
+//! The encoding is canonical: equal tables have equal bytes, and non-canonical bytes are rejected.
 
 use crate::error::{Error, Result};
 use crate::identity::{DiskId, Epoch, GroupId};
@@ -10,7 +10,7 @@ use crate::table::{Group, Move, Plan, Slot, Table, check_distinct};
 /// Format version that this program writes and reads.
 const FORMAT_VERSION: u8 = 1;
 
-/// Bounds on counts read from bytes, so that damage cannot make us reserve memory without limit.
+/// Limits on decoded counts, so that corrupt input cannot cause unbounded allocation.
 const GROUPS_MAX: u32 = 65536;
 const SPLITS_MAX: u8 = 16;
 
@@ -20,7 +20,7 @@ const MOVING: u8 = 2;
 const REBUILDING: u8 = 3;
 
 impl Table {
-    /// The table's canonical bytes.
+    /// Returns the canonical encoding of the table.
     pub fn encode(&self) -> Vec<u8> {
         let disks = self.disks();
         let mut bytes = vec![FORMAT_VERSION, self.profile.data(), self.profile.parity()];
@@ -36,7 +36,7 @@ impl Table {
         bytes
     }
 
-    /// Reads the bytes of [`Table::encode`] back.
+    /// Decodes the output of [`Table::encode`].
     ///
     /// # Errors
     ///
@@ -67,7 +67,7 @@ impl Table {
         Ok(table)
     }
 
-    /// Every disk that some slot names, ascending.
+    /// Returns all disks that the slots reference, in ascending order.
     pub fn disks(&self) -> Vec<DiskId> {
         let slots = self.groups.iter().flat_map(|group| &group.slots);
         sorted(slots.flat_map(|slot| slot.read_sources()).collect())
@@ -85,7 +85,7 @@ impl Table {
 }
 
 impl Plan {
-    /// The plan's canonical bytes.
+    /// Returns the canonical encoding of the plan.
     pub fn encode(&self) -> Vec<u8> {
         let slots = self.moves.iter().flat_map(|step| [step.before, step.after]);
         let disks = sorted(slots.flat_map(Slot::read_sources).collect());
@@ -103,12 +103,12 @@ impl Plan {
         bytes
     }
 
-    /// Reads the bytes of [`Plan::encode`] back. [`Table::apply`] judges the contents.
+    /// Decodes the output of [`Plan::encode`]. The moves are validated later, by [`Table::apply`].
     ///
     /// # Errors
     ///
-    /// [`Error::UnknownFormat`] for another format version, [`Error::Damaged`] for bytes that end early or late, or
-    /// name disks in another order.
+    /// [`Error::UnknownFormat`] for another format version. [`Error::Damaged`] for malformed input, such as missing or
+    /// trailing bytes or an unsorted disk list.
     pub fn decode(bytes: &[u8]) -> Result<Self> {
         let mut reader = Reader { bytes };
         reader.version()?;
@@ -158,7 +158,7 @@ fn put_slot(bytes: &mut Vec<u8>, disks: &[DiskId], slot: Slot) {
     }
 }
 
-/// Takes values off the front of bytes that nobody has checked yet.
+/// A cursor that decodes values from unvalidated bytes.
 struct Reader<'a> {
     bytes: &'a [u8],
 }

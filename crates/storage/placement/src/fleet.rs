@@ -4,27 +4,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::identity::{DiskId, NodeId};
 
-/// A rack (or room, or zone): whatever fails together above a node.
+/// The ID of a rack, room or zone: the failure domain above the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RackId(pub u32);
 
-/// What the cluster has decided about a disk.
+/// The state that the cluster has assigned to a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DiskState {
     /// In service.
     In,
-    /// To be emptied: still readable, its slots move elsewhere.
+    /// Being drained: the disk is still readable, and its slots move to other disks.
     Draining,
-    /// In doubt: keeps its slots and gets no new ones.
+    /// Possibly failing: the disk keeps its slots and gets no new ones.
     Suspect,
-    /// Its shards are taken for lost. A disk that is absent from the fleet counts as `Out` too.
+    /// Lost: the disk's shards are considered gone. A disk that is absent from the fleet is also treated as `Out`.
     Out,
 }
 
 /// One disk as the planner sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskSpec {
-    /// Which disk.
+    /// The ID of the disk.
     pub id: DiskId,
     /// The node that it is attached to.
     pub node: NodeId,
@@ -32,6 +32,6 @@ pub struct DiskSpec {
     pub rack: RackId,
     /// Its share of the data relative to the other disks; usually its size in bytes.
     pub weight: u64,
-    /// What the cluster has decided about it.
+    /// The state that the cluster has assigned to the disk.
     pub state: DiskState,
 }

@@ -1,18 +1,18 @@
-//! Names of the things that placement relates.
+//! Identifiers of disks, nodes, groups, epochs and stripes.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// One disk: one storage directory, for as long as its contents live. An emptied disk gets a new identity.
+/// The ID of a disk, which is one storage directory with its contents. An emptied disk gets a new ID.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DiskId(pub u128);
 
-/// One server process of the cluster.
+/// The ID of a node, which is one server process of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u64);
 
-/// One placement group: its row in the [`Table`](crate::Table).
+/// The ID of a placement group, which is its row in the [`Table`](crate::Table).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupId(pub u32);
 
@@ -32,9 +32,9 @@ pub struct StripeId {
 }
 
 impl StripeId {
-    /// The fixed 64-bit hash that places the stripe; part of the format, the same on every machine.
+    /// Returns the 64-bit hash that places the stripe. It is part of the stored format and the same on every machine.
     ///
-    /// The first eight bytes, little-endian, of BLAKE3 over `write_id` and `number`, both little-endian.
+    /// The hash is the first eight bytes, little-endian, of BLAKE3 over `write_id` and `number`, both little-endian.
     pub fn hash(self) -> u64 {
         let mut input = [0; 20];
         input[..16].copy_from_slice(&self.write_id.to_le_bytes());

@@ -1,15 +1,20 @@
-//! Placement: which disks hold which shards, as a value.
+//! Placement: the mapping of shards to disks, as pure data.
 //!
-//! A stripe picks its placement group once, when it is written, by jump hash over the groups that are
-//! writable at that moment ([`WritableGroups::choose`]); the manifest records the group and its epoch. The
-//! [`Table`] says which ordered disks a group consists of. Nothing is ever found again by hashing, so the
-//! table may change freely: [`plan`] proposes the changes, [`Table::apply`] performs them.
+//! A stripe's placement group is chosen once, at write time, by jump hash over the currently writable groups
+//! ([`WritableGroups::choose`]). The manifest records the group and its epoch. The [`Table`] maps each group to an
+//! ordered list of disks. Reads never repeat the jump hash, so the table may change freely: [`plan`] computes changes,
+//! and [`Table::apply`] applies them.
 //!
-//! [`FaultTolerance`] says what may still be lost while some disks do not answer.
+//! [`FaultTolerance`] computes how many more failures are tolerated while some disks are unreachable.
 //!
-//! Invariants: a shard's index is its slot's position in the group and never shifts; a disk appears at most
-//! once in a group; every change of a group raises its epoch; planning is a pure function of its arguments.
-//! This crate knows nothing of files, sockets, tasks or time.
+//! Invariants:
+//!
+//! * A shard's index is the position of its slot in the group, and never changes.
+//! * A disk appears at most once in a group.
+//! * Every change to a group raises its epoch.
+//! * Planning is a pure function of its arguments.
+//!
+//! This crate does no I/O and uses no tasks or clocks.
 
 mod choose;
 mod encoding;

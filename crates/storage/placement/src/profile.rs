@@ -1,4 +1,4 @@
-//! How redundant a pool is.
+//! The redundancy profile (`k+m`) of a pool.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 
-/// The most shards a stripe may have: GF(2^8) has 256 elements.
+/// Maximum number of shards in a stripe. GF(2^8) has 256 elements.
 const SHARDS_MAX: u16 = 256;
 
-/// A redundancy profile `k+m`: `data` shards, any `data` of which are enough to decode the stripe, and `parity` more.
+/// A redundancy profile `k+m`: `data` data shards and `parity` parity shards. Any `data` shards suffice to decode a
+/// stripe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "(u8, u8)", into = "(u8, u8)")]
 pub struct Profile {
@@ -19,14 +20,14 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// Returns `None` unless there is a data shard and the sum fits the code.
+    /// Creates a profile. Returns `None` unless there is at least one data shard and at most 256 shards in total.
     pub const fn new(data: u8, parity: u8) -> Option<Self> {
         if 0 < data && data as u16 + parity as u16 <= SHARDS_MAX { Some(Self { data, parity }) } else { None }
     }
 
-    /// The profile for a fleet of `disks` disks on `nodes` nodes when nobody chose one.
+    /// Returns the default profile for `disks` disks on `nodes` nodes.
     ///
-    /// The wide 8+4 needs three nodes, so that losing one can cost at most four shards of a stripe.
+    /// 8+4 requires three nodes, so that the loss of one node costs at most four shards of a stripe.
     pub const fn default_for(disks: usize, nodes: usize) -> Self {
         let (data, parity) = match disks {
             0 | 1 => (1, 0),
@@ -39,22 +40,22 @@ impl Profile {
         Self { data, parity }
     }
 
-    /// Shards that together hold the stripe's bytes; any that many are enough to decode it.
+    /// Returns the number of data shards, which is also the number of shards needed to decode a stripe.
     pub const fn data(self) -> u8 {
         self.data
     }
 
-    /// Shards that may be lost.
+    /// Returns the number of parity shards, which is the number of shards that may be lost.
     pub const fn parity(self) -> u8 {
         self.parity
     }
 
-    /// All shards of a stripe: slots of a group.
+    /// Returns the total number of shards in a stripe, which is the number of slots in a group.
     pub const fn shards(self) -> usize {
         self.data as usize + self.parity as usize
     }
 
-    /// Shards that must be durable before a write may be committed: `k + ceil(m / 2)`.
+    /// Returns the number of shards that must be durable before a write may be committed: `k + ceil(m / 2)`.
     pub const fn write_quorum(self) -> usize {
         self.data as usize + self.parity.div_ceil(2) as usize
     }
@@ -69,7 +70,7 @@ impl fmt::Display for Profile {
 impl FromStr for Profile {
     type Err = Error;
 
-    /// Reads `k+m`, for example `4+2`.
+    /// Parses `k+m`, for example `4+2`.
     fn from_str(text: &str) -> Result<Self, Error> {
         let counts = text.split_once('+').and_then(|(data, parity)| Some((data.parse().ok()?, parity.parse().ok()?)));
         counts

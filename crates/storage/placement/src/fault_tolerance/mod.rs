@@ -1,4 +1,4 @@
-//! [`FaultTolerance`]: what may still be lost, as things are at this moment.
+//! [`FaultTolerance`]: how many more disks, nodes or racks may fail in the current state of the cluster.
 
 use std::collections::BTreeMap;
 
@@ -6,41 +6,41 @@ use crate::fleet::RackId;
 use crate::identity::{DiskId, NodeId};
 use crate::table::{Slot, Table};
 
-/// A disk that answers. One that does not is left out wherever these are asked for.
+/// A reachable disk. Unreachable disks are omitted from the input of the calculation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LiveDisk {
     /// The node that it is attached to.
     pub node: NodeId,
     /// The rack of that node.
     pub rack: RackId,
-    /// What it fails with: storage directories of a node on one file system have the same number.
+    /// The underlying device. Storage directories on the same file system of a node share a number and fail together.
     pub device: u64,
-    /// It takes new shards.
+    /// Whether the disk accepts new shards.
     pub takes_shards: bool,
 }
 
-/// A node that votes on metadata, and answers.
+/// A reachable Raft voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LiveVoter {
-    /// Its rack.
+    /// The rack of the voter.
     pub rack: RackId,
-    /// The node is lost with this many of its disks, if they are those that have its metadata.
+    /// Number of disks that mirror the node's metadata. The voter is lost when all of them fail.
     pub mirrors: usize,
 }
 
-/// The nodes that vote on metadata.
+/// The Raft voters of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Voters {
-    /// How many there are.
+    /// Total number of voters, reachable or not.
     pub count: usize,
-    /// Those that answer.
+    /// The reachable voters.
     pub live: Vec<LiveVoter>,
 }
 
-/// How many of each may be lost, whichever they are.
+/// The number of failures tolerated in the worst case, for each kind of failure domain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
-    /// Disks; storage directories on one file system are one.
+    /// Disks. Storage directories on one file system count as one disk.
     pub disks: usize,
     /// Nodes.
     pub nodes: usize,
@@ -49,7 +49,7 @@ pub struct Losses {
 }
 
 impl Losses {
-    /// What may be lost for the sake of both.
+    /// Returns the failures that both `self` and `other` tolerate, which is the minimum of each field.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -60,18 +60,18 @@ impl Losses {
     }
 }
 
-/// What may still be lost while clients are served. Slots that nobody holds, or that are being rebuilt, count as lost
-/// already; one that moves is lost with either of its disks.
+/// The further failures that the cluster tolerates while serving clients. Vacant and rebuilding slots count as already
+/// lost. A moving slot is lost if either of its disks fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultTolerance {
-    /// While every stripe can be read; `None` when that is not so now.
+    /// Failures after which every stripe is still readable. `None` if that is already not guaranteed.
     pub reads: Option<Losses>,
-    /// While new stripes are taken, or a little less; `None` when they are not taken now.
+    /// A lower bound on the failures after which new stripes can still be written. `None` if writes already fail.
     pub writes: Option<Losses>,
 }
 
 impl FaultTolerance {
-    /// Judges `table` when these `disks` and `voters` answer.
+    /// Computes the fault tolerance of `table`, given the reachable `disks` and `voters`.
     pub fn of(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>, voters: &Voters) -> Self {
         let Some(decided) = losses_of_voters(voters) else { return Self { reads: None, writes: None } };
         Self {
@@ -81,7 +81,7 @@ impl FaultTolerance {
     }
 }
 
-/// What may be lost while a majority decides.
+/// Returns the failures that leave a quorum of voters, or `None` if quorum is already lost.
 fn losses_of_voters(voters: &Voters) -> Option<Losses> {
     let spare = voters.live.len().checked_sub(voters.count / 2 + 1)?;
     let mut mirrors: Vec<usize> = voters.live.iter().map(|voter| voter.mirrors).collect();
@@ -91,10 +91,10 @@ fn losses_of_voters(voters: &Voters) -> Option<Losses> {
     Some(Losses { disks: fatal.saturating_sub(1), nodes: spare, racks: bearable(racks, spare) })
 }
 
-/// A disk, and which of the things that are counted is lost with it.
+/// The index of a counted item (a slot or a write target), and a disk whose failure loses that item.
 type Holder = (usize, LiveDisk);
 
-/// What may be lost while every group has enough shards of each stripe.
+/// Returns the failures that leave every group with enough shards to decode its stripes.
 fn losses_of_readers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Option<Losses> {
     let data = usize::from(table.profile().data());
     let mut least: Option<Losses> = None;
@@ -109,7 +109,8 @@ fn losses_of_readers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Optio
     least
 }
 
-/// Adds the disks that have the shards of a slot between them. Returns whether all of them answer.
+/// Adds the disks that together hold the shards of a slot. Returns whether the slot is complete and all of them are
+/// reachable.
 fn add_holders(index: usize, slot: Slot, disks: &BTreeMap<DiskId, LiveDisk>, holders: &mut Vec<Holder>) -> bool {
     match slot {
         Slot::Vacant | Slot::Rebuilding(_) => false,
@@ -122,8 +123,8 @@ fn add_holders(index: usize, slot: Slot, disks: &BTreeMap<DiskId, LiveDisk>, hol
     }
 }
 
-/// What may be lost while new stripes find a write quorum of disks, as many of them as make up a stripe in one group.
-/// Only the group with most of them is looked at, although another might take its place.
+/// Returns the failures that leave a write quorum of writable disks, at least `k` of them in one group. Only the group
+/// with the most writable disks is considered, so the result is a lower bound.
 fn losses_of_writers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Option<Losses> {
     let profile = table.profile();
     let takers: Vec<LiveDisk> = disks.values().filter(|disk| disk.takes_shards).copied().collect();
@@ -144,7 +145,7 @@ fn losses_of_writers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Optio
     Some(losses_of(&each(takers), spare).and(losses_of(&each(most), spare_in_group)))
 }
 
-/// What may be lost while no more than `spare` of the things go that `holders` have.
+/// Returns the failures that lose at most `spare` of the items in `holders`.
 fn losses_of(holders: &[Holder], spare: usize) -> Losses {
     Losses {
         disks: bearable(holders.iter().map(|(thing, disk)| ((disk.node, disk.device), *thing)).collect(), spare),
@@ -153,8 +154,8 @@ fn losses_of(holders: &[Holder], spare: usize) -> Losses {
     }
 }
 
-/// How many domains may go, whichever they are, while no more than `spare` things go with them. `members` has the
-/// things of each.
+/// Returns how many failure domains may fail, in the worst case, without losing more than `spare` items. `members`
+/// lists the items of each domain.
 fn bearable<Domain: Ord>(mut members: Vec<(Domain, usize)>, spare: usize) -> usize {
     members.sort_unstable();
     members.dedup();

@@ -1,4 +1,5 @@
-//! Moves slots from disks above their target to disks below, and out of groups that break a cap.
+//! Rebalancing: moves slots from disks above their target to disks below it, fixes cap violations, and empties draining
+//! disks.
 
 use std::collections::BTreeSet;
 
@@ -7,16 +8,16 @@ use crate::identity::GroupId;
 use super::draft::Draft;
 use super::fill::{best, neediest, rotated};
 
-/// The most receivers compared for one move.
+/// Maximum number of receiving disks compared for one move.
 const RECEIVERS_MAX: usize = 16;
 
-/// The most disks on an alternating path.
+/// Maximum number of disks visited in the search for an alternating path.
 const VISITED_MAX: usize = 32;
 
-/// Shedding may open a way for mending and the other way round; more rounds than this were never seen to help.
+/// Maximum number of rounds. Shedding slots may enable a cap fix and vice versa. More rounds were never seen to help.
 const ROUNDS_MAX: usize = 4;
 
-/// Brings every disk to its target, as far as caps and moves in flight allow, with one move a slot where possible.
+/// Brings every disk to its target, as far as caps and moves in progress allow. Uses one move per slot where possible.
 pub(crate) fn balance(draft: &mut Draft<'_>) {
     for _ in 0..ROUNDS_MAX {
         let shed = shed(draft);
@@ -28,7 +29,7 @@ pub(crate) fn balance(draft: &mut Draft<'_>) {
     }
 }
 
-/// Moves slots until nobody is above its target, or no move is left; true when anything moved.
+/// Moves slots until no disk exceeds its target or no move is possible. Returns whether any slot moved.
 fn shed(draft: &mut Draft<'_>) -> bool {
     let mut changed = false;
     loop {
@@ -43,8 +44,8 @@ fn shed(draft: &mut Draft<'_>) -> bool {
     }
 }
 
-/// Gives what disks still hold that must be emptied to any that may have it, beyond its target if need be: a disk that
-/// never gets empty is worse than one that holds a slot too many. True when anything moved.
+/// Moves the remaining slots of draining disks to any eligible disk, even beyond that disk's target. Completing a drain
+/// takes precedence over exact balance. Returns whether any slot moved.
 fn empty(draft: &mut Draft<'_>) -> bool {
     let mut changed = false;
     for disk in (0..draft.disks()).filter(|&disk| draft.must_be_emptied(disk)).collect::<Vec<_>>() {
@@ -59,8 +60,9 @@ fn empty(draft: &mut Draft<'_>) -> bool {
     changed
 }
 
-/// Takes one slot off `giver`: directly, or in place of a slot that an earlier step took off another disk, which then
-/// gives another one. This is augmenting along an alternating path (Berge, 1957): it costs no further move.
+/// Removes one slot from `giver`, directly if possible. Otherwise `giver` replaces the source of an already planned
+/// move, and that source gives up another slot. This augments along an alternating path (Berge, 1957) and needs no
+/// extra move.
 fn unload(draft: &mut Draft<'_>, giver: usize, visited: &mut BTreeSet<usize>) -> bool {
     if give_direct(draft, giver) {
         return true;
@@ -131,7 +133,7 @@ fn give_through(draft: &mut Draft<'_>, giver: usize) -> bool {
     true
 }
 
-/// Exchanges holders of slots until no group breaks a cap, or no exchange is left; true when anything moved.
+/// Swaps slot holders until no group exceeds a cap or no swap is possible. Returns whether any slot moved.
 fn mend(draft: &mut Draft<'_>) -> bool {
     let mut changed = false;
     for group in draft.groups() {
@@ -161,7 +163,7 @@ fn swap_out(draft: &mut Draft<'_>, group: GroupId, index: usize) -> bool {
     true
 }
 
-/// The slots of `disk` whose holder may change.
+/// Returns the slots of `disk` that may move.
 fn movable_slots(draft: &Draft<'_>, disk: usize) -> impl Iterator<Item = (GroupId, usize)> {
     let slots = draft.held(disk).iter().filter_map(move |&group| Some((group, draft.index_of(group, disk)?)));
     slots.filter(|&(group, index)| draft.is_movable(group, index))

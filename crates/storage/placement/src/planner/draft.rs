@@ -1,4 +1,4 @@
-//! The placement being planned: who holds which slot, and what a change would be worth.
+//! The planner's working assignment of slots to disks, and the scoring of candidate changes.
 
 use std::collections::BTreeSet;
 
@@ -9,31 +9,32 @@ use crate::table::Table;
 use super::fleet::Fleet;
 use super::mix;
 
-/// Weight of spreading each disk's neighbours evenly (fast rebuilds) against evening out the fill.
+/// Weight of spreading each disk's groups evenly over the other disks, which speeds up rebuilds. Weights are relative
+/// to balancing the slot counts.
 const COMPANY_WEIGHT: f64 = 0.8;
 
 /// Weight of giving every disk its share of data positions (even reads).
 const DATA_WEIGHT: f64 = 0.5;
 
-/// Price of one shard above the even spread over nodes or racks.
+/// Penalty for each shard beyond an even spread over nodes or racks.
 const SOFT_CAP_WEIGHT: f64 = 0.5;
 
-/// Worth of mending a group that breaks a cap.
+/// Bonus for fixing a group that exceeds a node or rack cap.
 const MEND_WEIGHT: f64 = 4.0;
 
-/// An assignment of slots to disks, all named by their positions in the fleet.
+/// An assignment of slots to disks. Disks are identified by their position in the fleet.
 pub(crate) struct Draft<'a> {
     fleet: &'a Fleet,
     shards: usize,
     /// Holder of each slot, group by group.
     holders: Vec<Option<usize>>,
-    /// Living holders as the table has them: what they hold must be copied if the slot moves.
+    /// The surviving holder of each slot in the current table. Its shards must be copied if the slot moves.
     origins: Vec<Option<usize>>,
-    /// Sources of moves in flight: their disks may take no other slot of the group.
+    /// Source disks of moves in progress. Such a disk may not take another slot of the same group.
     leaving: BTreeSet<(GroupId, usize)>,
-    /// Slots that were taken from disks in doubt, and from which.
+    /// Slots taken from suspect disks for early replacement, as (group, slot index, disk).
     replaced: Vec<(GroupId, usize, usize)>,
-    /// Groups in which something is in flight: what lives there stays.
+    /// Whether each group has a move or rebuild in progress. The surviving slots of such a group are not moved.
     busy: Vec<bool>,
     /// Groups in which each disk holds a slot.
     held: Vec<BTreeSet<GroupId>>,
@@ -45,8 +46,8 @@ pub(crate) struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    /// Takes over what lives of `table`, but for the slots of which `is_replaced` says that another disk shall have
-    /// them early.
+    /// Copies the assignment of `table`, omitting lost disks and the slots that `is_replaced` selects for early
+    /// replacement.
     pub(crate) fn new(table: &Table, fleet: &'a Fleet, is_replaced: impl Fn(GroupId, DiskId) -> bool) -> Self {
         let (disks, shards) = (fleet.len(), fleet.profile().shards());
         let mut draft = Self {
@@ -87,7 +88,7 @@ impl<'a> Draft<'a> {
         draft
     }
 
-    /// Gives slots back that no other disk can have.
+    /// Returns each slot for which no replacement was found to its suspect disk.
     pub(crate) fn return_unreplaced(&mut self) {
         for (group, index, disk) in std::mem::take(&mut self.replaced) {
             if self.holder(group, index).is_none() {
@@ -118,12 +119,12 @@ impl<'a> Draft<'a> {
         self.fleet.len()
     }
 
-    /// Slots that `disk` holds.
+    /// Returns the number of slots that `disk` holds.
     pub(crate) fn count(&self, disk: usize) -> u64 {
         self.held[disk].len() as u64
     }
 
-    /// Groups in which `disk` holds a slot.
+    /// Returns the groups in which `disk` holds a slot.
     pub(crate) fn held(&self, disk: usize) -> &BTreeSet<GroupId> {
         &self.held[disk]
     }
@@ -132,41 +133,42 @@ impl<'a> Draft<'a> {
         self.holders[self.slot(group, index)]
     }
 
-    /// The slot of `group` that `disk` holds.
+    /// Returns the index of the slot that `disk` holds in `group`.
     pub(crate) fn index_of(&self, group: GroupId, disk: usize) -> Option<usize> {
         self.row(group).iter().position(|holder| *holder == Some(disk))
     }
 
-    /// Slots that `disk` should get (positive) or give away (negative).
+    /// Returns the number of slots that `disk` should gain (positive) or give up (negative).
     pub(crate) fn deficit(&self, disk: usize) -> i64 {
         self.targets[disk].cast_signed() - self.count(disk).cast_signed()
     }
 
-    /// The deficit as a part of the target.
+    /// Returns the deficit as a fraction of the target.
     pub(crate) fn need(&self, disk: usize) -> f64 {
         self.deficit(disk) as f64 / self.targets[disk].max(1) as f64
     }
 
-    /// Whether the slot's holder may change: nobody living holds its shards, or nothing is in flight in its group.
+    /// Returns whether the slot may move: either it has no surviving holder, or its group has no move in progress.
     ///
-    /// A group with a vacancy waits too: the source of a move may take no other slot, and might be needed for it.
+    /// A group with a vacant slot is not rebalanced either. The source of a move may not take another slot of the
+    /// group, but might be needed to fill the vacancy.
     pub(crate) fn is_movable(&self, group: GroupId, index: usize) -> bool {
         self.is_free(group, index) || !(self.busy[group.0 as usize] || self.row(group).contains(&None))
     }
 
-    /// Whether moving the slot costs no copying: nobody living holds its shards.
+    /// Returns whether the slot has no surviving holder, so that moving it requires no copying.
     pub(crate) fn is_free(&self, group: GroupId, index: usize) -> bool {
         self.origins[self.slot(group, index)].is_none()
     }
 
-    /// Whom this plan takes the slot from, and who gets it, if it moves at all.
+    /// Returns the current and the planned holder of the slot, if the plan moves it.
     pub(crate) fn taken(&self, group: GroupId, index: usize) -> Option<(usize, usize)> {
         let slot = self.slot(group, index);
         let (former, receiver) = (self.origins[slot]?, self.holders[slot]?);
         (former != receiver).then_some((former, receiver))
     }
 
-    /// Whether `disk` may hold the slot without doubling up in the group, ever, while shards move.
+    /// Returns whether `disk` can hold the slot without appearing twice in the group, even while shards are moving.
     pub(crate) fn is_distinct(&self, group: GroupId, index: usize, disk: usize) -> bool {
         let own = self.slot(group, index);
         let start = own - index;
@@ -176,34 +178,34 @@ impl<'a> Draft<'a> {
         !doubled && !self.leaving.contains(&(group, disk))
     }
 
-    /// Whether `disk` in this slot keeps the group within the caps of its node and rack.
+    /// Returns whether assigning the slot to `disk` keeps the group within the node and rack caps.
     pub(crate) fn is_within_caps(&self, group: GroupId, index: usize, disk: usize) -> bool {
         let (in_node, in_rack) = self.neighbours(group, index, disk);
         in_node < self.fleet.node_cap() && in_rack < self.fleet.rack_cap()
     }
 
-    /// Whether `disk` may get this slot: in service, distinct, within the caps.
+    /// Returns whether `disk` is eligible for the slot: in service, not already in the group, and within the caps.
     pub(crate) fn fits(&self, group: GroupId, index: usize, disk: usize) -> bool {
         self.takes_slots(disk) && self.is_distinct(group, index, disk) && self.is_within_caps(group, index, disk)
     }
 
-    /// Whether `disk` may get slots at all.
+    /// Returns whether `disk` may receive new slots.
     pub(crate) fn takes_slots(&self, disk: usize) -> bool {
         let spec = self.fleet.disk(disk);
         spec.state == DiskState::In && 0 < spec.weight
     }
 
-    /// Whether `disk` shall hold nothing any more.
+    /// Returns whether `disk` is draining.
     pub(crate) fn must_be_emptied(&self, disk: usize) -> bool {
         self.fleet.disk(disk).state == DiskState::Draining
     }
 
-    /// Whether the slot's holder breaks a cap together with others of its group.
+    /// Returns whether the slot's holder exceeds a node or rack cap together with other disks of the group.
     pub(crate) fn breaks_cap(&self, group: GroupId, index: usize) -> bool {
         self.holder(group, index).is_some_and(|disk| !self.is_within_caps(group, index, disk))
     }
 
-    /// Gives the slot to `disk`.
+    /// Assigns the slot to `disk`, or vacates it.
     pub(crate) fn set(&mut self, group: GroupId, index: usize, disk: Option<usize>) {
         let slot = self.slot(group, index);
         if let Some(old) = self.holders[slot].take() {
@@ -217,15 +219,15 @@ impl<'a> Draft<'a> {
         self.holders[slot] = disk;
     }
 
-    /// How good it is to give the slot to `disk`; larger is better. Only the order of values means something.
+    /// Scores the assignment of the slot to `disk`. Higher is better. Only the relative order of scores is meaningful.
     pub(crate) fn score(&self, group: GroupId, index: usize, disk: usize) -> f64 {
         let target = self.targets[disk].max(1) as f64;
 
-        // Row by row of the others: those stay in the cache while one disk after the other is scored.
+        // Indexes the matrix by the other holders' rows, which stay in the CPU cache while successive disks are scored.
         let others = self.row(group).iter().enumerate().filter(|(other, _)| *other != index);
         let shared: u32 =
             others.filter_map(|(_, holder)| holder.map(|other| self.company[self.pair(other, disk)])).sum();
-        // Shared groups per pair if company were spread evenly, times the pairs of a group.
+        // The expected value of `shared` if groups were spread evenly over all pairs of disks.
         let even = target * ((self.shards - 1) * (self.shards - 1)) as f64 / (self.disks().max(2) - 1) as f64;
         let company = f64::from(shared) / even.max(1.0);
 
@@ -246,7 +248,7 @@ impl<'a> Draft<'a> {
             + 1e-9 * tie
     }
 
-    /// Shards of the group, other than this slot's, on the node and in the rack of `disk`.
+    /// Counts the group's other slots on the same node and in the same rack as `disk`.
     fn neighbours(&self, group: GroupId, index: usize, disk: usize) -> (usize, usize) {
         let (node, rack) = (self.fleet.node_of(disk), self.fleet.rack_of(disk));
         let (mut in_node, mut in_rack) = (0, 0);

@@ -1,15 +1,19 @@
-//! Gives vacant slots to disks below their target.
+//! Assigns vacant slots, preferring disks that are below their target.
 
 use crate::identity::GroupId;
 
 use super::draft::Draft;
 use super::mix;
 
-/// The most disks that are compared for one slot; the neediest ones.
+/// Maximum number of disks compared for one slot in the first attempt. Those furthest below their target are used.
 const CANDIDATES_MAX: usize = 64;
 
-/// Fills every vacancy for which there is any disk, preferring, in this order: a disk below its target; another disk
-/// whose slot elsewhere such a disk can take over; a disk at its target; a disk that breaks a cap.
+/// Fills every vacant slot for which a disk exists. The order of preference is:
+///
+/// 1. A disk below its target.
+/// 2. A disk that can hand one of its other slots to a disk below its target.
+/// 3. Any other disk within the caps.
+/// 4. A disk that exceeds a cap.
 pub(crate) fn fill(draft: &mut Draft<'_>) {
     for group in draft.groups() {
         for index in 0..draft.shards() {
@@ -57,7 +61,8 @@ fn exchange(draft: &mut Draft<'_>, group: GroupId, index: usize) -> bool {
     true
 }
 
-/// All slots in an order that differs from slot to slot; those that cost no copying first.
+/// Iterates over all slots from a pseudorandom start that depends on the given slot. Slots that can move without
+/// copying come first.
 pub(crate) fn rotated(draft: &Draft<'_>, group: GroupId, index: usize) -> impl Iterator<Item = (GroupId, usize)> {
     let (shards, slots) = (draft.shards() as u64, (draft.group_count() * draft.shards()) as u64);
     let start = mix(group, index, 0) % slots;
@@ -71,13 +76,13 @@ pub(crate) fn rotated(draft: &Draft<'_>, group: GroupId, index: usize) -> impl I
     free.chain(all().filter(|&(group, index)| !draft.is_free(group, index)))
 }
 
-/// Disks below their target, at most `limit` of them: those that lack the largest part of it.
+/// Returns up to `limit` disks that are below their target, preferring those with the largest relative deficit.
 pub(crate) fn neediest(draft: &Draft<'_>, limit: usize) -> Vec<usize> {
     let mut disks: Vec<(f64, usize)> =
         (0..draft.disks()).filter(|&disk| 0 < draft.deficit(disk)).map(|disk| (draft.need(disk), disk)).collect();
     if limit < disks.len() {
         let order = |a: &(f64, usize), b: &(f64, usize)| b.0.total_cmp(&a.0).then(a.1.cmp(&b.1));
-        // All but the first of a thousand disks need no order.
+        // Partial selection avoids sorting all disks of a large cluster.
         disks.select_nth_unstable_by(limit, order);
         disks.truncate(limit);
         disks.sort_unstable_by(order);
@@ -85,7 +90,7 @@ pub(crate) fn neediest(draft: &Draft<'_>, limit: usize) -> Vec<usize> {
     disks.into_iter().map(|(_, disk)| disk).collect()
 }
 
-/// The disk with the highest score; the first of equals.
+/// Returns the disk with the highest score. Ties go to the first.
 pub(crate) fn best(
     draft: &Draft<'_>,
     group: GroupId,

@@ -1,4 +1,4 @@
-//! The disks in the planner's order, and how many shards of a group may share a node or rack.
+//! The planner's view of the disks, and the caps on the shards of one group per node and per rack.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use crate::fleet::{DiskSpec, DiskState, RackId};
 use crate::identity::{DiskId, NodeId};
 use crate::profile::Profile;
 
-/// The living disks, sorted by identity; everything in the planner names a disk by its position here.
+/// The disks that are not lost, sorted by ID. The planner identifies a disk by its position in this list.
 pub(crate) struct Fleet {
     disks: Vec<DiskSpec>,
     /// Position of each disk's node in `nodes`, and of its rack in `racks`.
@@ -16,7 +16,7 @@ pub(crate) struct Fleet {
     nodes: Vec<Vec<usize>>,
     racks: Vec<Vec<usize>>,
     profile: Profile,
-    /// The most shards of a group that one node, or rack, may hold.
+    /// Maximum number of shards of one group on a node, and in a rack.
     node_cap: usize,
     rack_cap: usize,
 }
@@ -45,7 +45,7 @@ impl Fleet {
             members.iter().flat_map(|&node| &nodes[node]).for_each(|&disk| rack_of[disk] = rack);
         }
 
-        // A disk that takes no new slots helps no group to obey a cap.
+        // Draining disks are not counted, because they cannot help a group to satisfy a cap.
         let useful = |node: &Vec<usize>| node.iter().filter(|&&disk| disks[disk].state != DiskState::Draining).count();
         let disks_per_node: Vec<usize> = nodes.iter().map(useful).collect();
         let node_cap = smallest_cap(profile, &disks_per_node);
@@ -63,12 +63,12 @@ impl Fleet {
         &self.disks[position]
     }
 
-    /// Where `disk` is; `None` for a lost disk.
+    /// Returns the position of `disk`, or `None` if it is lost.
     pub(crate) fn position(&self, disk: DiskId) -> Option<usize> {
         self.disks.binary_search_by_key(&disk, |spec| spec.id).ok()
     }
 
-    /// Disks that carry, or may carry, a share of the data.
+    /// Returns the number of disks that are not draining.
     pub(crate) fn in_service(&self) -> usize {
         self.disks.iter().filter(|disk| disk.state != DiskState::Draining).count()
     }
@@ -81,12 +81,12 @@ impl Fleet {
         self.rack_of[disk]
     }
 
-    /// Disks of each node.
+    /// Returns the disks of each node.
     pub(crate) fn nodes(&self) -> &[Vec<usize>] {
         &self.nodes
     }
 
-    /// Nodes of each rack.
+    /// Returns the nodes of each rack.
     pub(crate) fn racks(&self) -> &[Vec<usize>] {
         &self.racks
     }
@@ -103,20 +103,20 @@ impl Fleet {
         self.rack_cap
     }
 
-    /// Shards of a group on each node if they were spread evenly: more is allowed, but not wished for.
+    /// Returns the shards of a group per node in an even spread. Exceeding this is allowed but penalized.
     pub(crate) fn node_soft_cap(&self) -> usize {
         self.profile.shards().div_ceil(self.nodes.len().max(1))
     }
 
-    /// The same for racks.
+    /// Returns the shards of a group per rack in an even spread.
     pub(crate) fn rack_soft_cap(&self) -> usize {
         self.profile.shards().div_ceil(self.racks.len().max(1))
     }
 }
 
-/// The smallest cap, at least `m`, under which as many shards find a disk as without one.
+/// Returns the smallest cap of at least `m` that still allows as many shards to be placed as no cap would.
 ///
-/// Above `m`, losing the whole domain loses data: [`FaultTolerance`](crate::FaultTolerance) says so.
+/// With a cap above `m`, losing one failure domain loses data. [`FaultTolerance`](crate::FaultTolerance) reports this.
 fn smallest_cap(profile: Profile, disks_per_domain: &[usize]) -> usize {
     let placed = |cap: usize| disks_per_domain.iter().map(|&count| count.min(cap)).sum::<usize>();
     let shards = profile.shards();

@@ -1,11 +1,15 @@
-//! The planner: which slots change so that every disk holds its share.
+//! The planner: computes the slot changes that give every disk its weighted share.
 //!
-//! A plan is made in five steps, each a file or a function of this folder: [`Fleet`] sorts the disks and finds the
-//! caps per node and rack; `targets` fills the disks with slots like water, by weight and under the caps; [`Draft`]
-//! takes the table's slots over, without those of lost disks; `fill` gives the vacancies to disks below their target;
-//! `balance` moves slots from disks above their target to disks below. The difference of draft and table is the plan.
+//! Planning has five steps:
 //!
-//! A group in which something is in flight keeps its other slots where they are, except for losses.
+//! 1. [`Fleet`] sorts the disks and computes the caps per node and per rack.
+//! 2. [`Draft`] copies the table's assignment, omitting lost disks.
+//! 3. `targets` computes each disk's slot count by weighted water-filling under the caps.
+//! 4. `fill` assigns vacant slots to disks below their target.
+//! 5. `balance` moves slots from disks above their target to disks below it.
+//!
+//! The plan is the difference between the draft and the table. In a group with a move or rebuild in progress, only the
+//! slots of lost disks and those selected for early replacement are reassigned.
 
 mod balance;
 mod draft;
@@ -22,18 +26,17 @@ use crate::fleet::DiskSpec;
 use crate::identity::{DiskId, Epoch, GroupId};
 use crate::table::{Move, Plan, Slot, Table};
 
-/// Proposes the changes that bring `table` to the best placement on `disks`, moving as little as possible.
+/// Computes the changes that balance `table` over `disks` while moving as little data as possible.
 ///
-/// A pure function: equal arguments give equal plans, whatever the order of `disks`. Once the plan is applied, the
-/// next one is empty. Disks that the table names and `disks` lacks count as lost. When a disk appears twice in
-/// `disks`, the first entry counts.
+/// The function is pure: equal arguments give equal plans, regardless of the order of `disks`. After the plan is
+/// applied, the next plan is empty. A disk that is in the table but not in `disks` is treated as lost. If a disk
+/// appears twice in `disks`, the first entry is used.
 pub fn plan(table: &Table, disks: &[DiskSpec]) -> Plan {
     plan_early_replacement(table, disks, &BTreeSet::new())
 }
 
-/// As [`plan`], and finds other holders for the `wanted` slots of disks that are in doubt, wherever there is a disk
-/// that may have them. Each is named by its group and its write target; `Moving` slots whose target is in doubt go back
-/// to their source.
+/// Like [`plan`], but also reassigns the `wanted` slots of suspect disks wherever an eligible disk exists. Each slot is
+/// identified by its group and its write target. A `Moving` slot whose target is suspect returns to its source.
 pub fn plan_early_replacement(table: &Table, disks: &[DiskSpec], wanted: &BTreeSet<(GroupId, DiskId)>) -> Plan {
     let fleet = Fleet::new(disks, table.profile());
     let splits = table.splits_wanted(fleet.in_service());
@@ -63,7 +66,7 @@ pub fn plan_early_replacement(table: &Table, disks: &[DiskSpec], wanted: &BTreeS
     Plan { based_on: table.version(), splits, moves }
 }
 
-/// The state of a slot that was `before` and whose shards shall be on `holder`.
+/// Returns the new state of a slot that was `before` and is now assigned to `holder`.
 fn after(before: Slot, holder: Option<DiskId>, unused: bool, fleet: &Fleet) -> Slot {
     let Some(holder) = holder else { return Slot::Vacant };
     let lives = |disk| fleet.position(disk).is_some();
@@ -76,7 +79,7 @@ fn after(before: Slot, holder: Option<DiskId>, unused: bool, fleet: &Fleet) -> S
     }
 }
 
-/// Mixes three small numbers into a tie-breaking one (SplitMix64's finaliser; Steele et al., OOPSLA 2014).
+/// Hashes three small numbers for tie-breaking (the SplitMix64 finalizer; Steele et al., OOPSLA 2014).
 fn mix(group: GroupId, index: usize, disk: usize) -> u64 {
     let mut mixed = u64::from(group.0) << 40 ^ (index as u64) << 32 ^ disk as u64;
     mixed = mixed.wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -1,19 +1,19 @@
-//! How many slots each disk should hold: water-filling by weight under nested caps.
+//! Computes the target slot count of each disk by weighted water-filling under nested caps.
 
 use crate::fleet::DiskState;
 
 use super::draft::Draft;
 use super::fleet::Fleet;
 
-/// Halvings of the interval that holds the water level; more than the bits of an `f64`'s mantissa.
+/// Number of bisection steps for finding the water level. It exceeds the number of mantissa bits of an `f64`.
 const BISECTIONS: usize = 64;
 
-/// Forgives the rounding of sums of quotas that are whole numbers.
+/// Tolerance for floating-point error in sums of shares that should be whole numbers.
 const TOLERANCE: f64 = 1e-6;
 
-/// A disk, a node of disks, a rack of nodes, or all racks.
+/// A failure domain: a disk, a node, a rack, or the whole cluster.
 struct Domain {
-    /// The most slots it can take.
+    /// Maximum number of slots that the domain can hold.
     capacity: u64,
     /// Slots that it holds now.
     held: u64,
@@ -25,10 +25,10 @@ enum Content {
     Parts(Vec<Domain>),
 }
 
-/// The number of slots that each disk of `fleet` should hold.
+/// Returns the number of slots that each disk of `fleet` should hold.
 ///
-/// They sum to the number of slots, or to what the disks can take under the caps. Each is the disk's exact share
-/// rounded up or down; who holds the larger number already keeps it, which makes planning idempotent.
+/// The targets sum to the total number of slots, or to the most that the caps allow. Each is the disk's exact share
+/// rounded up or down. Rounding favors disks that already hold the higher number, which makes planning idempotent.
 pub(crate) fn targets(fleet: &Fleet, draft: &Draft<'_>) -> Vec<u64> {
     let group_count = draft.group_count() as u64;
     let weight_max = (0..fleet.len()).map(|disk| fleet.disk(disk).weight).max().unwrap_or(0).max(1);
@@ -62,7 +62,7 @@ fn join(parts: impl Iterator<Item = Domain>, cap: u64) -> Domain {
 }
 
 impl Domain {
-    /// The exact share of the domain when a disk of weight one gets `level` slots.
+    /// Returns the domain's exact share when a disk of weight one gets `level` slots.
     fn share(&self, level: f64) -> f64 {
         let wanted = match &self.content {
             Content::Disk { weight, .. } => weight * level,
@@ -71,7 +71,7 @@ impl Domain {
         wanted.min(self.capacity as f64)
     }
 
-    /// Distributes `slots`, at most the capacity, over the disks below.
+    /// Distributes `slots`, which must not exceed the capacity, over the disks of the domain.
     fn pour(&self, slots: u64, targets: &mut [u64]) {
         match &self.content {
             Content::Disk { position, .. } => targets[*position] = slots,
@@ -84,7 +84,7 @@ impl Domain {
     }
 }
 
-/// Splits `slots` over `parts`: the exact share of each, rounded so that the sum is right.
+/// Splits `slots` among `parts` by rounding their exact shares so that the sum is preserved.
 fn portions(parts: &[Domain], slots: u64) -> Vec<u64> {
     let level = level(parts, slots);
     let shares: Vec<f64> = parts.iter().map(|part| part.share(level)).collect();
@@ -106,7 +106,7 @@ fn portions(parts: &[Domain], slots: u64) -> Vec<u64> {
     portions
 }
 
-/// The level at which the parts together take `slots`.
+/// Finds by bisection the water level at which `parts` together hold `slots`.
 fn level(parts: &[Domain], slots: u64) -> f64 {
     let taken = |level: f64| parts.iter().map(|part| part.share(level)).sum::<f64>();
     let enough = |level: f64| slots as f64 - TOLERANCE <= taken(level);

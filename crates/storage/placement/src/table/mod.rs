@@ -10,18 +10,18 @@ use crate::profile::Profile;
 const GROUPS_MIN: u64 = 256;
 const GROUPS_MAX: u64 = 65536;
 
-/// Slots a disk should have. Some 32 already reach every other disk for rebuilding.
+/// Target number of slots per disk. About 32 are enough to spread a rebuild over the other disks.
 const SLOTS_PER_DISK: u64 = 32;
 
-/// Below this many slots a disk, the groups are split.
+/// The groups are split when the number of slots per disk falls below this.
 const SLOTS_PER_DISK_MIN: u64 = 16;
 
-/// Who holds the shards of one index of a group.
+/// The disk assignment for one shard index of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Slot {
-    /// Nobody: there are too few disks, and stripes miss this shard.
+    /// No disk is assigned, because there are too few disks. Stripes lack this shard.
     Vacant,
-    /// This disk holds all of them.
+    /// This disk holds all shards of the slot.
     Stable(DiskId),
     /// New shards go to `to`; older ones are found at `from` until they have been copied.
     Moving {
@@ -30,12 +30,12 @@ pub enum Slot {
         /// Receives new shards and the copies.
         to: DiskId,
     },
-    /// New shards go to this disk; older ones are lost until they have been rebuilt here from the others.
+    /// New shards go to this disk. Older shards are missing until they are rebuilt here from the other slots.
     Rebuilding(DiskId),
 }
 
 impl Slot {
-    /// The one disk that may accept new shards of this slot, if any.
+    /// Returns the disk that receives new shards of this slot, if any.
     pub fn write_target(self) -> Option<DiskId> {
         match self {
             Self::Vacant => None,
@@ -43,18 +43,19 @@ impl Slot {
         }
     }
 
-    /// The disks that may hold a shard of this slot, in the order in which to ask them.
+    /// Returns the disks that may hold a shard of this slot, in the order in which to try them.
     pub fn read_sources(self) -> impl Iterator<Item = DiskId> {
         let second = if let Self::Moving { from, .. } = self { Some(from) } else { None };
         self.write_target().into_iter().chain(second)
     }
 
-    /// Whether the write target holds every shard of this slot (as far as the table knows).
+    /// Returns whether, according to the table, the write target holds every shard of this slot.
     pub fn is_stable(self) -> bool {
         matches!(self, Self::Stable(_))
     }
 
-    /// The slot once a census has found everything on the write target; `None` when nothing is in flight.
+    /// Returns the state of the slot after a shard audit has found all shards on the write target. Returns `None` if no
+    /// move or rebuild is in progress.
     pub fn settled(self) -> Option<Self> {
         match self {
             Self::Moving { to: disk, .. } | Self::Rebuilding(disk) => Some(Self::Stable(disk)),
@@ -62,7 +63,8 @@ impl Slot {
         }
     }
 
-    /// Whether a plan may turn `self` into `next`. `unused` says that no stripe was ever written to the table.
+    /// Returns whether a plan may change `self` to `next`. `unused` means that no stripe was ever written with this
+    /// table.
     fn may_become(self, next: Self, unused: bool) -> bool {
         match (self, next) {
             (Self::Vacant, Self::Stable(_)) => unused,
@@ -78,13 +80,13 @@ impl Slot {
 /// One placement group: `k+m` slots; a shard's index in its stripe is its slot's position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// Version of the table at this group's last change. A storage call with another epoch is refused.
+    /// Version of the table at this group's last change. Storage requests with another epoch are rejected.
     pub epoch: Epoch,
     /// The slots by shard index; always `profile.shards()` of them.
     pub slots: Vec<Slot>,
 }
 
-/// Which disks every group consists of.
+/// The placement table, which maps every group to its disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Table {
     pub(crate) version: Epoch,
@@ -101,9 +103,9 @@ pub struct Move {
     pub group: GroupId,
     /// The slot's position.
     pub index: u8,
-    /// What the slot must be now.
+    /// The expected current state of the slot.
     pub before: Slot,
-    /// What it becomes.
+    /// The new state of the slot.
     pub after: Slot,
 }
 
@@ -119,14 +121,14 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Whether applying the plan would change nothing.
+    /// Returns whether the plan has no splits and no moves.
     pub fn is_empty(&self) -> bool {
         self.splits == 0 && self.moves.is_empty()
     }
 }
 
 impl Table {
-    /// A table at version zero whose slots are all vacant, with as many groups as `disks` disks call for.
+    /// Creates a table at version zero with all slots vacant. The number of groups is sized for `disks` disks.
     pub fn vacant(profile: Profile, disks: usize) -> Self {
         let slots = vec![Slot::Vacant; profile.shards()];
         let group = Group { epoch: Epoch(0), slots };
@@ -134,31 +136,31 @@ impl Table {
         Self { version: Epoch(0), profile, splits: Vec::new(), groups: vec![group; group_count] }
     }
 
-    /// The version: one more with every plan applied.
+    /// Returns the table version, which every applied plan increments.
     pub fn version(&self) -> Epoch {
         self.version
     }
 
-    /// The redundancy profile of the pool.
+    /// Returns the redundancy profile of the pool.
     pub fn profile(&self) -> Profile {
         self.profile
     }
 
-    /// The row of `group`; `None` when the table has no such group.
+    /// Returns the row of `group`, or `None` if the table has no such group.
     pub fn group(&self, group: GroupId) -> Option<&Group> {
         self.groups.get(group.0 as usize)
     }
 
-    /// All groups in order of their numbers.
+    /// Returns all groups in ascending order.
     pub fn groups(&self) -> impl ExactSizeIterator<Item = (GroupId, &Group)> {
         let number = |index| GroupId(u32::try_from(index).expect("at most 65536 groups"));
         self.groups.iter().enumerate().map(move |(index, group)| (number(index), group))
     }
 
-    /// The group that now holds a stripe which was written to `group` at `epoch`.
+    /// Returns the group that now holds a stripe that was written to `group` at `epoch`.
     ///
-    /// A group keeps its number until the groups are split; then half of its stripes, by the next bit of their
-    /// hash, belong to the group that took its other half.
+    /// A stripe stays in its group until the groups are split. Each split assigns half of a group's stripes to a new
+    /// group, based on the next bit of the stripe's hash.
     pub fn resolve(&self, stripe: StripeId, group: GroupId, epoch: Epoch) -> GroupId {
         let hash = stripe.hash();
         let mut current = group.0;
@@ -172,10 +174,10 @@ impl Table {
         GroupId(current)
     }
 
-    /// The groups that may hold stripes which were written to `group` at some time: itself, and those that splits made
-    /// of it.
+    /// Returns the groups that may hold stripes once written to `group`: the group itself and its descendants from
+    /// splits.
     pub fn heirs(&self, group: GroupId) -> impl Iterator<Item = GroupId> {
-        // The number of groups when this one began.
+        // Finds the number of groups that the table had when this group was created.
         let mut group_count = self.groups.len() >> self.splits.len();
         while group_count <= group.0 as usize {
             group_count *= 2;
@@ -184,12 +186,12 @@ impl Table {
         heirs.map(|heir| GroupId(u32::try_from(heir).expect("at most 65536 groups")))
     }
 
-    /// Performs `plan` and raises the version, and the epoch of every group that it touches.
+    /// Applies `plan`, and raises the table version and the epoch of every affected group.
     ///
     /// # Errors
     ///
-    /// The table is unchanged then. [`Error::StalePlan`] unless the plan was made for this very version;
-    /// [`Error::IllegalMove`] and [`Error::DuplicateDisk`] when the plan itself is wrong.
+    /// [`Error::StalePlan`] if the plan was made for another version. [`Error::IllegalMove`] and
+    /// [`Error::DuplicateDisk`] if the plan is invalid. The table is unchanged after an error.
     pub fn apply(&mut self, plan: &Plan) -> Result<()> {
         if plan.based_on != self.version {
             return Err(Error::StalePlan { based_on: plan.based_on, version: self.version });
@@ -234,7 +236,7 @@ impl Table {
         self.splits.push(self.version);
     }
 
-    /// How many times the groups must double for `disks` disks to have enough slots each.
+    /// Returns how many times the number of groups must double for each of `disks` disks to have enough slots.
     pub(crate) fn splits_wanted(&self, disks: usize) -> u8 {
         let mut slots = (self.groups.len() * self.profile.shards()) as u64;
         let mut group_count = self.groups.len() as u64;
@@ -248,7 +250,7 @@ impl Table {
     }
 }
 
-/// Refuses a group that names a disk twice: two shards of a stripe would be lost together.
+/// Rejects a group that contains a disk twice, because one failure would then lose two shards of a stripe.
 pub(crate) fn check_distinct(group: GroupId, row: &Group) -> Result<()> {
     let mut disks: Vec<DiskId> = row.slots.iter().flat_map(|slot| slot.read_sources()).collect();
     disks.sort_unstable();
@@ -258,7 +260,7 @@ pub(crate) fn check_distinct(group: GroupId, row: &Group) -> Result<()> {
     }
 }
 
-/// The power of two nearest to `32 * disks / (k + m)`, within bounds.
+/// Returns the power of two nearest to `32 * disks / (k + m)`, clamped to the allowed range.
 fn group_count(disks: usize, profile: Profile) -> usize {
     let wanted = SLOTS_PER_DISK * disks as u64 / profile.shards() as u64;
     let above = wanted.clamp(GROUPS_MIN, GROUPS_MAX).next_power_of_two();
