@@ -9,7 +9,7 @@ use crate::{Error, Geometry, Kernel, Result};
 /// Bytes of each parity shard that `verify` computes at a time.
 const VERIFY_SIZE: usize = 32 * 1024;
 
-/// Encodes, checks and reconstructs stripes of one geometry. Clones share the matrices and cost little.
+/// Encodes, verifies and reconstructs stripes of one geometry. Clones are cheap and share the matrices.
 #[derive(Debug, Clone)]
 pub struct Codec {
     geometry: Geometry,
@@ -20,12 +20,12 @@ pub struct Codec {
 }
 
 impl Codec {
-    /// A codec with the fastest kernel that this CPU can run.
+    /// Creates a codec with the fastest kernel that this CPU can run.
     pub fn new(geometry: Geometry) -> Self {
         Self::with_kernel(geometry, Kernel::fastest())
     }
 
-    /// A codec with a kernel of choice, for tests and benchmarks.
+    /// Creates a codec with the given kernel, for tests and benchmarks.
     pub fn with_kernel(geometry: Geometry, kernel: Kernel) -> Self {
         let generator = Matrix::generator(geometry.shard_count(), geometry.data_count());
         let parity_rows = generator.select_rows(geometry.data_count()..geometry.shard_count());
@@ -38,17 +38,17 @@ impl Codec {
         }
     }
 
-    /// Shape of the stripes.
+    /// Returns the geometry of the stripes.
     pub fn geometry(&self) -> Geometry {
         self.geometry
     }
 
-    /// Computes the parity shards of a stripe; what `parity` held before does not matter.
+    /// Computes the parity shards of a stripe, overwriting `parity`.
     ///
     /// # Errors
     ///
-    /// [`Error::ShardCount`] and [`Error::ShardSize`] if the shards are not as many as the geometry says or not of
-    /// equal length.
+    /// [`Error::ShardCount`] if the number of shards does not match the geometry. [`Error::ShardSize`] if their lengths
+    /// differ.
     pub fn encode(&self, data: &[&[u8]], parity: &mut [&mut [u8]]) -> Result<()> {
         self.check_counts(data.len(), parity.len())?;
         check_sizes(data.iter().map(|shard| shard.len()).chain(parity.iter().map(|shard| shard.len())))?;
@@ -56,7 +56,7 @@ impl Codec {
         Ok(())
     }
 
-    /// Says whether the parity shards are those of the data shards.
+    /// Returns whether the parity shards match the data shards.
     ///
     /// # Errors
     ///
@@ -79,10 +79,10 @@ impl Codec {
         Ok(true)
     }
 
-    /// Fills the `wanted` shards from `present` ones, both given with their indices, in any order.
+    /// Reconstructs the `wanted` shards from the `present` ones. Both are given with their indices, in any order.
     ///
-    /// Any `data_count` present shards will do; where there are more, data shards are preferred, then low
-    /// indices. Only the wanted shards are computed, so that a read pays for the data shards it needs alone.
+    /// Any `data_count` shards suffice. If more are present, those with the lowest indices are used, so data shards are
+    /// preferred. Only the wanted shards are computed, so a read does not pay for shards that it does not need.
     ///
     /// # Errors
     ///
@@ -106,7 +106,7 @@ impl Codec {
         Ok(())
     }
 
-    /// The matrix that gives the data shards from the shards `sources`.
+    /// Returns the decoding matrix that computes the data shards from the shards `sources`.
     fn inverse(&self, sources: &[u8]) -> Arc<Matrix> {
         self.inverses.get_or_insert(sources, || {
             let rows = self.generator.select_rows(sources.iter().map(|&index| usize::from(index)));
@@ -138,7 +138,7 @@ impl Codec {
     }
 }
 
-/// Checks that all sizes are equal, and returns that size, 0 if there is none.
+/// Checks that all sizes are equal and returns that size, or 0 for no sizes.
 fn check_sizes(mut sizes: impl Iterator<Item = usize>) -> Result<usize> {
     let expected = sizes.next().unwrap_or(0);
     match sizes.find(|&size| size != expected) {
@@ -158,7 +158,7 @@ mod tests {
         Geometry::new(data, parity).unwrap()
     }
 
-    /// Data shards that look random.
+    /// Returns pseudorandom data shards.
     fn data_shards(count: usize, size: usize) -> Vec<Vec<u8>> {
         let byte = |shard: usize, position: usize| {
             blake3::hash(&[shard, position / 32].map(|n| n as u64).map(u64::to_le_bytes).concat()).as_bytes()
@@ -167,7 +167,7 @@ mod tests {
         (0..count).map(|shard| (0..size).map(|position| byte(shard, position)).collect()).collect()
     }
 
-    /// A stripe encoded by the oracle.
+    /// Returns a stripe encoded by the reference implementation, `reed-solomon-erasure`.
     fn oracle_stripe(geometry: Geometry, size: usize) -> Vec<Vec<u8>> {
         let mut shards = data_shards(geometry.data_count(), size);
         shards.resize(geometry.shard_count(), vec![0; size]);
@@ -186,7 +186,7 @@ mod tests {
         parity
     }
 
-    /// Reconstructs the shards for which `wanted` from those for which `present`, and compares them with `stripe`.
+    /// Reconstructs the shards marked in `wanted` from those marked in `present`, and compares them with `stripe`.
     fn check_reconstruction(codec: &Codec, stripe: &[Vec<u8>], present: &[bool], wanted: &[bool]) {
         let sources: Vec<(u8, &[u8])> = (0..=255)
             .zip(stripe)
@@ -207,8 +207,8 @@ mod tests {
         }
     }
 
-    /// Reconstructs every pattern of up to `parity_count` missing shards with every kernel: all of them, and
-    /// each alone.
+    /// Tests every pattern of up to `parity_count` missing shards with every kernel. The missing shards are
+    /// reconstructed together and individually.
     fn check_every_erasure_pattern(geometry: Geometry) {
         let stripe = oracle_stripe(geometry, 135);
         let shard_count = geometry.shard_count();

@@ -1,27 +1,27 @@
-//! Why an operation of this crate failed.
+//! The error type of this crate.
 
 use crate::ShardIdentity;
 
-/// Why coding, decoding or checking failed.
+/// An error in encoding, decoding or verification.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Correct the text: `data+parity`, with 1 to 255 data shards and at most 256 shards in all.
+    /// The geometry is invalid. The form is `data+parity`, with 1 to 255 data shards and at most 256 shards in total.
     #[error("{text:?} is no erasure geometry: expected data+parity, such as 4+2, with at most 256 shards in all")]
     Geometry {
-        /// What was to be parsed.
+        /// The text that failed to parse.
         text: String,
     },
-    /// The caller's mistake: pass as many shards as the geometry has.
+    /// The number of shards does not match the geometry. This is a bug in the caller.
     #[error("expected {expected} {kind} shards, found {found}")]
     ShardCount {
-        /// Which shards: "data" or "parity".
+        /// The kind of shards: "data" or "parity".
         kind: &'static str,
-        /// What the geometry says.
+        /// The number that the geometry requires.
         expected: usize,
-        /// What was passed.
+        /// The number that was passed.
         found: usize,
     },
-    /// The caller's mistake: pass shards of equal length.
+    /// The shards differ in length. This is a bug in the caller.
     #[error("shards of {expected} and of {found} bytes in one stripe")]
     ShardSize {
         /// Length of the first shard, in bytes.
@@ -29,13 +29,13 @@ pub enum Error {
         /// Length of the shard that differs, in bytes.
         found: usize,
     },
-    /// The caller's mistake: name each shard of the geometry at most once.
+    /// A shard index is out of range or repeated. This is a bug in the caller.
     #[error("shard index {index} is outside the geometry or named twice")]
     ShardIndex {
         /// The index.
         index: u8,
     },
-    /// The stripe is lost for now: find more shards.
+    /// Too few shards are present. The stripe is unreadable until more are found.
     #[error("{needed} shards are needed, {found} are present")]
     TooFewShards {
         /// How many shards reconstruction needs.
@@ -43,10 +43,10 @@ pub enum Error {
         /// How many are present.
         found: usize,
     },
-    /// Count the shard as missing and repair it from others.
+    /// A block failed checksum verification. Treat the shard as missing and repair it from the others.
     #[error("corrupt block {block_number} of shard {identity}")]
     CorruptBlock {
-        /// The shard the block was read as.
+        /// The shard that the block was expected to belong to.
         identity: ShardIdentity,
         /// Position of the block in the shard, from 0.
         block_number: u32,

@@ -13,7 +13,7 @@ pub type BlockChecksum = [u8; 16];
 /// First bytes of every checksum's key: the format and its version.
 const KEY_PREFIX: [u8; 3] = *b"SB\x01";
 
-/// A shard with the checksums of its blocks: what is sent to a disk.
+/// A shard with the checksums of its blocks, ready to be written to a disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FramedShard {
     identity: ShardIdentity,
@@ -22,8 +22,8 @@ pub struct FramedShard {
 }
 
 impl FramedShard {
-    /// Computes the checksums of `payload`'s blocks; about a microsecond for 6 KiB, so large shards want a thread
-    /// where that is allowed.
+    /// Computes the block checksums of `payload`. This takes about a microsecond per 6 KiB, so large shards should be
+    /// framed on a thread that may block.
     ///
     /// # Panics
     ///
@@ -37,22 +37,22 @@ impl FramedShard {
         Self { identity, payload, checksums }
     }
 
-    /// Which shard this is.
+    /// Returns the identity of the shard.
     pub fn identity(&self) -> ShardIdentity {
         self.identity
     }
 
-    /// The shard's bytes.
+    /// Returns the bytes of the shard.
     pub fn payload(&self) -> &Bytes {
         &self.payload
     }
 
-    /// One checksum a block, in order; none if the payload is empty.
+    /// Returns one checksum per block, in order. An empty payload has none.
     pub fn checksums(&self) -> &[BlockChecksum] {
         &self.checksums
     }
 
-    /// The blocks in order, each with its checksum. They share the payload's memory.
+    /// Returns the blocks in order, each with its checksum. The blocks share the payload's memory.
     pub fn blocks(&self) -> impl ExactSizeIterator<Item = (Bytes, BlockChecksum)> {
         self.checksums.iter().enumerate().map(|(number, &checksum)| {
             let start = number * BLOCK_SIZE;
@@ -62,16 +62,16 @@ impl FramedShard {
     }
 }
 
-/// Number of blocks of a shard of `payload_size` bytes.
+/// Returns the number of blocks in a shard of `payload_size` bytes.
 pub fn block_count(payload_size: usize) -> usize {
     payload_size.div_ceil(BLOCK_SIZE)
 }
 
 /// Computes the checksum of block `block_number` of shard `identity`.
 ///
-/// The identity, the block's number and its length are the key of BLAKE3's keyed mode. They fill it exactly, so that
-/// binding them costs nothing beside the hash of the bytes. The key is no secret: it tells blocks apart, and
-/// finds a right block in a wrong place.
+/// The checksum is keyed BLAKE3. The key consists of a format prefix, the identity, the block number and the block
+/// length, so binding them adds no hashing cost. The key is not secret. Its purpose is to detect an intact block that
+/// is stored in the wrong place.
 ///
 /// # Panics
 ///
@@ -88,12 +88,12 @@ pub fn block_checksum(identity: ShardIdentity, block_number: u32, bytes: &[u8]) 
     *hash.as_bytes().first_chunk().expect("a BLAKE3 hash has 32 bytes")
 }
 
-/// Checks that `bytes` are block `block_number` of shard `identity`, as it was when `checksum` was computed.
+/// Verifies `bytes` against `checksum` as block `block_number` of shard `identity`.
 ///
 /// # Errors
 ///
-/// [`Error::CorruptBlock`] if bytes, length, number or identity differ. A run of bytes longer than [`BLOCK_SIZE`] is
-/// no block and differs too.
+/// [`Error::CorruptBlock`] if the contents, length, block number or identity differ, or if `bytes` is longer than
+/// [`BLOCK_SIZE`].
 pub fn verify_block(identity: ShardIdentity, block_number: u32, bytes: &[u8], checksum: &BlockChecksum) -> Result<()> {
     let intact = bytes.len() <= BLOCK_SIZE && block_checksum(identity, block_number, bytes) == *checksum;
     if intact { Ok(()) } else { Err(Error::CorruptBlock { identity, block_number }) }

@@ -1,6 +1,6 @@
-//! Arithmetic in GF(2^8) with the polynomial x^8 + x^4 + x^3 + x^2 + 1, that of `reed-solomon-erasure`.
+//! Arithmetic in GF(2^8) with the polynomial x^8 + x^4 + x^3 + x^2 + 1, as in `reed-solomon-erasure`.
 //!
-//! Addition is exclusive or. Everything here is built by the compiler; the kernels read their tables from here.
+//! Addition is XOR. The kernels' lookup tables are computed from these functions at compile time.
 
 /// The field's polynomial without x^8.
 const POLYNOMIAL: u8 = 0x1d;
@@ -23,17 +23,17 @@ pub(crate) const fn multiply(a: u8, b: u8) -> u8 {
     product
 }
 
-/// The element that gives 1 when multiplied by `a`: a^254.
+/// Returns the multiplicative inverse of `a`, which is a^254.
 ///
 /// # Panics
 ///
-/// Panics if `a` is 0, which has none.
+/// Panics if `a` is 0, which has no inverse.
 pub(crate) fn invert(a: u8) -> u8 {
     assert!(a != 0, "zero has no inverse");
     power(a, 254)
 }
 
-/// Multiplies `exponent` factors `base`; `power(0, 0)` is 1.
+/// Raises `base` to the power `exponent`. `power(0, 0)` is 1.
 pub(crate) fn power(base: u8, exponent: usize) -> u8 {
     (0..exponent).fold(1, |product, _| multiply(product, base))
 }
@@ -43,7 +43,7 @@ const fn products() -> [[u8; 256]; 256] {
     let mut table = [[0; 256]; 256];
     let mut a = 0;
     while a < 256 {
-        // Each bit of b adds its own multiple of a, so a row doubles itself eight times.
+        // Multiplication is linear in b, so each of the eight bits doubles the filled part of the row.
         let mut bit = 0;
         while bit < 8 {
             let size = 1 << bit;

@@ -1,11 +1,11 @@
-//! The shape of a stripe.
+//! The geometry of a stripe: its numbers of data and parity shards.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::{Error, Result};
 
-/// How many data and parity shards a stripe has. Only `new` makes one, so every holder may trust it.
+/// The numbers of data and parity shards in a stripe. Values are validated on construction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Geometry {
     data_count: u8,
@@ -13,26 +13,27 @@ pub struct Geometry {
 }
 
 impl Geometry {
-    /// Returns `None` unless there is a data shard and the sum fits GF(2^8), which has 256 elements.
+    /// Creates a geometry. Returns `None` unless there is at least one data shard and at most 256 shards in total, the
+    /// size of GF(2^8).
     ///
-    /// One data shard means replication; no parity shard means that blocks are checksummed but not redundant.
+    /// One data shard means replication. With no parity shards, blocks are checksummed but not redundant.
     pub fn new(data_count: u8, parity_count: u8) -> Option<Self> {
         let total = u16::from(data_count) + u16::from(parity_count);
         let valid = 0 < data_count && total <= 256;
         valid.then_some(Self { data_count, parity_count })
     }
 
-    /// Number of data shards, at least one: this many shards are enough to decode a stripe.
+    /// Returns the number of data shards, which is also the number needed to decode a stripe. It is at least one.
     pub fn data_count(self) -> usize {
         usize::from(self.data_count)
     }
 
-    /// Number of parity shards: this many shards may be lost.
+    /// Returns the number of parity shards, which is the number of shards that may be lost.
     pub fn parity_count(self) -> usize {
         usize::from(self.parity_count)
     }
 
-    /// Number of shards of both kinds. Data shards have the indices below `data_count`, parity shards those above.
+    /// Returns the total number of shards. Data shards have the indices below `data_count`, and parity shards the rest.
     pub fn shard_count(self) -> usize {
         self.data_count() + self.parity_count()
     }
@@ -47,7 +48,7 @@ impl fmt::Display for Geometry {
 impl FromStr for Geometry {
     type Err = Error;
 
-    /// Parses what `Display` writes, such as `4+2`.
+    /// Parses the `Display` format, such as `4+2`.
     fn from_str(text: &str) -> Result<Self> {
         let parse = || {
             let (data, parity) = text.split_once('+')?;

@@ -1,13 +1,13 @@
-//! Which shard a run of bytes is.
+//! The identifier of a shard.
 
 use std::fmt;
 
-/// Names one shard: the write it came from, the stripe of that write, and its place in the stripe.
+/// Identifies a shard by its write, its stripe within that write, and its index within the stripe.
 ///
-/// Ordered by write, then stripe, then index; the encoding keeps that order.
+/// Identities are ordered by write, then stripe, then index. The encoding preserves that order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardIdentity {
-    /// Random number of the write; every attempt to write an object or a part draws a new one.
+    /// Random ID of the write. Every attempt to write an object or a part gets a new one.
     pub write_id: u128,
     /// Number of the stripe within the write, from 0.
     pub stripe: u32,
@@ -28,7 +28,7 @@ impl ShardIdentity {
         bytes
     }
 
-    /// Decodes what `encode` wrote. Any 21 bytes are some identity.
+    /// Decodes the output of `encode`. Any 21 bytes are a valid identity.
     pub fn decode(bytes: &[u8; Self::ENCODED_SIZE]) -> Self {
         let [write_id @ .., s0, s1, s2, s3, index] = *bytes;
         Self { write_id: u128::from_be_bytes(write_id), stripe: u32::from_be_bytes([s0, s1, s2, s3]), index }
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     fn identities() -> impl Strategy<Value = ShardIdentity> {
-        // Few distinct values a field, so that equal prefixes and neighbours are common.
+        // Each field has few distinct values, so that equal prefixes and adjacent values are common.
         let write_id = prop_oneof![Just(0), Just(1), Just(256), Just(u128::MAX), any::<u128>()];
         let stripe = prop_oneof![Just(0), Just(255), Just(256), Just(u32::MAX), any::<u32>()];
         (write_id, stripe, any::<u8>()).prop_map(|(write_id, stripe, index)| ShardIdentity { write_id, stripe, index })

@@ -7,14 +7,14 @@ use parking_lot::Mutex;
 
 use crate::matrix::Matrix;
 
-/// Memory the cached matrices of one codec may take, in bytes. All 495 patterns of 8+4 with four shards missing take
-/// a fourteenth of it.
+/// Memory limit for the cached matrices of one codec, in bytes. All 495 patterns of 8+4 with four missing shards use
+/// about a fourteenth of it.
 const CACHE_SIZE_MAX: usize = 512 * 1024;
 
-/// Decoding matrices by the shards they decode from; the least recently used one is evicted.
+/// An LRU cache of decoding matrices, keyed by the indices of the source shards.
 ///
-/// A disk that is down gives the same few patterns to every stripe, so that nearly all look-ups hit. Inverting
-/// takes from a microsecond (8+4) to tens of milliseconds (200+56).
+/// A failed disk produces the same few erasure patterns in every stripe, so nearly all lookups hit. An inversion takes
+/// from a microsecond (8+4) to tens of milliseconds (200+56).
 #[derive(Debug)]
 pub(crate) struct InverseCache {
     count_max: usize,
@@ -23,7 +23,7 @@ pub(crate) struct InverseCache {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Counts look-ups: the age of an entry.
+    /// A logical clock for LRU eviction, incremented by each lookup.
     now: u64,
     entries: BTreeMap<Vec<u8>, Entry>,
 }
@@ -35,15 +35,15 @@ struct Entry {
 }
 
 impl InverseCache {
-    /// A cache for matrices of `data_count` rows and columns.
+    /// Creates a cache for matrices with `data_count` rows and columns.
     pub(crate) fn new(data_count: usize) -> Self {
         let count_max = (CACHE_SIZE_MAX / (data_count * data_count)).clamp(4, 1024);
         Self { count_max, state: Mutex::default() }
     }
 
-    /// Returns the inverse kept for `sources`, or keeps what `invert` gives.
+    /// Returns the cached inverse for `sources`. On a miss, calls `invert` and caches the result.
     ///
-    /// The lock is not held during `invert`: two callers may compute the same matrix, and both get it.
+    /// The lock is not held during `invert`, so concurrent callers may compute the same matrix.
     pub(crate) fn get_or_insert(&self, sources: &[u8], invert: impl FnOnce() -> Matrix) -> Arc<Matrix> {
         if let Some(inverse) = self.state.lock().find(sources) {
             return inverse;

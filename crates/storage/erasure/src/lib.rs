@@ -1,12 +1,11 @@
-//! Erasure coding: a Reed–Solomon codec over GF(2^8) and the checksummed blocks that shards are kept in.
+//! Erasure coding: a Reed–Solomon codec over GF(2^8), and the division of shards into checksummed blocks.
 //!
-//! A stripe passes through [`Codec::encode`], which fills its parity shards; each shard becomes a [`FramedShard`],
-//! whose blocks carry checksums bound to the shard's [`ShardIdentity`]. A reader checks each block with
-//! [`verify_block`], and where shards are missing, [`Codec::reconstruct`] computes the wanted ones from any
-//! `data_count` others.
+//! [`Codec::encode`] computes the parity shards of a stripe. Each shard becomes a [`FramedShard`], whose block
+//! checksums are bound to the shard's [`ShardIdentity`]. A reader checks each block with [`verify_block`]. If shards
+//! are missing, [`Codec::reconstruct`] computes them from any `data_count` others.
 //!
-//! Invariants: the parity bytes are those of the crate `reed-solomon-erasure` 6 (`galois_8`), whichever [`Kernel`]
-//! computes them. This crate does no I/O, knows nothing of disks, and waits for nothing.
+//! Invariant: every [`Kernel`] produces the same parity bytes as the crate `reed-solomon-erasure` 6 (`galois_8`). This
+//! crate does no I/O and is independent of disks.
 
 mod codec;
 mod error;

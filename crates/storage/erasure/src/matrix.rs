@@ -18,9 +18,9 @@ impl Matrix {
         Self { column_count, cells }
     }
 
-    /// The generator matrix of `reed-solomon-erasure`: the Vandermonde matrix of the elements 0, 1, 2, ... times the
-    /// inverse of its top square. Its top `data_count` rows are thus the identity, and any `data_count` rows are
-    /// independent, since any such rows of a Vandermonde matrix are.
+    /// Builds the generator matrix of `reed-solomon-erasure`: the Vandermonde matrix of the elements 0, 1, 2, ... times
+    /// the inverse of its top square. The top `data_count` rows are the identity, so the code is systematic. Any
+    /// `data_count` rows are linearly independent, as in any Vandermonde matrix.
     pub(crate) fn generator(shard_count: usize, data_count: usize) -> Self {
         assert!(shard_count <= 256, "rows of a Vandermonde matrix belong to distinct elements");
         let element = |row| u8::try_from(row).expect("checked above");
@@ -41,7 +41,7 @@ impl Matrix {
         &self.cells[row * self.column_count..][..self.column_count]
     }
 
-    /// The matrix of the given rows, in the given order.
+    /// Returns the matrix that consists of the given rows, in the given order.
     pub(crate) fn select_rows(&self, rows: impl IntoIterator<Item = usize>) -> Self {
         let cells = rows.into_iter().flat_map(|row| self.row(row)).copied().collect();
         Self { column_count: self.column_count, cells }
@@ -58,12 +58,11 @@ impl Matrix {
         Self { column_count: right.column_count, cells }
     }
 
-    /// The inverse by Gauss–Jordan elimination, or `None` if the matrix is singular.
+    /// Returns the inverse, computed by Gauss–Jordan elimination, or `None` if the matrix is singular.
     pub(crate) fn invert(&self) -> Option<Self> {
         let size = self.column_count;
         assert_eq!(size, self.row_count(), "only a square matrix has an inverse");
-        // Each row is followed by that row of the identity; reducing the left half turns the right one into the
-        // inverse.
+        // The matrix is augmented with the identity. Reducing the left half turns the right half into the inverse.
         let mut rows: Vec<Vec<u8>> = (0..size)
             .map(|row| [self.row(row), &(0..size).map(|c| u8::from(c == row)).collect::<Vec<_>>()].concat())
             .collect();

@@ -1,4 +1,4 @@
-//! AVX2 with GFNI: a bit-matrix product of 32 bytes an instruction.
+//! The AVX2 kernel with GFNI: one instruction multiplies 32 bytes by a bit matrix.
 
 use std::arch::x86_64::*;
 use std::ops::Range;
@@ -7,7 +7,7 @@ use super::tables::AFFINE;
 use super::vector::{self, Vector};
 use crate::matrix::Matrix;
 
-/// Says whether this CPU can run [`multiply`].
+/// Returns whether this CPU can run [`multiply`].
 pub(super) fn is_available() -> bool {
     is_x86_feature_detected!("avx2") && is_x86_feature_detected!("gfni")
 }
@@ -16,7 +16,7 @@ pub(super) fn is_available() -> bool {
 ///
 /// # Safety
 ///
-/// As there; `is_available` said yes.
+/// The contract of `Multiply` must hold, and `is_available` must have returned `true`.
 #[target_feature(enable = "avx2,gfni")]
 pub(super) unsafe fn multiply(matrix: &Matrix, inputs: &[&[u8]], outputs: &mut [&mut [u8]], range: Range<usize>) {
     // SAFETY: the caller's contract.

@@ -1,7 +1,7 @@
-//! Kernels: the one loop that touches every byte, once for each instruction set.
+//! Kernels: the inner loop of the codec, with one implementation per instruction set.
 //!
-//! A kernel multiplies a matrix by a column of byte strings, `outputs = matrix · inputs`, position by position.
-//! Encoding and reconstruction are both that. All kernels give the same bytes as `scalar`.
+//! A kernel computes `outputs = matrix · inputs` at each byte position. Both encoding and reconstruction reduce to this
+//! operation. All kernels produce the same bytes as `scalar`.
 
 #![expect(unsafe_code, reason = "vector instructions exist only if the CPU has them, which is checked at run time")]
 
@@ -36,15 +36,15 @@ use std::ops::Range;
 
 use crate::matrix::Matrix;
 
-/// Bytes of each shard that are worked on at a time, so that 16 shards' worth stays in the second-level cache.
+/// Bytes of each shard processed at a time, chosen so that the tiles of 16 shards fit in the L2 cache.
 const TILE_SIZE: usize = 32 * 1024;
 
 /// Computes the bytes `range` of every output from the same bytes of the inputs.
 ///
 /// # Safety
 ///
-/// The CPU has the kernel's instructions, the matrix has a row for each output and a column for each input, and every
-/// output and input reaches to the end of `range`.
+/// The CPU must support the kernel's instructions. The matrix must have a row for each output and a column for each
+/// input. Every output and input must extend at least to the end of `range`.
 type Multiply = unsafe fn(matrix: &Matrix, inputs: &[&[u8]], outputs: &mut [&mut [u8]], range: Range<usize>);
 
 /// An implementation of the inner loop that this CPU can run.
@@ -55,24 +55,24 @@ pub struct Kernel {
 }
 
 impl Kernel {
-    /// The kernels that this CPU can run, slowest first. The first is the portable one.
+    /// Returns the kernels that this CPU can run, slowest first. The first is the portable kernel.
     ///
-    /// Each earns its place. GiB/s of data at 8+4 with shards of 64 KiB (in cache) and of 1 MiB (bound by memory), on
-    /// one core of an Intel Xeon of the Sapphire Rapids family: scalar 0.5 and 0.6, SSSE3 5.8 and 6.0, AVX2 11.2 and
-    /// 10.1, AVX2+GFNI 21.6 and 15.2, AVX-512+GFNI 33.7 and 15.5. `reed-solomon-erasure` with SIMD reached 4.7 and 3.7
-    /// in the same run (`docs/performance.md`). NEON is tested under emulation and not measured yet.
+    /// Throughput in GiB/s of data at 8+4, with shards of 64 KiB (in cache) and 1 MiB (memory-bound), on one core of an
+    /// Intel Xeon (Sapphire Rapids): scalar 0.5 and 0.6, SSSE3 5.8 and 6.0, AVX2 11.2 and 10.1, AVX2+GFNI 21.6 and
+    /// 15.2, AVX-512+GFNI 33.7 and 15.5. `reed-solomon-erasure` with SIMD reached 4.7 and 3.7 in the same run
+    /// (`docs/performance.md`). NEON is tested under emulation and has not been measured.
     pub fn available() -> Vec<Self> {
         let portable = [(true, "scalar", scalar::multiply as Multiply)];
         let all = portable.into_iter().chain(vector_kernels());
         all.filter(|(is_available, ..)| *is_available).map(|(_, name, multiply)| Self { name, multiply }).collect()
     }
 
-    /// The fastest kernel that this CPU can run.
+    /// Returns the fastest kernel that this CPU can run.
     pub fn fastest() -> Self {
         *Self::available().last().expect("the portable kernel is always there")
     }
 
-    /// Name of its instruction set.
+    /// Returns the name of the kernel's instruction set.
     pub fn name(self) -> &'static str {
         self.name
     }
@@ -90,14 +90,14 @@ impl Kernel {
         assert!(outputs.iter().all(|output| output.len() == size), "outputs as long as the inputs");
         for start in (0..size).step_by(TILE_SIZE) {
             let tile = start..size.min(start + TILE_SIZE);
-            // SAFETY: only `available` makes a kernel, and only one that the CPU can run; the assertions above and
-            // `tile` within `size` are the rest of the contract.
+            // SAFETY: only `available` constructs kernels, and only those that the CPU supports. The assertions above,
+            // and `tile` lying within `size`, satisfy the rest of the contract.
             unsafe { (self.multiply)(matrix, inputs, outputs, tile) }
         }
     }
 }
 
-/// Availability, name and function of each vector kernel, slowest first.
+/// Returns the availability, name and function of each SIMD kernel, slowest first.
 #[cfg(target_arch = "x86_64")]
 fn vector_kernels() -> [(bool, &'static str, Multiply); 4] {
     [
@@ -108,7 +108,7 @@ fn vector_kernels() -> [(bool, &'static str, Multiply); 4] {
     ]
 }
 
-/// Availability, name and function of each vector kernel, slowest first.
+/// Returns the availability, name and function of each SIMD kernel, slowest first.
 #[cfg(target_arch = "aarch64")]
 fn vector_kernels() -> [(bool, &'static str, Multiply); 1] {
     [(neon::is_available(), "neon", neon::multiply)]

@@ -1,4 +1,4 @@
-//! The portable kernel: one table look-up a byte. It is the specification of all others.
+//! The portable kernel, with one table lookup per byte. It is the reference for all other kernels.
 
 use std::ops::Range;
 

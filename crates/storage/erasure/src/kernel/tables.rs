@@ -1,4 +1,4 @@
-//! Every constant of the field in the forms that vector instructions multiply by.
+//! Multiplication tables for every field constant, in the formats that the SIMD instructions need.
 
 use crate::galois::multiply;
 
@@ -28,7 +28,7 @@ const fn nibbles() -> [[[u8; 16]; 2]; 256] {
     tables
 }
 
-/// Row i of a bit matrix says which input bits make up output bit i, and is byte 7 - i of the word.
+/// Builds the bit matrices. Row i selects the input bits that form output bit i, and is byte 7 - i of the word.
 #[expect(clippy::cast_possible_truncation, reason = "all indices are below 256")]
 #[cfg(target_arch = "x86_64")]
 const fn affine() -> [u64; 256] {

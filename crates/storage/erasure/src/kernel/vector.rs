@@ -1,6 +1,6 @@
-//! The loop that all vector kernels share, over what an instruction set gives them.
+//! The loop shared by all SIMD kernels, generic over the primitives of an instruction set.
 //!
-//! All of it is `inline(always)`: it is compiled once in each kernel's function that enables the instructions.
+//! Everything is `inline(always)`, so that it is compiled inside each kernel's `target_feature` function.
 
 use std::ops::Range;
 
@@ -19,13 +19,13 @@ pub(super) trait Vector: Copy {
     /// Bytes in a register.
     const SIZE: usize = size_of::<Self>();
 
-    /// A constant of the field as it lies in memory.
+    /// The in-memory representation of a field constant.
     type Factor: Copy;
 
     /// A constant of the field in registers.
     type Broadcast: Copy;
 
-    /// A vector made ready to be multiplied several times.
+    /// A vector preprocessed for repeated multiplication.
     type Operand: Copy;
 
     /// Finds the table entry of a constant.
@@ -118,7 +118,8 @@ unsafe fn multiply_rows<V: Vector, const UNROLL: usize, const ROWS: usize>(
 ///
 /// # Safety
 ///
-/// The CPU has the instructions, there are `ROWS` outputs, and all byte strings reach `UNROLL` vectors past `position`.
+/// The CPU must support the instructions, and there must be `ROWS` outputs. Every input and output must extend at least
+/// `UNROLL` vectors past `position`.
 #[inline(always)]
 unsafe fn step<V: Vector, const UNROLL: usize, const ROWS: usize>(
     factors: &[[V::Factor; ROWS]],
