@@ -1,4 +1,4 @@
-//! Keys that a remote service has unwrapped recently.
+//! A cache of keys that a remote service has recently unwrapped.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,25 +8,24 @@ use ring::digest::{SHA256, digest};
 
 use crate::key_name::KeyName;
 
-/// How long an unwrapped key is used without asking again: so long a key that was taken away in the service still
-/// works.
+/// Time to live of a cached key. A key that is revoked in the service keeps working for up to this long.
 const AGE_MAX: Duration = Duration::from_secs(300);
 
-/// Most keys that are kept.
+/// Maximum number of cached keys.
 const KEYS_MAX: usize = 1024;
 
-/// Unwrapped keys, or what goes with them, by what they depend on.
+/// A cache of unwrapped keys or bucket keys, indexed by a digest of their inputs.
 pub(crate) struct KeyCache<K> {
     entries: Mutex<BTreeMap<[u8; 32], Entry<K>>>,
 }
 
 struct Entry<K> {
     key: K,
-    /// When it was put here, on the monotonic clock.
+    /// The insertion time, on the monotonic clock.
     since: Duration,
 }
 
-/// Names an entry: a digest of everything that the key depends on.
+/// Returns the cache key: a SHA-256 digest of all inputs that determine the unwrapped key.
 pub(crate) fn entry_name(name: &KeyName, wrapped: &[u8], context: &[u8]) -> [u8; 32] {
     let mut all = Vec::with_capacity(name.as_str().len() + wrapped.len() + context.len() + 16);
     for part in [name.as_str().as_bytes(), wrapped, context] {
@@ -43,13 +42,13 @@ impl<K> Default for KeyCache<K> {
 }
 
 impl<K: Clone> KeyCache<K> {
-    /// The key under this name, unless it is too old at `now`.
+    /// Returns the cached key for `name`, unless it has expired at `now`.
     pub(crate) fn find(&self, name: &[u8; 32], now: Duration) -> Option<K> {
         let entries = self.entries.lock();
         entries.get(name).filter(|entry| now.saturating_sub(entry.since) < AGE_MAX).map(|entry| entry.key.clone())
     }
 
-    /// Keeps a key, in place of those that are too old, or of the oldest.
+    /// Inserts a key. A full cache evicts the expired entries, or else the oldest entry.
     pub(crate) fn keep(&self, name: [u8; 32], key: K, now: Duration) {
         let mut entries = self.entries.lock();
         if KEYS_MAX <= entries.len() {

@@ -1,54 +1,55 @@
-//! How much space encrypted bytes take, and where a range of them is.
+//! Conversion of sizes and ranges between plaintext and chunked ciphertext.
 
 use std::ops::Range;
 
-/// Bytes that are encrypted at once.
+/// Plaintext size of a full chunk, in bytes.
 pub const CHUNK_SIZE: usize = 64 * 1024;
 
-/// Bytes that one layer adds to a chunk.
+/// Size of the authentication tag that each layer adds to a chunk, in bytes.
 pub const TAG_SIZE: usize = 16;
 
-/// How bytes are cut into chunks: [`CHUNK_SIZE`] of them each, and what is left in the last one. No bytes are no chunk.
-/// Every layer adds a tag to every chunk.
+/// The division of plaintext into chunks of [`CHUNK_SIZE`] bytes. The last chunk may be shorter, and empty plaintext
+/// has no chunks. Every encryption layer adds a tag to every chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChunkFormat {
     layers: u8,
 }
 
 impl ChunkFormat {
-    /// Chunks that are encrypted `layers` times, once or twice.
+    /// Creates the format for `layers` layers of encryption. Returns `None` unless `layers` is 1 or 2.
     pub fn new(layers: u8) -> Option<Self> {
         matches!(layers, 1 | 2).then_some(Self { layers })
     }
 
-    /// How often each chunk is encrypted.
+    /// Returns the number of encryption layers.
     pub fn layers(self) -> u8 {
         self.layers
     }
 
-    /// Bytes that a chunk grows by.
+    /// Returns the number of bytes that encryption adds to a chunk.
     pub fn overhead(self) -> usize {
         usize::from(self.layers) * TAG_SIZE
     }
 
-    /// Bytes of a whole encrypted chunk.
+    /// Returns the ciphertext size of a full chunk.
     pub fn encrypted_chunk_size(self) -> usize {
         CHUNK_SIZE + self.overhead()
     }
 
-    /// What `plain_size` bytes become.
+    /// Returns the ciphertext size for `plain_size` bytes of plaintext.
     pub fn encrypted_size(self, plain_size: u64) -> u64 {
         plain_size + plain_size.div_ceil(CHUNK_SIZE as u64) * self.overhead() as u64
     }
 
-    /// How many bytes became `encrypted_size`; `None` if no number of them does.
+    /// Returns the plaintext size for `encrypted_size`, or `None` if that is not a valid ciphertext size.
     pub fn plain_size(self, encrypted_size: u64) -> Option<u64> {
         let chunks = encrypted_size.div_ceil(self.encrypted_chunk_size() as u64);
         let plain_size = encrypted_size.checked_sub(chunks * self.overhead() as u64)?;
         (self.encrypted_size(plain_size) == encrypted_size).then_some(plain_size)
     }
 
-    /// The encrypted bytes of the chunks that hold the plain bytes `range`, of `plain_size` in all.
+    /// Returns the ciphertext range of the chunks that cover the plaintext `range`. `plain_size` is the total plaintext
+    /// size.
     pub fn covering(self, range: &Range<u64>, plain_size: u64) -> Range<u64> {
         assert!(range.start <= range.end && range.end <= plain_size, "the caller has clamped the range");
         if range.is_empty() {
@@ -59,7 +60,7 @@ impl ChunkFormat {
         range.start / chunk * encrypted..end.min(self.encrypted_size(plain_size))
     }
 
-    /// The number of the chunk that begins at this encrypted byte.
+    /// Returns the number of the chunk that starts at this ciphertext offset.
     pub fn chunk_at(self, encrypted_position: u64) -> u64 {
         let size = self.encrypted_chunk_size() as u64;
         assert!(encrypted_position.is_multiple_of(size), "a chunk begins there");

@@ -8,15 +8,16 @@ use crate::chunk::{CHUNK_SIZE, ChunkFormat, TAG_SIZE};
 use crate::data_key::DataKey;
 use crate::error::{Error, Result};
 
-/// First bytes of what segment keys are derived for.
+/// The prefix of the HKDF info from which segment keys are derived.
 const PURPOSE: &[u8] = b"stonecrop segment v1";
 
-/// What is encrypted under one key. Under one data key, no two different segments may have one name.
+/// Identifies a segment, the unit that is encrypted under one derived key. Segments that share a data key must have
+/// different names, or nonces would be reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SegmentName {
-    /// All of an object: its data key is its own.
+    /// A whole object, which has its own data key.
     Whole,
-    /// One upload of one part. A part that is uploaded again is another write.
+    /// One upload of one part. Uploading the part again produces a new write ID.
     Part {
         /// The number of the part.
         number: u16,
@@ -25,24 +26,24 @@ pub enum SegmentName {
     },
 }
 
-/// Whether a segment goes on behind the chunks at hand.
+/// Whether the segment continues after the given chunks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ending {
     /// Other chunks follow.
     More,
-    /// The last chunk of these is the last of the segment.
+    /// The last of the given chunks ends the segment.
     Final,
 }
 
 /// Encrypts and decrypts the chunks of one segment.
 pub struct SegmentCipher {
-    /// The key of each layer: the innermost first.
+    /// The key of each layer, innermost first.
     keys: Vec<LessSafeKey>,
     format: ChunkFormat,
 }
 
 impl SegmentCipher {
-    /// The cipher of the segment `name` under an object's data keys, one a layer.
+    /// Creates the cipher for segment `name` from an object's data keys, one per layer.
     ///
     /// # Errors
     ///
@@ -54,12 +55,12 @@ impl SegmentCipher {
         Ok(Self { keys, format })
     }
 
-    /// How it cuts bytes into chunks.
+    /// Returns the chunk format.
     pub fn format(&self) -> ChunkFormat {
         self.format
     }
 
-    /// Encrypts `plain`, which begins with chunk `first`, into `encrypted`; returns how many bytes it has filled.
+    /// Encrypts `plain`, which starts at chunk `first`, into `encrypted`. Returns the number of bytes written.
     ///
     /// # Panics
     ///
@@ -85,13 +86,13 @@ impl SegmentCipher {
         filled
     }
 
-    /// Decrypts whole chunks from chunk `first` on, which lie in `pieces` one after the other, into `plain`; returns
-    /// how many bytes it has decrypted. Behind them, `plain` needs space for [`ChunkFormat::overhead`] more, which is
-    /// overwritten.
+    /// Decrypts the concatenation of `pieces`, which holds whole chunks starting at chunk `first`, into `plain`.
+    /// Returns the plaintext size. `plain` needs [`ChunkFormat::overhead`] extra bytes as scratch space.
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`] for anything but what [`SegmentCipher::encrypt`] made, at this place of this segment.
+    /// [`Error::Damaged`] unless the input is the output of [`SegmentCipher::encrypt`] for this position in this
+    /// segment.
     ///
     /// # Panics
     ///
@@ -114,7 +115,7 @@ impl SegmentCipher {
         Ok(decrypted)
     }
 
-    /// Decrypts a chunk where it lies; returns the size of what is in it.
+    /// Decrypts a chunk in place, and returns the plaintext size.
     fn decrypt_chunk(&self, number: u64, ends: bool, chunk: &mut [u8]) -> Result<usize> {
         const DAMAGED: Error = Error::Damaged { what: "an encrypted chunk" };
         let mut end = chunk.len();
@@ -129,7 +130,7 @@ impl SegmentCipher {
     }
 }
 
-/// The key of one layer of a segment.
+/// Derives the key for one layer of a segment.
 fn derive(data_key: &DataKey, name: SegmentName, layer: u8) -> LessSafeKey {
     let mut info = [0; 1 + 1 + 2 + 16];
     info[0] = layer;
@@ -144,7 +145,7 @@ fn derive(data_key: &DataKey, name: SegmentName, layer: u8) -> LessSafeKey {
     LessSafeKey::new(UnboundKey::from(expanded))
 }
 
-/// Unique under the key of a segment: the number of the chunk, and whether it is the last.
+/// Builds the nonce from the chunk number and a last-chunk flag. It is unique under a segment's key.
 fn nonce(number: u64, ends: bool) -> Nonce {
     let mut nonce = [0; NONCE_LEN];
     nonce[3..11].copy_from_slice(&number.to_be_bytes());
@@ -152,15 +153,15 @@ fn nonce(number: u64, ends: bool) -> Nonce {
     Nonce::assume_unique_for_key(nonce)
 }
 
-/// Bytes that lie in several places.
+/// A reader over a sequence of byte slices.
 struct Pieces<'a> {
     pieces: std::collections::VecDeque<&'a [u8]>,
-    /// Bytes of the first that are taken.
+    /// Number of bytes already consumed from the first slice.
     position: usize,
 }
 
 impl Pieces<'_> {
-    /// Takes as many bytes as `target` holds; the caller knows that they are there.
+    /// Fills `target` with the next bytes. The caller must ensure that enough remain.
     fn take(&mut self, target: &mut [u8]) {
         let mut filled = 0;
         while filled < target.len() {

@@ -1,4 +1,4 @@
-//! Keys that clients keep and send with every request.
+//! Customer-provided keys (SSE-C), which clients send with every request.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use subtle::ConstantTimeEq;
 
 use crate::data_key::DataKey;
 
-/// A key that a client keeps. It is never stored; a data key that was wrapped under it tells whether it is the same.
+/// An SSE-C key. It is never stored. It is verified by unwrapping a data key that was wrapped under it.
 #[derive(Clone)]
 pub struct CustomerKey {
     pub(crate) key: DataKey,
@@ -17,7 +17,7 @@ pub struct CustomerKey {
 }
 
 impl CustomerKey {
-    /// Reads a key of 32 bytes in Base64; `None` for anything else.
+    /// Parses a 32-byte key from Base64. Returns `None` for any other input.
     pub fn parse(text: &str) -> Option<Self> {
         let bytes = zeroize::Zeroizing::new(STANDARD.decode(text).ok()?);
         let key = DataKey::from_bytes(&bytes).ok()?;
@@ -25,12 +25,12 @@ impl CustomerKey {
         Some(Self { key, md5 })
     }
 
-    /// Whether this, in Base64, is its MD5, as clients send it against garbled keys.
+    /// Returns whether `text` is the key's MD5 digest in Base64. Clients send the digest to detect a corrupted key.
     pub fn has_md5(&self, text: &str) -> bool {
         STANDARD.decode(text).is_ok_and(|md5| md5.ct_eq(&self.md5).into())
     }
 
-    /// Its MD5 in Base64.
+    /// Returns the key's MD5 digest in Base64.
     pub fn md5(&self) -> String {
         STANDARD.encode(self.md5)
     }

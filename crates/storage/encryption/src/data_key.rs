@@ -1,4 +1,4 @@
-//! The keys that bytes are encrypted with.
+//! Data keys, which encrypt object data.
 
 use std::fmt;
 
@@ -8,35 +8,36 @@ use zeroize::Zeroizing;
 
 use crate::error::{Error, Result};
 
-/// A key of 256 bits, wiped when it is dropped.
+/// A 256-bit key that is zeroized on drop.
 #[derive(Clone)]
 pub struct DataKey(Zeroizing<[u8; Self::SIZE]>);
 
-/// The keys of an object, one for each layer of encryption: the innermost first.
+/// The data keys of an object, one per encryption layer, innermost first.
 pub type DataKeys = Vec<DataKey>;
 
 impl DataKey {
-    /// Bytes of a key.
+    /// Size of a key, in bytes.
     pub const SIZE: usize = 32;
 
-    /// A fresh random key.
+    /// Generates a random key.
     pub fn generate(entropy: &dyn Entropy) -> Self {
         let mut key = Zeroizing::new([0; Self::SIZE]);
         entropy.fill(&mut *key);
         Self(key)
     }
 
-    /// The key of these bytes.
+    /// Creates a key from raw bytes.
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`] unless there are 32.
+    /// [`Error::Damaged`] unless there are exactly 32 bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self> {
         let key = <[u8; Self::SIZE]>::try_from(bytes).map_err(|_| Error::Damaged { what: "a key" })?;
         Ok(Self(Zeroizing::new(key)))
     }
 
-    /// Sixteen bytes that follow from `digest` and tell nothing of it to whoever lacks the key.
+    /// Returns the HMAC-SHA256 of `digest`, truncated to 16 bytes. The result can serve as an ETag, because it reveals
+    /// nothing about `digest` without the key.
     pub fn conceal(&self, digest: [u8; 16]) -> [u8; 16] {
         let key = hmac::Key::new(hmac::HMAC_SHA256, &self.0[..]);
         let concealed = hmac::sign(&key, &[b"stonecrop etag v1".as_slice(), &digest].concat());
@@ -44,7 +45,7 @@ impl DataKey {
         *concealed
     }
 
-    /// The secret itself.
+    /// Returns the raw key material.
     pub fn expose(&self) -> &[u8; Self::SIZE] {
         &self.0
     }

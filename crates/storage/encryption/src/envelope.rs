@@ -1,78 +1,79 @@
-//! What an object's record says about its encryption.
+//! The envelope: the encryption metadata stored in an object's record.
 
 use serde::{Deserialize, Serialize};
 
 use crate::chunk::ChunkFormat;
 use crate::error::{Error, Result};
 
-/// First byte of every encoding so far.
+/// The format version, which is the first byte of the encoding.
 const VERSION: u8 = 1;
 
 /// How an object is encrypted, with its wrapped data keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
-    /// What the client asked for.
+    /// The encryption method that the client requested.
     pub method: Method,
-    /// The data key of each layer: the innermost first.
+    /// The wrapped data key of each layer, innermost first.
     pub(crate) keys: Vec<WrappedKey>,
 }
 
-/// Which of the ways that S3 knows.
+/// The S3 server-side encryption method.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Method {
-    /// SSE-S3: under a key that clients need not know of.
+    /// SSE-S3: encryption under a server-managed key.
     S3,
     /// SSE-KMS: under a named key.
     Kms(KeyUse),
-    /// DSSE-KMS: twice, the inner time under a named key.
+    /// DSSE-KMS: two layers of encryption, of which the inner one uses a named key.
     Dual(KeyUse),
-    /// SSE-C: under a key that the client keeps.
+    /// SSE-C: encryption under a customer-provided key.
     Customer,
 }
 
-/// How a named key is used.
+/// The SSE-KMS parameters of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyUse {
-    /// The key as the client called it.
+    /// The key ID exactly as the client specified it.
     pub key_id: String,
-    /// The client's encryption context: a JSON object of strings, its names in order.
+    /// The client's encryption context: a JSON object of strings, sorted by key.
     pub context: Option<String>,
-    /// Whether one key of the bucket stands in between, so that the service is asked rarely.
+    /// Whether an S3 Bucket Key is used, which reduces the number of requests to the key service.
     pub bucket_key: bool,
 }
 
-/// A wrapped key, and what it was wrapped under.
+/// A wrapped key, with a reference to its wrapping key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WrappedKey {
     pub(crate) under: Wrapping,
     pub(crate) bytes: Vec<u8>,
 }
 
-/// What a key was wrapped under.
+/// A reference to a wrapping key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Wrapping {
-    /// The key that follows from the master key for this purpose.
+    /// The key derived from the master key for this purpose.
     Master(String),
     /// A key of the key service.
     Named(String),
-    /// A key of the bucket, which was wrapped under the named one.
+    /// A bucket key. `key` is the bucket key, wrapped under the named key `name`.
     Bucket { name: String, key: Vec<u8> },
-    /// The customer's key.
+    /// The SSE-C key.
     Customer,
 }
 
 impl Envelope {
-    /// How the bytes are cut into chunks.
+    /// Returns the chunk format of the object's data.
     ///
     /// # Panics
     ///
-    /// Panics on no envelope that was decoded or made.
+    /// Panics unless the envelope has one or two keys. Creation and `decode` both guarantee this.
     pub fn format(&self) -> ChunkFormat {
         let layers = u8::try_from(self.keys.len()).ok();
         layers.and_then(ChunkFormat::new).expect("checked where it was made")
     }
 
-    /// The names of the key service's keys that unwrap it; `None` if it also needs another kind of key.
+    /// Returns the names of the key service's keys that the envelope needs, or `None` if it needs any other kind of
+    /// key.
     pub fn service_keys(&self) -> Option<Vec<String>> {
         let name = |key: &WrappedKey| match &key.under {
             Wrapping::Named(name) | Wrapping::Bucket { name, .. } => Some(name.clone()),
@@ -81,17 +82,17 @@ impl Envelope {
         self.keys.iter().map(name).collect()
     }
 
-    /// The bytes for the record.
+    /// Encodes the envelope for storage in the object's record.
     pub fn encode(&self) -> Vec<u8> {
         let start = vec![VERSION];
         postcard::to_extend(self, start).expect("an envelope can always be encoded")
     }
 
-    /// Reads what [`Envelope::encode`] writes.
+    /// Decodes the output of [`Envelope::encode`].
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`] for anything else.
+    /// [`Error::Damaged`] if the bytes are malformed or have an unknown version.
     pub fn decode(bytes: &[u8]) -> Result<Self> {
         const DAMAGED: Error = Error::Damaged { what: "an envelope" };
         let (&VERSION, rest) = bytes.split_first().ok_or(DAMAGED)? else { return Err(DAMAGED) };

@@ -1,4 +1,5 @@
-//! [`Envelopes`]: fresh data keys for new objects, and the data keys of those that are there.
+//! [`Envelopes`]: envelope encryption. Generates and wraps the data keys of new objects, and unwraps those of existing
+//! objects.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::local::{LocalKeys, MasterKey};
 use crate::service::KeyService;
 use crate::wrap::{unwrap, wrap};
 
-/// Under what a client wants an object to be encrypted.
+/// The kind of server-side encryption that a client requests for an object.
 #[derive(Clone, Debug)]
 pub enum Protection {
     /// SSE-S3.
@@ -28,41 +29,41 @@ pub enum Protection {
     Customer(CustomerKey),
 }
 
-/// What wraps data keys.
+/// The keys and the key service that wrap data keys.
 pub struct EnvelopeConfig {
-    /// The key that this server has of itself.
+    /// The server's master key.
     pub master: MasterKey,
-    /// Where named keys are; `None`: there are none but [`MANAGED_KEY`].
+    /// The service that holds named keys. With `None`, only [`MANAGED_KEY`] is available.
     pub service: Option<Arc<dyn KeyService>>,
-    /// The named key of SSE-S3 and of [`MANAGED_KEY`]; `None` uses one that follows from the master key.
+    /// The named key for SSE-S3 and for [`MANAGED_KEY`]. With `None`, keys derived from the master key are used.
     pub s3_key: Option<KeyName>,
 }
 
-/// Wraps data keys and unwraps them.
+/// Wraps and unwraps data keys.
 pub struct Envelopes {
     master: LocalKeys,
     service: Option<Arc<dyn KeyService>>,
     s3_key: Option<KeyName>,
-    /// What the service has unwrapped.
+    /// Keys that the remote service has unwrapped.
     unwrapped: KeyCache<DataKey>,
-    /// Keys of buckets that new objects are wrapped under.
+    /// The current bucket keys, which wrap the data keys of new objects.
     bucket_keys: KeyCache<BucketKey>,
     entropy: Arc<dyn Entropy>,
     clock: Arc<dyn Clock>,
 }
 
-/// A key that stands between a named key and the data keys of a bucket.
+/// An S3 Bucket Key: an intermediate key that is wrapped under a named key and wraps the data keys of a bucket.
 #[derive(Clone)]
 struct BucketKey {
     key: DataKey,
     wrapped: Vec<u8>,
 }
 
-/// The key for SSE-S3 that follows from the master key.
+/// The purpose string for deriving the SSE-S3 key from the master key.
 const S3_PURPOSE: &str = "s3";
 
 impl Envelopes {
-    /// Wraps by what `config` says.
+    /// Creates an instance with the keys and the key service in `config`.
     pub fn new(env: &Env, config: EnvelopeConfig) -> Self {
         let EnvelopeConfig { master, service, s3_key } = config;
         let own = |purpose| {
@@ -81,7 +82,7 @@ impl Envelopes {
         }
     }
 
-    /// Fresh data keys for an object in `bucket`, and their envelope.
+    /// Generates the data keys for a new object in `bucket`, and returns them with their envelope.
     ///
     /// # Errors
     ///
@@ -93,7 +94,7 @@ impl Envelopes {
         Ok((keys, envelope))
     }
 
-    /// Wraps the data keys of an object as `protection` says: its bytes stay as they are.
+    /// Wraps the data keys of an object as `protection` specifies. The object's data is not re-encrypted.
     ///
     /// # Errors
     ///
@@ -129,12 +130,12 @@ impl Envelopes {
         Ok(Envelope { method, keys: wrapped })
     }
 
-    /// The data keys of an object in `bucket`, of which `customer` is the key that its client has sent, if any.
+    /// Unwraps the data keys of an object in `bucket`. `customer` is the request's SSE-C key, if any.
     ///
     /// # Errors
     ///
-    /// `CustomerKeyMissing`, `CustomerKeyWrong`, `CustomerKeyUnexpected`, and of the service `NoSuchKey`, `KeyRefused`,
-    /// `ServiceUnavailable`; `Damaged`.
+    /// `CustomerKeyMissing`, `CustomerKeyWrong`, `CustomerKeyUnexpected`, `Damaged`. The key service may also return
+    /// `NoSuchKey`, `KeyRefused` or `ServiceUnavailable`.
     pub async fn unwrap_keys(
         &self,
         envelope: &Envelope,
@@ -162,7 +163,7 @@ impl Envelopes {
         Ok(keys)
     }
 
-    /// Returns the key for a request that names none.
+    /// Returns the wrapping key for a request that specifies no key.
     fn default_wrapping(&self, purpose: &str) -> Wrapping {
         match &self.s3_key {
             Some(name) => Wrapping::Named(name.to_string()),
@@ -176,7 +177,7 @@ impl Envelopes {
             return self.wrap_under(self.default_wrapping(MANAGED_KEY), key, context).await;
         }
         let named = Wrapping::Named(name.to_string());
-        // A key that this server has itself is asked faster than another key is looked up.
+        // Bucket keys are used only with a remote service. Wrapping with a local key is faster than a cache lookup.
         let is_remote = self.service.as_ref().is_some_and(|service| service.is_remote());
         if !(key_use.bucket_key && is_remote) {
             return self.wrap_under(named, key, context).await;
@@ -229,8 +230,8 @@ impl Envelopes {
     }
 }
 
-/// What a data key is wrapped for: nothing else unwraps it. The key of the object is not part of it, since objects are
-/// renamed without their customer's key at hand.
+/// Builds the associated data that binds a wrapped key to its bucket, method, layer and client context. The object's
+/// name is excluded, because an object can be renamed without its SSE-C key.
 pub(crate) fn context(method: &Method, layer: u8, bucket: u64) -> Vec<u8> {
     let (number, client) = match method {
         Method::S3 => (0, None),
@@ -252,7 +253,7 @@ mod tests {
     use super::*;
     use crate::service::KeyFuture;
 
-    /// Keys that are asked over a network, as far as the caller can tell.
+    /// A key service that reports itself as remote and counts its requests.
     struct Remote {
         keys: LocalKeys,
         questions: AtomicUsize,

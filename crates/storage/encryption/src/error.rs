@@ -1,48 +1,48 @@
-//! Why a key cannot be had or bytes cannot be decrypted.
+//! The error type for key access and decryption.
 
 /// Result of an operation on keys or encrypted bytes.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why a key cannot be had or bytes cannot be decrypted.
+/// An error in obtaining a key or decrypting data.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The key service has no key of this name: tell the client.
+    /// The key service has no key with this name. Report it to the client.
     #[error("the key {name:?} does not exist")]
     NoSuchKey {
-        /// The name as it was asked for.
+        /// The requested key name.
         name: String,
     },
-    /// The key service does not let this server use the key: tell the client, and the operator.
+    /// The key service denies this server access to the key. Report it to the client and the operator.
     #[error("the key service does not let us use the key {name:?}")]
     KeyRefused {
-        /// The name as it was asked for.
+        /// The requested key name.
         name: String,
     },
-    /// The object is encrypted with a key that the client keeps and has not sent.
+    /// The object is encrypted with SSE-C, but the request has no key.
     #[error("the object needs its customer's key")]
     CustomerKeyMissing,
-    /// The client has sent another key than the object is encrypted with.
+    /// The request's SSE-C key is not the one that the object is encrypted with.
     #[error("the customer's key is not the one that the object is encrypted with")]
     CustomerKeyWrong,
-    /// The client has sent a key, and the object is not encrypted with one of its customer's.
+    /// The request has an SSE-C key, but the object is not encrypted with SSE-C.
     #[error("the object is not encrypted with a customer's key")]
     CustomerKeyUnexpected,
-    /// The key service does not answer, or not in a way that can be understood: try again later.
+    /// The key service is unreachable or returned an unusable response. Retry later.
     #[error("the key service is unavailable: {reason}")]
     ServiceUnavailable {
-        /// What went wrong.
+        /// The cause of the failure.
         reason: String,
     },
-    /// A wrapped key, an envelope or a chunk is not what was written: never serve it.
+    /// A wrapped key, an envelope or a chunk is malformed or fails authentication. The data must not be served.
     #[error("{what} is damaged")]
     Damaged {
-        /// What it is.
+        /// A description of the damaged item.
         what: &'static str,
     },
-    /// A key file, or another setting of a key service, cannot be used.
+    /// A key file or another setting of a key service is invalid.
     #[error("{reason}")]
     Setting {
-        /// What is wrong with it.
+        /// A description of the problem.
         reason: String,
     },
 }

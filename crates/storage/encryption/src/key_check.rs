@@ -1,4 +1,4 @@
-//! [`KeyCheck`]: finds out which keys an envelope needs, and whether this server can use them.
+//! [`KeyCheck`]: determines which keys an envelope needs, and whether this server can use them.
 
 use std::collections::BTreeMap;
 
@@ -8,25 +8,27 @@ use crate::envelope::{Envelope, WrappedKey, Wrapping};
 use crate::envelopes::{Envelopes, context};
 use crate::error::{Error, Result};
 
-/// Stands for the master key among the names of keys. No named key can have this name.
+/// The placeholder for the master key in lists of key names. It is not a valid name for any other key.
 pub const MASTER_KEY_NAME: &str = "(master)";
 
-/// Checks many envelopes. A remote service is asked once about each wrapped key, and once about a key that it lacks.
+/// Checks envelopes and caches the results. A remote service is queried once per wrapped key, and once per missing or
+/// refused named key.
 ///
-/// One success proves nothing about other wrapped keys: a key that was deleted and created again under its name unwraps
-/// only the newer ones.
+/// One success proves nothing about other wrapped keys. A key that was deleted and recreated under the same name
+/// unwraps only the newer ones.
 #[derive(Default)]
 pub struct KeyCheck {
-    /// Whether the remote service has unwrapped a key.
+    /// Cached results: whether the remote service could unwrap each key.
     remote: Mutex<BTreeMap<Question, bool>>,
 }
 
-/// The name of a key, a wrapped key and its context. Without the last two, it stands for all that the key has wrapped.
+/// A cache key: a key name, with a wrapped key and its context. With `None`, the entry applies to everything wrapped
+/// under that name.
 type Question = (String, Option<(Vec<u8>, Vec<u8>)>);
 
 impl KeyCheck {
-    /// Returns the keys that an envelope of `bucket` needs, and for each whether it unwraps its data key. Keys of
-    /// customers are not included.
+    /// Returns the keys that an envelope of `bucket` needs, each with whether unwrapping succeeds. SSE-C keys are not
+    /// included.
     ///
     /// # Errors
     ///
@@ -45,7 +47,7 @@ impl KeyCheck {
         Ok(keys)
     }
 
-    /// Asks the service itself. The cache of unwrapped keys would hide a recent deletion.
+    /// Tries to unwrap a key at the service. Bypasses the cache of unwrapped keys, which would hide a recent deletion.
     async fn unwraps(&self, envelopes: &Envelopes, under: &Wrapping, wrapped: &[u8], context: Vec<u8>) -> Result<bool> {
         let Ok((service, name)) = envelopes.service_of(under) else { return Ok(false) };
         if !service.is_remote() {

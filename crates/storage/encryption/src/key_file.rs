@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 use crate::key_name::{KeyName, MANAGED_KEY};
 use crate::local::{MasterKey, parse_key};
 
-/// Keys by name, as a file holds them: a TOML table `[keys]` of names and 32 random bytes each, in Base64.
+/// The contents of a key file: a TOML table `[keys]` that maps each name to 32 random bytes in Base64.
 #[derive(Debug, Default)]
 pub struct KeyFile {
     /// The keys.
@@ -26,13 +26,13 @@ struct RawFile {
 }
 
 impl KeyFile {
-    /// Reads the text of a file.
+    /// Parses the text of a key file.
     ///
     /// # Errors
     ///
-    /// [`Error::Setting`] that says what is wrong, and never what a key is.
+    /// [`Error::Setting`], with a message that describes the problem and never includes key material.
     pub fn parse(text: &str) -> Result<Self> {
-        // The message of a TOML error quotes the line, which holds a key.
+        // The TOML error message is not used, because it quotes the offending line, which may contain a key.
         let raw: RawFile = toml::from_str(text).map_err(|error| {
             let line = error.span().map_or(1, |span| text[..span.start].matches('\n').count() + 1);
             setting(format!("line {line} is not as in `[keys]` and `NAME = \"BASE64\"`"))
@@ -49,11 +49,11 @@ impl KeyFile {
         Ok(Self { keys })
     }
 
-    /// The lines that add a fresh key to a file whose text is `text`.
+    /// Generates a key called `name`, and returns the lines to append to the key file whose contents are `text`.
     ///
     /// # Errors
     ///
-    /// As [`KeyFile::parse`], and [`Error::Setting`] for a name that is taken or that no key can have.
+    /// As [`KeyFile::parse`], and [`Error::Setting`] if the name is invalid or already in use.
     pub fn addition(text: &str, name: &str, entropy: &dyn Entropy) -> Result<Zeroizing<String>> {
         let file = Self::parse(text)?;
         let parsed = KeyName::parse(name).ok().filter(|parsed| parsed.as_str() == name && name != MANAGED_KEY);

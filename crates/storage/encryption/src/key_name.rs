@@ -4,21 +4,22 @@ use std::fmt;
 
 use crate::error::{Error, Result};
 
-/// The key of `aws:kms` requests that name none. The server has it of itself.
+/// The built-in key for `aws:kms` requests that specify no key ID.
 pub const MANAGED_KEY: &str = "aws/s3";
 
-/// The name of a key as its service knows it: letters, digits, `.`, `_`, `-` and `/` in between; at most 128.
+/// The name of a key in its key service. It has at most 128 characters: letters, digits, `.`, `_` and `-`, in segments
+/// separated by `/`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeyName(String);
 
 impl KeyName {
     const SIZE_MAX: usize = 128;
 
-    /// Reads what clients call a key: its name, `alias/NAME`, or an ARN that ends in `key/NAME` or `alias/NAME`.
+    /// Parses a client's key ID: a name, `alias/NAME`, or an ARN that ends in `key/NAME` or `alias/NAME`.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchKey`] for what no key is called.
+    /// [`Error::NoSuchKey`] if the text is not a valid key ID.
     pub fn parse(text: &str) -> Result<Self> {
         let local = match text.strip_prefix("arn:") {
             Some(arn) => arn
@@ -35,7 +36,7 @@ impl KeyName {
         local.map(|name| Self(name.to_owned())).ok_or_else(|| Error::NoSuchKey { name: text.to_owned() })
     }
 
-    /// The name.
+    /// Returns the name as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -1,14 +1,19 @@
-//! Encryption of objects where they are stored: the ciphers, the keys, and the services that keep keys.
+//! Encryption at rest: ciphers, keys and key services.
 //!
-//! An object gets a fresh [`DataKey`] for each layer of encryption. [`SegmentCipher`] encrypts its bytes under keys
-//! derived from these in chunks that are verified one by one, so that a range costs the chunks it touches
-//! ([`ChunkFormat`]). [`Envelopes`] wraps the data keys as the client asked ([`Protection`]): by the server's own
-//! master key, by a named key of a [`KeyService`], or by a key that the client keeps ([`CustomerKey`]). The result, an
-//! [`Envelope`], goes into the object's record.
+//! An object gets a new [`DataKey`] for each layer of encryption. [`SegmentCipher`] encrypts its data with keys derived
+//! from these. Each chunk is authenticated separately, so a range read decrypts only the chunks that it overlaps
+//! ([`ChunkFormat`]). [`Envelopes`] wraps the data keys as the client requests ([`Protection`]): under the server's
+//! master key, a named key of a [`KeyService`], or a customer-provided key ([`CustomerKey`]). The resulting
+//! [`Envelope`] is stored in the object's record.
 //!
-//! Invariants: a nonce is never used twice under one key; a chunk that was changed, moved, cut off or taken from
-//! somewhere else is never decrypted; keys are wiped when they are dropped, and never formatted. This crate knows
-//! nothing of objects, requests or disks (`docs/formats/encryption.md`, `docs/decisions/0007-encryption.md`).
+//! Invariants:
+//!
+//! * A nonce is never reused under one key.
+//! * Decryption fails for a chunk that was modified, reordered, truncated or substituted.
+//! * Keys are zeroized on drop and never appear in formatted output.
+//!
+//! This crate is independent of objects, requests and disks. See `docs/formats/encryption.md` and
+//! `docs/decisions/0007-encryption.md`.
 
 mod chunk;
 mod cipher;

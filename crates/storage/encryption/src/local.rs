@@ -1,4 +1,4 @@
-//! Keys that this server has itself.
+//! The master key, and a key service whose keys are held in this server's memory.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,50 +14,50 @@ use crate::key_name::KeyName;
 use crate::service::{KeyFuture, KeyService};
 use crate::wrap::{derive, unwrap, wrap};
 
-/// Keys by name, in memory.
+/// A key service with named keys in memory.
 pub struct LocalKeys {
     keys: BTreeMap<KeyName, DataKey>,
     entropy: Arc<dyn Entropy>,
 }
 
-/// The key that a server generates at its first start, from which those follow that it has of itself.
+/// The key that a server generates at its first start. The built-in wrapping keys are derived from it.
 #[derive(Clone, Debug)]
 pub struct MasterKey(DataKey);
 
 impl MasterKey {
-    /// A fresh one.
+    /// Generates a random master key.
     pub fn generate(entropy: &dyn Entropy) -> Self {
         Self(DataKey::generate(entropy))
     }
 
-    /// Reads what [`MasterKey::encode`] writes.
+    /// Parses the output of [`MasterKey::encode`].
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`] for anything else.
+    /// [`Error::Damaged`] unless the text is 32 bytes in Base64.
     pub fn parse(text: &str) -> Result<Self> {
         parse_key(text).map(Self).ok_or(Error::Damaged { what: "the master key" })
     }
 
-    /// Its 32 bytes in Base64.
+    /// Returns the key's 32 bytes in Base64.
     pub fn encode(&self) -> Zeroizing<String> {
         Zeroizing::new(STANDARD.encode(self.0.expose()))
     }
 
-    /// The key that follows from it for `purpose`.
+    /// Derives the subkey for `purpose`.
     pub(crate) fn derive(&self, purpose: &str) -> DataKey {
         derive(&self.0, purpose.as_bytes())
     }
 }
 
-/// Reads a key of 32 bytes in Base64.
+/// Parses a 32-byte key from Base64.
 pub(crate) fn parse_key(text: &str) -> Option<DataKey> {
     let bytes = Zeroizing::new(STANDARD.decode(text.trim()).ok()?);
     DataKey::from_bytes(&bytes).ok()
 }
 
 impl LocalKeys {
-    /// Serves `keys`.
+    /// Creates a key service that holds `keys`.
     pub fn new(keys: BTreeMap<KeyName, DataKey>, entropy: Arc<dyn Entropy>) -> Self {
         Self { keys, entropy }
     }

@@ -1,4 +1,4 @@
-//! What keeps keys that have names.
+//! The interface to a key management service (KMS).
 
 use std::pin::Pin;
 
@@ -6,22 +6,22 @@ use crate::data_key::DataKey;
 use crate::error::Result;
 use crate::key_name::KeyName;
 
-/// What the methods of [`KeyService`] return, so that it can be used as `dyn`.
+/// The boxed future that the methods of [`KeyService`] return, so that the trait can be used as `dyn`.
 pub type KeyFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
-/// Keeps keys that have names and never leave it; wraps other keys under them.
+/// A service that holds named keys, never exports them, and wraps other keys under them.
 pub trait KeyService: Send + Sync + 'static {
-    /// Wraps `key` under the key `name`. Only with the same `context` it can be unwrapped.
+    /// Wraps `key` under the key `name`. Unwrapping requires the same `context`.
     ///
-    /// Fails with [`NoSuchKey`](crate::Error::NoSuchKey), [`KeyRefused`](crate::Error::KeyRefused) and
+    /// Fails with [`NoSuchKey`](crate::Error::NoSuchKey), [`KeyRefused`](crate::Error::KeyRefused) or
     /// [`ServiceUnavailable`](crate::Error::ServiceUnavailable).
     fn wrap<'a>(&'a self, name: &'a KeyName, key: &'a DataKey, context: &'a [u8]) -> KeyFuture<'a, Vec<u8>>;
 
-    /// Unwraps what [`KeyService::wrap`] gave.
+    /// Unwraps the output of [`KeyService::wrap`].
     ///
-    /// Fails as that does, and with [`Damaged`](crate::Error::Damaged).
+    /// Fails with the same errors as `wrap`, or with [`Damaged`](crate::Error::Damaged).
     fn unwrap<'a>(&'a self, name: &'a KeyName, wrapped: &'a [u8], context: &'a [u8]) -> KeyFuture<'a, DataKey>;
 
-    /// Whether asking is so much work that answers are worth keeping for a while.
+    /// Returns whether calls are expensive enough for their results to be cached.
     fn is_remote(&self) -> bool;
 }

@@ -1,4 +1,4 @@
-//! The token of a Vault, in a file that somebody else renews.
+//! Reads the Vault token from a file that an external process renews.
 
 use std::path::PathBuf;
 
@@ -8,14 +8,14 @@ use zeroize::Zeroizing;
 
 use crate::error::{Error, Result};
 
-/// Most bytes of a file with a token.
+/// Maximum number of bytes read from a token file.
 const FILE_SIZE_MAX: u64 = 64 * 1024;
 
-/// A token as its file has it now.
+/// A token file that is reread on every use.
 pub(crate) struct TokenFile {
     env: Env,
     path: PathBuf,
-    /// What was read last: a file that is just being replaced may be missing or empty for a moment.
+    /// The last valid token. It is used when the file is briefly missing or empty during replacement.
     known: Mutex<Zeroizing<String>>,
 }
 
@@ -24,13 +24,13 @@ impl TokenFile {
     ///
     /// # Errors
     ///
-    /// [`Error::Setting`] unless it holds one word.
+    /// [`Error::Setting`] unless the file is readable and contains a single token.
     pub(crate) fn open(env: &Env, path: PathBuf) -> Result<Self> {
         let known = Mutex::new(read(env.files.as_ref(), &path)?);
         Ok(Self { env: env.clone(), path, known })
     }
 
-    /// The token to use now.
+    /// Rereads the file and returns the token. Returns the last valid token if the read fails.
     pub(crate) async fn token(&self) -> Zeroizing<String> {
         let (files, path) = (self.env.files.clone(), self.path.clone());
         if let Ok(token) = self.env.blocking(move || read(files.as_ref(), &path)).await {

@@ -1,4 +1,4 @@
-//! Keys in the transit engine of HashiCorp Vault, or of what answers as it does (OpenBao).
+//! A key service backed by the transit engine of HashiCorp Vault or a compatible server such as OpenBao.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,31 +19,31 @@ use crate::key_name::KeyName;
 use crate::service::{KeyFuture, KeyService};
 use crate::token::TokenFile;
 
-/// What one question may take.
+/// The timeout and the maximum response size of one request.
 const LIMITS: Limits = Limits { time: Duration::from_secs(5), size: 64 * 1024 };
 
-/// Where a Vault is, and how it is asked.
+/// The connection settings for a Vault server.
 pub struct VaultConfig {
     /// `http://HOST:PORT` or `https://HOST:PORT`.
     pub address: String,
-    /// Where the transit engine is mounted; usually `transit`.
+    /// Mount path of the transit engine, usually `transit`.
     pub mount: String,
-    /// File with the token that requests carry. It may be renewed at any time.
+    /// File that contains the authentication token. The token may be replaced at any time.
     pub token_file: PathBuf,
-    /// Certificates (PEM) of the only authorities that may vouch for an `https` address.
+    /// The CA certificates (PEM) to trust for an `https` address. No other CA is trusted.
     pub authorities: Option<Vec<u8>>,
 }
 
-/// A Vault.
+/// A client of Vault's transit engine.
 pub struct Vault {
     client: Client,
-    /// Without a slash at its end.
+    /// The server address, without a trailing slash.
     address: String,
     mount: String,
     token: TokenFile,
 }
 
-/// What every answer of the transit engine has.
+/// The body of a successful response from the transit engine.
 #[derive(Deserialize)]
 struct Answer {
     data: AnswerData,
@@ -64,11 +64,11 @@ struct Refusal {
 }
 
 impl Vault {
-    /// Asks the Vault that `config` names; not before the first key is needed. Blocks to read the token.
+    /// Creates a client that does not connect until a key is needed. Blocks to read the token file.
     ///
     /// # Errors
     ///
-    /// [`Error::Setting`] for an address, a mount, a token or certificates that cannot be used.
+    /// [`Error::Setting`] if the address, mount path, token or certificates are invalid.
     pub fn new(env: &Env, config: VaultConfig) -> Result<Self> {
         let VaultConfig { address, mount, token_file, authorities } = config;
         let setting = |reason: &str| Error::Setting { reason: reason.to_owned() };
@@ -97,7 +97,7 @@ impl Vault {
         Ok(Self { client: Client::new(env, Reach::Everywhere, &roots), address, mount, token })
     }
 
-    /// Has the engine do `verb` with a key.
+    /// Calls the transit operation `verb` with the key `name`.
     async fn ask(&self, verb: &str, name: &KeyName, question: serde_json::Value) -> Result<AnswerData> {
         let token = self.token.token().await;
         let path = format!("/v1/{}/{verb}/{name}", self.mount);
@@ -114,14 +114,14 @@ impl Vault {
         Err(refused(status, &reason, name))
     }
 
-    /// Whether the Vault knows the token. Releases before 1.17 refuse an unknown one with the words for a missing
-    /// right.
+    /// Returns whether Vault recognizes the token. Releases before 1.17 report an unknown token with the same message
+    /// as a missing permission.
     async fn knows(&self, token: &str) -> Result<bool> {
         let (status, _) = self.call(Method::GET, "/v1/auth/token/lookup-self", String::new(), token).await?;
         Ok(status != StatusCode::FORBIDDEN)
     }
 
-    /// Asks one question.
+    /// Sends one HTTP request, and returns the status and body of the response.
     async fn call(&self, method: Method, path: &str, body: String, token: &str) -> Result<(StatusCode, Bytes)> {
         let request = Request::builder()
             .method(method)
@@ -166,7 +166,7 @@ impl KeyService for Vault {
     }
 }
 
-/// What an answer that is no success means.
+/// Maps an error response from Vault to an `Error`.
 fn refused(status: StatusCode, reason: &str, name: &KeyName) -> Error {
     let name = || name.to_string();
     match status {

@@ -1,4 +1,4 @@
-//! Wrapping a key under another: AES-256-GCM with a random nonce.
+//! Key wrapping: AES-256-GCM under a single-use key that HKDF derives from the wrapping key and a random salt.
 
 use env::Entropy;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -8,14 +8,14 @@ use zeroize::Zeroizing;
 use crate::data_key::DataKey;
 use crate::error::{Error, Result};
 
-/// Bytes of a wrapped key: the salt, the key and its tag.
+/// A wrapped key consists of the salt, the encrypted key and the authentication tag.
 const SALT_SIZE: usize = 32;
 const WRAPPED_SIZE: usize = SALT_SIZE + DataKey::SIZE + 16;
 
-/// Wraps `key` under `wrapping` for `context`, with which alone it can be unwrapped.
+/// Wraps `key` under `wrapping`. Unwrapping requires the same `context`.
 ///
-/// A fresh random salt gives every wrapping a cipher key of its own: so a key may wrap as many others as it likes, and
-/// the nonce is zero.
+/// A random salt gives every call its own cipher key. The nonce can therefore be zero, and one key can wrap any number
+/// of others.
 pub(crate) fn wrap(wrapping: &DataKey, key: &DataKey, context: &[u8], entropy: &dyn Entropy) -> Vec<u8> {
     let mut wrapped = Vec::with_capacity(WRAPPED_SIZE);
     wrapped.resize(SALT_SIZE, 0);
@@ -29,11 +29,11 @@ pub(crate) fn wrap(wrapping: &DataKey, key: &DataKey, context: &[u8], entropy: &
     wrapped
 }
 
-/// Unwraps what [`wrap`] made.
+/// Unwraps the output of [`wrap`].
 ///
 /// # Errors
 ///
-/// [`Error::Damaged`] under another key, for another context, and for anything else than a wrapped key.
+/// [`Error::Damaged`] if the wrapping key or the context is wrong, or if `wrapped` is corrupt.
 pub(crate) fn unwrap(wrapping: &DataKey, wrapped: &[u8], context: &[u8]) -> Result<DataKey> {
     const DAMAGED: Error = Error::Damaged { what: "a wrapped key" };
     if wrapped.len() != WRAPPED_SIZE {
@@ -45,7 +45,7 @@ pub(crate) fn unwrap(wrapping: &DataKey, wrapped: &[u8], context: &[u8]) -> Resu
     DataKey::from_bytes(decrypted.map_err(|_| DAMAGED)?)
 }
 
-/// Another key that follows from this one, for `purpose`.
+/// Derives a subkey for `purpose` with HKDF-SHA256.
 pub(crate) fn derive(key: &DataKey, purpose: &[u8]) -> DataKey {
     let mut derived = Zeroizing::new([0; DataKey::SIZE]);
     let extracted = Salt::new(HKDF_SHA256, &[]).extract(key.expose());
