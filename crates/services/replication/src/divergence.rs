@@ -18,11 +18,11 @@ use crate::plain::BINDING_KEY;
 use crate::source::Selection;
 use crate::stored::Stored;
 
-/// Most keys that are listed.
+/// Maximum number of diverging keys that are recorded.
 const KEYS_MAX: usize = 100;
 const HEADS_AT_ONCE: usize = 16;
 
-/// The result for one base of a link. A link whose target has exactly the source's versions has none.
+/// The diverging keys at one base of a link. No document is stored if the target has exactly the source's versions.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Divergence {
     /// The source's snapshot of that base. An older release moves the base without updating this record.
@@ -33,7 +33,7 @@ pub(crate) struct Divergence {
 }
 
 impl Divergence {
-    /// The name of the document that belongs to the link with this name.
+    /// Returns the name of the divergence document for the link with this name.
     pub(crate) fn name(link: &str) -> String {
         link.replacen(Link::PREFIX, "sites/divergence/", 1)
     }
@@ -42,13 +42,13 @@ impl Divergence {
         Stored::find(store, &Self::name(link)).await
     }
 
-    /// Whether `found` tells if any key diverges at `base`. If not, the next round compares from the beginning.
+    /// Returns whether `found` determines if any key diverges at `base`. If not, the next round does a full comparison.
     pub(crate) fn is_known(found: Option<&Self>, base: Hold, is_exact: bool) -> bool {
         found.map_or(is_exact, |found| found.base == base && !(found.keys.is_empty() && found.has_more))
     }
 
     /// Compares the keys of `previous`, and those that `source` has changed, in the snapshots of both sides. Returns
-    /// `None` if the target cannot tell its current versions.
+    /// `None` if the target cannot report its current versions.
     pub(crate) async fn compare(
         source: &Selection<'_>,
         target: &Peer,
@@ -63,7 +63,7 @@ impl Divergence {
             for batch in keys.chunks(BATCH_COUNT_MAX) {
                 let Some(theirs) = current(target, there, batch).await? else { return Ok(None) };
                 let ours = records.current(source.bucket, here, batch.to_vec()).await?;
-                // A key that the source has deleted may stay at the target: the rules ask for that.
+                // A key that the source has deleted is not a divergence: the rules allow it to stay at the target.
                 for (ours, theirs) in ours.into_iter().zip(theirs) {
                     let Some(ours) = ours.filter(|ours| theirs.as_ref() != Some(ours)) else { continue };
                     if found.keys.len() == KEYS_MAX {
@@ -84,8 +84,8 @@ impl Divergence {
     }
 }
 
-/// For each key, the name of its current object at a replica that is as in `snapshot`. An older release is asked by
-/// HeadObject. Returns `None` if the site's key may not use that.
+/// Returns the name of each key's current object at a replica whose state equals `snapshot`. Falls back to HeadObject
+/// for an older release. Returns `None` if the site's access key may not call HeadObject.
 pub(crate) async fn current(target: &Peer, snapshot: Hold, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
     if let Some(names) = target.current(snapshot, keys).await? {
         return Ok(Some(names));
@@ -100,7 +100,7 @@ pub(crate) async fn current(target: &Peer, snapshot: Hold, keys: &[String]) -> R
     Ok(Some(stream::iter(heads).buffered(HEADS_AT_ONCE).try_collect().await?))
 }
 
-/// The name of the object that the target serves under `key`, if it serves one.
+/// Returns the name of the version that the target serves under `key`, if any.
 async fn head(target: &Peer, key: &str) -> Result<Option<Name>> {
     let found = match target.service.head(ObjectName { bucket: &target.bucket, key, version: None }).await {
         Err(error) if is_refused(&error) => return Ok(None),

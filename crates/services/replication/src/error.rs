@@ -1,83 +1,84 @@
-//! Why a site or a rule is refused, or a round fails.
+//! Errors of site configuration, replication rules and replication rounds.
 
-/// The beginning of the message of [`Error::Unreadable`], by which a stored error is recognized.
+/// Prefix of the message of [`Error::Unreadable`]. It identifies that error when it is stored as text.
 pub(crate) const UNREADABLE: &str = "unreadable versions remain";
 
-/// Why a site or a rule is refused, or a round fails.
+/// The reason why a site or a rule is rejected, or a round fails.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Correct the request.
+    /// The request is invalid and must be corrected.
     #[error("{0}")]
     Invalid(&'static str),
-    /// Add it.
+    /// No site has this name. The operator must add it first.
     #[error("there is no site {name:?}: `stonecrop site add` makes one")]
     NoSite {
-        /// What was given.
+        /// The requested site name.
         name: String,
     },
-    /// Stop that replication first.
+    /// A bucket is replicated to the site. That replication must be stopped first.
     #[error("the bucket {bucket} is replicated to this site")]
     InUse {
-        /// One of the buckets.
+        /// One of the buckets that use the site.
         bucket: String,
     },
-    /// Decide which side is right.
+    /// Replicating would destroy data at the target. The operator must decide which side is authoritative.
     #[error(
         "{0}, so nothing is sent. `stonecrop replicate --overwrite` makes it a replica of this bucket all the same"
     )]
     Occupied(&'static str),
-    /// Nothing: the next round compares all.
+    /// Verification failed after all changes were sent. No action is needed: the next round does a full comparison.
     #[error("the target differs after all was sent, and is compared from the beginning")]
     Unproven,
-    /// Do what it says.
+    /// A bucket cannot take part in a pair. The message states the remedy.
     #[error("{bucket} {problem}")]
     Unpaired {
-        /// A bucket of the pair.
+        /// The affected bucket.
         bucket: String,
-        /// Why it cannot be one.
+        /// The problem and its remedy.
         problem: &'static str,
     },
-    /// Nothing: the pass is repeated.
+    /// The target's receipts or binding do not match the acknowledged writes. No action is needed: the pass is
+    /// repeated.
     #[error("the target has other writes than it has confirmed, and is looked at again")]
     Unsettled,
-    /// Remove the cause.
+    /// Too many versions fail in both directions. The pair is blocked until the cause is removed.
     #[error("so many versions fail on both sides that both directions wait, the first being {key}: {reason}")]
     TooManyFailures {
-        /// Of the first one.
+        /// The key of the first failed version.
         key: String,
-        /// Why it has failed.
+        /// The reason for the first failure.
         reason: String,
     },
-    /// Remove the cause. All other versions of a pair are replicated meanwhile.
+    /// A pass has more failures than can be recorded. All other versions are replicated until the cause is removed.
     #[error("{count} versions fail, the first being {key}: {reason}")]
     ManyFailures {
-        /// How many.
+        /// The number of failed versions.
         count: usize,
-        /// Of the first one.
+        /// The key of the first failed version.
         key: String,
-        /// Why it has failed.
+        /// The reason for the first failure.
         reason: String,
     },
-    /// Remove both causes. All other versions of a pair are replicated meanwhile.
+    /// Both directions have many failures. All other versions are replicated until the causes are removed.
     #[error("to the site, {0}; from the site, {1}")]
     BothWays(Box<Error>, Box<Error>),
-    /// Remove the cause, or restore the versions from a backup.
+    /// Versions remain unreadable. The operator must remove the cause or restore them from a backup.
     #[error("{UNREADABLE} at {site}, the first being {key}: {reason}")]
     Unreadable {
-        /// The side of the pair.
+        /// The side of the pair that cannot read them.
         site: String,
-        /// Of the first one.
+        /// The key of the first unreadable version.
         key: String,
-        /// Why it cannot be read, and why the repair has failed.
+        /// The reason why that version is unreadable, and why its repair failed.
         reason: String,
     },
-    /// Check the site.
+    /// The replication client failed, usually in a request to the site.
     #[error(transparent)]
     Peer(#[from] replication_client::Error),
-    /// Check this cluster.
+    /// The local object store failed.
     #[error(transparent)]
     Store(#[from] store::Error),
-    /// Check this cluster.
+    /// The local identity directory failed.
     #[error(transparent)]
     Identity(#[from] identity::Error),
 }

@@ -1,4 +1,4 @@
-//! The replications whose last round has failed, as the metadata and this node record them. No site is asked.
+//! Lists the replications whose last round failed, from the metadata and this node's memory. No site is contacted.
 
 use crate::error::Result;
 use crate::link::Link;
@@ -9,9 +9,9 @@ use crate::stored::Stored;
 /// A replication whose last round has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailingReplication {
-    /// The bucket here.
+    /// The local bucket.
     pub bucket: String,
-    /// The site.
+    /// The name of the remote site.
     pub site: String,
     /// The error of the round, or the number of versions that have failed.
     pub reason: String,

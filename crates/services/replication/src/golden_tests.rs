@@ -1,4 +1,4 @@
-//! The documents of sites, links and pairs, byte by byte.
+//! Golden tests for the encoding of the site, link, pair and divergence documents.
 
 use golden::Samples;
 use replication_client::Failures;

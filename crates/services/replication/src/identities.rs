@@ -12,12 +12,12 @@ use crate::error::Result;
 use crate::scheduler::BACKOFF_MAX;
 use crate::site::{Connection, Sites};
 
-/// The pause between two comparisons by a node that is not the leader.
+/// The interval between two comparisons on a node that is not the leader.
 const COMPARISON_PAUSE: Duration = Duration::from_secs(15);
 const OUTDATED: &str = "the site lacks the current identities: `stonecrop site list` says why";
 
 impl Sites {
-    /// The numbers by which the sites that get identities know this cluster.
+    /// Returns the source ids that identify this cluster at the sites that receive its identities.
     ///
     /// # Errors
     ///
@@ -26,7 +26,7 @@ impl Sites {
         Ok(self.all().await?.into_values().filter(|site| site.options.identities).map(|site| site.source).collect())
     }
 
-    /// Gives a site all identities, unless its hash shows that it has them. A new connection sends them in any case,
+    /// Sends all identities to a site, unless its hash shows that they are current. A new connection always sends them,
     /// because the hash does not cover their origin.
     pub(crate) async fn send_identities(&self, name: &str) -> Result<()> {
         let send = async {
@@ -35,7 +35,8 @@ impl Sites {
             if !site.options.identities {
                 return Ok(());
             }
-            // The site is asked first: if it then has newer identities than these, this cluster was rolled back.
+            // The site's hash is read before the export. If the site has newer identities than the export, this cluster
+            // was rolled back.
             let seen = received_hash(&connection).await?;
             let identities = self.directory.export_to_site(self.store.events().cluster_id(), seen.clone()).await?;
             if seen != identities.hash() || !has_sent_identities.load(Ordering::Relaxed) {
@@ -51,8 +52,8 @@ impl Sites {
         outcome
     }
 
-    /// Notes each site that cannot be asked, or keeps the same outdated identities for longer than the leader pauses.
-    /// Sends nothing, and runs until it is dropped.
+    /// Records a failure for each site that cannot be queried, or that keeps the same outdated identities for longer
+    /// than the leader's maximum backoff. Sends no identities. Runs until it is dropped.
     pub(crate) async fn compare_identities(&self) {
         // For each site, its outdated hash and when that was first seen.
         let mut outdated = BTreeMap::<String, (String, Duration)>::new();
@@ -78,7 +79,7 @@ impl Sites {
         }
     }
 
-    /// The hash of the identities that a site has from here, unless they are the current ones.
+    /// Returns the hash of the identities that a site has received from this cluster, or `None` if they are current.
     async fn outdated_hash(&self, name: &str) -> Result<Option<String>> {
         let (connection, own) = (self.connect(name).await?, self.directory.export().await?.hash());
         Ok(Some(received_hash(&connection).await?).filter(|received| *received != own))

@@ -1,17 +1,27 @@
-//! Sites: other stores that buckets and identities are replicated to.
+//! Replicates buckets and identities to other object stores, called *sites*.
 //!
-//! [`Sites`] keeps the sites (`site`) and, for each bucket that goes to one, a `link`; both are documents of the
-//! metadata (`stored`). On the leader, `scheduler` starts a `round` for each link now and then: it takes a snapshot
-//! (`source`) and has `peer`'s mirror send it to another Stonecrop, or `plain` to any other S3 service, within `limit`.
-//! `divergence` notes the keys whose current versions differ, and `takeover` tells what `--overwrite` keeps and
-//! removes. `losses` protects the target's copies of what the source cannot read.
-//! `identities` sends users and policies.
-//! `status` asks both sides how they stand. A bucket that is replicated both ways has a `pair` in place of a link.
+//! [`Sites`] manages the sites (`site`). A `link` is the one-way replication of a bucket to a site. Sites and links are
+//! stored as metadata documents (`stored`). A bucket that is replicated both ways has a `pair` instead of a link.
 //!
-//! Invariants: nothing at the target of a link is replaced or removed unless this link has put it there, or an operator
-//! has said so, and a source that is older than what it has sent sends nothing (decision 0028). A pair drops only what
-//! a client has replaced or deleted, or what it has kept as a conflict (decision 0033). No link-local or metadata
-//! address is connected to, no redirection is followed, and secrets are stored sealed only.
+//! On the leader, `scheduler` periodically runs a `round` for each link. A round takes a snapshot (`source`) and sends
+//! its changes since the *base*, the last snapshot that was replicated completely. The reconciler of
+//! `replication-client` (`Mirror`) sends to another Stonecrop, and `plain` to any other S3 service. `limit` throttles
+//! both. A *binding* at the target is the fencing token that rejects other sources and earlier rounds.
+//!
+//! * `divergence` records the keys whose current versions differ.
+//! * `takeover` reports which settings `--overwrite` keeps and how much data it removes.
+//! * `losses` protects the target's copies of versions that the source cannot read.
+//! * `identities` sends users and policies.
+//! * `status` queries both sides for the replication status.
+//!
+//! Invariants:
+//!
+//! * A link replaces or removes only data that it has written itself, unless an operator has requested a takeover.
+//! * A source that is older than the data it has already sent sends nothing (decision 0028).
+//! * A pair drops only versions that a client has replaced or deleted, or that it has preserved as conflicts (decision
+//!   0033).
+//! * Connections never go to link-local or cloud metadata addresses, and redirects are not followed.
+//! * Secrets are stored only in sealed (encrypted) form.
 
 mod divergence;
 mod error;

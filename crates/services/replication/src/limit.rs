@@ -1,4 +1,4 @@
-//! [`Limiter`]: the bandwidth that all links to one site share.
+//! [`Limiter`]: the bandwidth limit that all links to one site share.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use replication_client::Bytestream;
 use s3_wire::sites::Limit;
 
-/// Bytes that pass at once. With [`RATE_MIN`], no request pauses for as long as a server waits.
+/// Bytes released per throttling step. Even at [`RATE_MIN`], a request never stalls long enough for a server timeout.
 const STEP_SIZE: usize = 16 << 10;
 const RATE_MIN: u64 = 64 << 10;
 const DAY_MINUTES: u16 = 24 * 60;
@@ -23,12 +23,12 @@ impl Limiter {
         Self { clock: clock.clone(), limits }
     }
 
-    /// The same bytes for the site, no faster than is allowed.
+    /// Throttles and counts a stream of bytes that is sent to the site.
     pub(crate) fn slow(self: Arc<Self>, chunks: Bytestream) -> Bytestream {
         self.count(metrics::counter!("stonecrop_replication_sent_bytes_total"), chunks)
     }
 
-    /// The same of bytes from the site, which share the limit.
+    /// Throttles and counts a stream of bytes that is received from the site. Both directions share one limit.
     pub(crate) fn slow_received(self: Arc<Self>, chunks: Bytestream) -> Bytestream {
         self.count(metrics::counter!("stonecrop_replication_received_bytes_total"), chunks)
     }

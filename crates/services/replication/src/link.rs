@@ -1,4 +1,4 @@
-//! [`Link`]: the replication of one bucket to one bucket of a site, and how rules become links.
+//! [`Link`]: the one-way replication of a bucket to a bucket at a site. Links are derived from replication rules.
 
 use std::collections::BTreeMap;
 
@@ -14,54 +14,54 @@ use crate::round::Target;
 use crate::site::Sites;
 use crate::stored::Stored;
 
-/// Most targets of one bucket.
+/// Maximum number of replication targets per bucket.
 const TARGETS_MAX: usize = 16;
-/// How often rules are set again because a round has written their link meanwhile.
+/// Maximum number of attempts to update a link or pair that a round writes concurrently.
 pub(crate) const ATTEMPTS_MAX: usize = 8;
 
-/// What becomes of a target that holds objects of others.
+/// The policy for a target that holds objects from another origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Existing {
-    /// It is left alone.
+    /// The target is left unchanged, and replication fails.
     Refuse,
-    /// It is taken over, once.
+    /// The target is taken over. This permission applies only once.
     Overwrite,
 }
 
-/// A link as it is stored. It outlives its rules, so that the target knows its source again.
+/// The stored state of a link. It outlives its rules, so that the target recognizes its source if replication resumes.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Link {
     pub(crate) bucket_id: BucketId,
     pub(crate) bucket: String,
     pub(crate) site: String,
     pub(crate) target: String,
-    /// Its rules, as a `ReplicationConfiguration`.
+    /// The link's rules, as `ReplicationConfiguration` XML.
     pub(crate) configuration: Option<String>,
     pub(crate) existing: Existing,
-    /// Of its snapshots here.
+    /// The holder id of the link's local pinned snapshots.
     pub(crate) holder: u64,
-    /// Of the last round that has begun.
+    /// The fencing token of the most recently started round.
     pub(crate) binding: Binding,
-    /// Whether the target has had a binding of this link.
+    /// Whether the target has ever accepted a binding of this link.
     pub(crate) has_claimed: bool,
-    /// The rules of the last round, if they have let the target keep what the source lacks.
+    /// The rules of the last round, if they allowed the target to keep versions that the source lacks.
     pub(crate) kept_under: Option<String>,
     pub(crate) base: Option<Base>,
-    /// Of the last round.
+    /// The error of the last round.
     pub(crate) error: Option<String>,
     pub(crate) failures: Failures,
 }
 
-/// The last state that has arrived whole.
+/// The last state that was replicated completely, as a pinned snapshot on each side.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Base {
     pub(crate) here: Hold,
-    /// `None` at a plain S3 service.
+    /// The target's snapshot; `None` at a plain S3 service.
     pub(crate) there: Option<Hold>,
     pub(crate) round: u64,
     pub(crate) taken: u64,
     pub(crate) checked: u64,
-    /// Of what the rules select.
+    /// The set digest of the versions that the rules select.
     pub(crate) sum: Sum,
 }
 
@@ -83,7 +83,7 @@ impl Link {
 }
 
 impl Sites {
-    /// The rules of a bucket, if it has any.
+    /// Returns the replication rules of a bucket, if it has any.
     ///
     /// # Errors
     ///
@@ -98,7 +98,7 @@ impl Sites {
         Ok((!all.rules.is_empty()).then_some(all))
     }
 
-    /// Replaces all rules of a bucket. Targets that no rule names any more keep what they have.
+    /// Replaces all rules of a bucket. A target that no rule refers to any more keeps its data.
     ///
     /// # Errors
     ///
@@ -120,8 +120,8 @@ impl Sites {
         self.change_links(bucket, by_target.keys().cloned().collect(), change).await
     }
 
-    /// Makes `rule` the only one for its target, once that has answered and can be taken. Both sides are then
-    /// compared from the beginning.
+    /// Makes `rule` the only rule for its target, after checking that the target responds and may be written to. The
+    /// next round does a full comparison.
     ///
     /// # Errors
     ///
@@ -150,7 +150,7 @@ impl Sites {
         self.change_links(bucket, vec![(site.clone(), target.clone())], change).await
     }
 
-    /// Removes the rules of a bucket that name `site`, and ends its pair with a bucket there.
+    /// Removes the rules of a bucket that refer to `site`, and ends its pair with a bucket at that site.
     ///
     /// # Errors
     ///
@@ -168,8 +168,8 @@ impl Sites {
         self.change_links(bucket, Vec::new(), change).await
     }
 
-    /// Whether a replication from or to `bucket` keeps snapshots of it under this holder. Those of conflicts have the
-    /// upper half of their pair's.
+    /// Returns whether a replication from or to `bucket` pins snapshots of it under this holder id. Only the upper 32
+    /// bits are compared, because the holders of conflict snapshots share them with their pair's holder.
     ///
     /// # Errors
     ///
@@ -184,7 +184,7 @@ impl Sites {
         Stored::list(&self.store, &format!("{}{}/", Link::PREFIX, bucket.id.0)).await
     }
 
-    /// Changes all links of a bucket in one step, those to `targets` included.
+    /// Atomically applies `change` to all links of a bucket, creating the missing links to `targets` first.
     async fn change_links(
         &self,
         bucket: &Bucket,

@@ -1,6 +1,6 @@
-//! [`Losses`]: the bodies that a source cannot read, and whose copies its target therefore keeps (decision 0036).
+//! [`Losses`]: the object bodies that a source cannot read. The target keeps its copies of them (decision 0036).
 //!
-//! Renaming an object reads no data, so it succeeds for a lost one. The only good copy then has the old name.
+//! Renaming an object reads no data, so it succeeds for a lost object. The only good copy then has the old name.
 
 use std::collections::BTreeSet;
 
@@ -12,23 +12,23 @@ use store::Store;
 use store::bucket::Bucket;
 use tokio::sync::OnceCell;
 
-/// Why a version or an object stays at the target.
+/// The failure reason for a version or object that is kept at the target.
 pub(crate) const KEPT: &str =
     "it is kept, because it may be the only good copy of a version that the sender cannot read";
-/// Most bodies that are remembered.
+/// Maximum number of lost bodies that are tracked. Beyond it, every body is treated as possibly lost.
 const BODIES_MAX: usize = 100_000;
 
-/// The bucket that sends.
+/// The source bucket, local or remote.
 #[derive(Clone, Copy)]
 pub(crate) enum Origin<'a> {
     Here(&'a Store, &'a Bucket),
     There(&'a Peer),
 }
 
-/// The unreadable bodies of a bucket. The first question inspects it.
+/// The unreadable bodies of a bucket. The bucket is inspected lazily, on the first query.
 pub(crate) struct Losses<'a> {
     origin: Origin<'a>,
-    /// Sizes and entity tags; `None` if any body may be among them.
+    /// The size and ETag of each lost body; `None` if any body may be lost.
     bodies: OnceCell<Option<Bodies>>,
 }
 
@@ -39,13 +39,13 @@ impl<'a> Losses<'a> {
         Self { origin, bodies: OnceCell::new() }
     }
 
-    /// Whether replacing `had` by `new`, or removing it, would drop a copy of a lost body.
+    /// Returns whether replacing `had` by `new`, or removing it, would drop a copy of a lost body.
     pub(crate) async fn forbid(&self, had: &Record, new: Option<&Record>) -> Result<bool> {
         let Some(dropped) = body(had).filter(|had| new.and_then(body).as_ref() != Some(had)) else { return Ok(false) };
         Ok(self.bodies().await?.is_none_or(|bodies| bodies.contains(&dropped)))
     }
 
-    /// Whether a lost body has this size. A plain target computes entity tags of its own.
+    /// Returns whether a lost body may have this size. ETags are not compared, because a plain target computes its own.
     pub(crate) async fn include_size(&self, size: u64) -> Result<bool> {
         let has_size = |bodies: &Bodies| bodies.range((size, String::new())..).next().is_some_and(|it| it.0 == size);
         Ok(self.bodies().await?.is_none_or(has_size))
@@ -78,7 +78,7 @@ impl Origin<'_> {
         Ok(Some(bodies))
     }
 
-    /// Completes the bucket's cached inspection. An older release reports no losses.
+    /// Completes the bucket's cached inspection and returns whether it found losses. An older release reports none.
     async fn has_losses(self) -> Result<bool> {
         loop {
             let answer = match self {
@@ -102,7 +102,7 @@ impl Origin<'_> {
         }
     }
 
-    /// The first of `names`, at least one.
+    /// Looks up a prefix of `names`, at least one name.
     async fn look_up(self, names: &[Name]) -> Result<Vec<Lookup>> {
         match self {
             Self::Here(store, bucket) => {

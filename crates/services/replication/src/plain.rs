@@ -1,7 +1,7 @@
 //! Replication to any S3 service: current objects with their metadata and tags, and deletions.
 //!
-//! Such a bucket cannot be made read-only. Instead each object that is sent carries a mark, and one without it is
-//! neither replaced nor deleted. The binding is an object of its own.
+//! A plain S3 bucket cannot be made read-only. Instead, each replicated object carries an ownership mark in its user
+//! metadata. An object without the mark is never replaced or deleted. The binding is stored as a separate object.
 
 use std::collections::BTreeMap;
 
@@ -22,13 +22,13 @@ use crate::losses::KEPT;
 use crate::source::Selection;
 
 pub(crate) const BINDING_KEY: &str = ".stonecrop-replica";
-/// The source, and a hash of what it has sent.
+/// The header of the ownership mark. Its value is the source's id and a hash of the ETag, size, metadata and tags.
 const MARK: &str = "x-amz-meta-stonecrop-source";
 const PAGE_SIZE: usize = 1000;
 const KEYS_AT_ONCE: usize = 16;
 const PART_SIZE_MIN: u64 = 8 << 20;
 const PART_COUNT_MAX: u64 = 10_000;
-/// Memory for the uploads of one round, unless one part alone is larger.
+/// The memory budget for the uploads of one round. A single larger part may exceed it.
 const MEMORY_MIB: u16 = 32;
 
 /// One round to a plain S3 service.
@@ -57,7 +57,7 @@ impl<'a> PlainCopy<'a> {
         Self { source, target, binding, memory: Semaphore::new(MEMORY_MIB.into()) }
     }
 
-    /// Settles the keys that have changed since the base, if there is one.
+    /// Reconciles the keys that have changed since the base. Does nothing without a base.
     pub(crate) async fn changes(&self) -> Result<Failures> {
         let (Selection { store, bucket, snapshot, span, .. }, mut failures) = (self.source, Failures::default());
         let Some(base) = &span.from else { return Ok(failures) };
@@ -73,7 +73,8 @@ impl<'a> PlainCopy<'a> {
         }
     }
 
-    /// Also compares the listings of both sides: at first, and after a round that did not end.
+    /// Reconciles the changed keys, then compares the full listings of both sides. This runs in the first round, after
+    /// an incomplete round, and once a day.
     pub(crate) async fn all(&self) -> Result<Failures> {
         let mut failures = self.changes().await?;
         if 0 < failures.count {
@@ -90,7 +91,7 @@ impl<'a> PlainCopy<'a> {
             next = page.next;
             while let Some(mut listed) = theirs.take_if(|it| next.as_ref().is_none_or(|last| it.key <= *last)) {
                 let is_alike = ours.remove(&listed.key) == listed.versions.pop().map(|it| (it.size, it.etag));
-                // A listing shows neither metadata nor tags: only the base vouches for these.
+                // A listing shows neither metadata nor tags. Without a base, every key must be checked individually.
                 doubtful.extend((!is_alike || self.source.span.from.is_none()).then_some(listed.key));
                 if PAGE_SIZE <= doubtful.len() {
                     self.settle_all(std::mem::take(&mut doubtful), &mut failures).await?;
@@ -122,7 +123,7 @@ impl<'a> PlainCopy<'a> {
         Ok(())
     }
 
-    /// Makes one key of the target what it is here.
+    /// Reconciles one key of the target with the source snapshot.
     async fn settle(&self, key: &str) -> Result<()> {
         let (Selection { store, snapshot, rules, .. }, name) = (self.source, object_name(self.target, key));
         let Some(rule) = rules.of_key(key).filter(|_| key != BINDING_KEY) else { return Ok(()) };
@@ -162,7 +163,7 @@ impl<'a> PlainCopy<'a> {
         }
     }
 
-    /// Fails if an object of this size may be the only good copy of a version here.
+    /// Fails if an object of this size may be the only good copy of a local version.
     async fn check_dispensable(&self, size: u64) -> Result<()> {
         if self.source.losses.include_size(size).await? { Err(Error::Invalid(KEPT)) } else { Ok(()) }
     }
@@ -184,7 +185,7 @@ impl<'a> PlainCopy<'a> {
         let upload = self.target.service.begin_upload(object_name(self.target, key), headers).await?;
         let sent = self.upload_parts(&upload, parts).await;
         if sent.is_err() {
-            // The first error is the one to tell.
+            // A failure of the abort is ignored, so that the upload's own error is reported.
             drop(self.target.service.abort_upload(&upload).await);
         }
         sent
@@ -205,7 +206,7 @@ impl<'a> PlainCopy<'a> {
     }
 }
 
-/// Cuts a body into parts of equal size.
+/// Splits a body into parts of equal size. The last part may be shorter.
 struct Parts {
     body: Bytestream,
     read: BytesMut,
@@ -213,7 +214,7 @@ struct Parts {
 }
 
 impl Parts {
-    /// Empty after the last.
+    /// Returns the next part, or no bytes after the last one.
     async fn next(&mut self) -> Result<Bytes> {
         while self.read.len() < self.size
             && let Some(chunk) = self.body.try_next().await?

@@ -1,6 +1,7 @@
-//! One round of a link: look at the target, take a snapshot, claim, send, prove.
+//! One round of a link: inspect the target, take a snapshot, fence earlier rounds, send the changes, verify the result.
 //!
-//! A round may end anywhere. Only one that has sent everything moves the base, and the next one compares from there.
+//! A round may be interrupted at any point. Only a round that has sent everything advances the base. The next round
+//! compares against that base.
 
 use std::time::Duration;
 
@@ -21,24 +22,24 @@ use crate::source::{self, Rules, Selection};
 use crate::stored::Stored;
 
 const DAY_MILLIS: u64 = 24 * 3_600_000;
-/// Rounds that a takeover skips: the source before may have counted some that the target has not heard of.
+/// Round numbers that a takeover skips. The previous source may have persisted some that never reached the target.
 const TAKEOVER_ROUNDS: u64 = 1 << 32;
 
-/// The bucket that a link leads to.
+/// The target bucket of a link.
 pub(crate) struct Target {
     pub(crate) peer: Peer,
     pub(crate) is_plain: bool,
 }
 
-/// How a target was found that may be written to.
+/// The observed state of a target that the link may write to.
 pub(crate) struct Found {
     exists: bool,
     binding: Option<Binding>,
-    /// Whether it may be written to only because the operator has said so.
+    /// Whether writing is allowed only because the operator has requested a takeover.
     is_occupied: bool,
-    /// Whether it may have versions for which no base vouches.
+    /// Whether the target may have versions that no base covers.
     is_unverified: bool,
-    /// Whether it is as it was at the base; `None` if it does not know the base.
+    /// Whether the target is unchanged since the base; `None` if it does not have the base.
     pub(crate) is_unchanged: Option<bool>,
 }
 
@@ -55,7 +56,7 @@ impl Target {
         Self { peer: connection.peer(&link.target), is_plain: connection.site.options.plain }
     }
 
-    /// Decides whether `link` may write here. Changes nothing.
+    /// Checks that `link` may write to this target, and returns the target's state. Changes nothing.
     pub(crate) async fn inspect(&self, bucket: &Bucket, link: &Link) -> Result<Found> {
         let binding = match self.binding(bucket).await {
             Err(Error::Peer(error)) if error.has_code("NoSuchBucket") => {
@@ -106,7 +107,7 @@ impl Target {
 }
 
 impl Sites {
-    /// Runs a round of the link with this name, and notes how it has ended. Returns whether all has arrived.
+    /// Runs one round of the named link and stores its outcome. Returns whether it ended without an error or a failure.
     pub(crate) async fn round(&self, name: &str) -> Result<bool> {
         let Some(mut link) = Stored::<Link>::find(&self.store, name).await? else { return Ok(true) };
         let Some(bucket) = self.living_bucket(&link.value.bucket, link.value.bucket_id, link.value.holder).await?
@@ -140,7 +141,7 @@ impl Sites {
         Ok(is_whole)
     }
 
-    /// The bucket with this name and id. If that was deleted, so are the snapshots of `holder` that it has left.
+    /// Returns the bucket with this name and id. If it was deleted, releases its remaining snapshots of `holder`.
     pub(crate) async fn living_bucket(&self, name: &str, id: BucketId, holder: u64) -> Result<Option<Bucket>> {
         match self.store.buckets().find(name).await {
             Ok(bucket) if bucket.id == id => return Ok(Some(bucket)),
@@ -154,7 +155,7 @@ impl Sites {
         Ok(None)
     }
 
-    /// Whether a bucket is as it was in a snapshot; `None` if that is gone.
+    /// Returns whether a bucket is unchanged since a snapshot, or `None` if the snapshot is gone.
     pub(crate) async fn is_unchanged(&self, bucket: &Bucket, since: Hold) -> Result<Option<bool>> {
         match self.store.records().changes(bucket, Span { from: Some(since.name()), ..Span::default() }).await {
             Err(store::Error::NoSuchSnapshot) => Ok(None),
@@ -167,7 +168,7 @@ impl Round<'_> {
     async fn run(mut self) -> Result<Failures> {
         let Sites { env, store, .. } = self.sites;
         let mut found = self.target.inspect(self.bucket, &self.link.value).await?;
-        // Others can write to a plain target, which only its listing shows.
+        // Other clients can write to a plain target. Only a full listing detects that, so one is forced daily.
         let is_old = |base: &Base| base.checked / DAY_MILLIS != env.clock.now().0 / DAY_MILLIS;
         if self.target.is_plain && self.link.value.base.as_ref().is_some_and(is_old) {
             found.is_unchanged = found.is_unchanged.and(Some(false));
@@ -190,12 +191,13 @@ impl Round<'_> {
                 found.is_unverified |= found.binding.is_some();
             }
         }
-        // Before the round is counted: a copy of these disks that knows of the round has all that it sends.
+        // The snapshot is taken before the round number is persisted. Any copy of these disks that has the round number
+        // therefore also has all data that the round sends.
         let here = Hold::new(self.link.value.holder, env.random_u128());
         store.records().hold(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
         self.claim(&found).await?;
-        // Settings come first, because they end the access that a bucket had before its takeover. Once the link has a
-        // base, their failure holds no version back.
+        // Settings are sent first, because they revoke the access that a bucket granted before its takeover. Once the
+        // link has a base, a failure to send them does not block the versions.
         let offered = match self.offer_settings(Some(self.link.value.binding)).await {
             Err(error) if self.link.value.base.is_none() => return Err(error),
             offered => offered,
@@ -204,7 +206,7 @@ impl Round<'_> {
         offered.map(|()| failures)
     }
 
-    /// Gives the bucket's settings to a Stonecrop with this binding, unless it is of an older release.
+    /// Sends the bucket's settings to a Stonecrop target with this binding. An older release is skipped.
     async fn offer_settings(&self, binding: Option<Binding>) -> Result<()> {
         let Some(binding) = binding.filter(|_| !self.target.is_plain) else { return Ok(()) };
         let offer = self.sites.store.records().offer_to_replica(self.bucket).await?;
@@ -214,7 +216,7 @@ impl Round<'_> {
         }
     }
 
-    /// Sends a snapshot, and makes it the base if all has arrived.
+    /// Sends a snapshot, and makes it the base if it was replicated completely.
     async fn send(&mut self, here: Hold, found: &Found) -> Result<Failures> {
         let Sites { env, store, .. } = self.sites;
         let (Link { binding, base, .. }, selection) = (self.link.value.clone(), self.selection(here).await?);
@@ -227,7 +229,7 @@ impl Round<'_> {
             self.mirror(&selection, here, found).await?
         };
         let taken = selection.snapshot.created.0;
-        // Versions that the target cannot read do not hold the base back.
+        // The base advances even if the target cannot read some versions.
         if failures.count == 0 || there.is_some() {
             if !self.target.is_plain && there.is_none() {
                 self.link.value.base = None;
@@ -242,21 +244,21 @@ impl Round<'_> {
         Ok(failures)
     }
 
-    /// Whether the bucket is as it was at the base; `None` if that is gone.
+    /// Returns whether the source bucket is unchanged since the base, or `None` if the base is gone.
     async fn is_unchanged_here(&self) -> Result<Option<bool>> {
         let Some(base) = &self.link.value.base else { return Ok(None) };
         self.sites.is_unchanged(self.bucket, base.here).await
     }
 
-    /// Counts the round, here first, and so shuts out whatever still runs of an earlier one.
+    /// Persists the next round number, then sends it to the target, which fences earlier rounds.
     async fn claim(&mut self, found: &Found) -> Result<()> {
         let (store, Target { peer, is_plain }, link) = (&self.sites.store, &self.target, &mut self.link.value);
         match found.binding.filter(|_| found.is_occupied) {
-            // The objects there are known by this number.
+            // The previous source id is kept, because the ownership marks of the target's objects contain it.
             Some(other) if *is_plain => {
                 link.binding = Binding { round: other.round.saturating_add(TAKEOVER_ROUNDS), ..other }
             }
-            // Should the claim fail, the target must still look occupied.
+            // A new source id ensures that the target still appears occupied if the claim fails.
             Some(_) => link.binding.source = self.sites.env.random_u128(),
             None => link.has_claimed &= found.exists,
         }
@@ -277,7 +279,7 @@ impl Round<'_> {
                 .order(&Receive::Claim(Claim { overwrites: claim.overwrites || replaces_settings, ..claim }))
                 .await
             {
-                // A key that may not take buckets over can still claim an empty one, or its own replica.
+                // An access key without takeover permission can still claim an empty bucket or its own replica.
                 Err(error) if replaces_settings && !claim.overwrites && error.has_code("AccessDenied") => {
                     peer.order(&Receive::Claim(claim)).await?;
                 }
@@ -310,7 +312,7 @@ impl Round<'_> {
         })
     }
 
-    /// Sends to another Stonecrop. Returns its snapshot if that has all records, and what has failed.
+    /// Replicates to another Stonecrop. Returns the target's new snapshot if it has all records, and the failures.
     async fn mirror(&self, source: &Selection<'_>, here: Hold, found: &Found) -> Result<(Option<Hold>, Failures)> {
         let base = self.link.value.base.as_ref().and_then(|base| base.there);
         let (env, target, binding) = (&self.sites.env, &self.target.peer, self.link.value.binding);
@@ -335,7 +337,7 @@ impl Round<'_> {
         Ok((None, failures))
     }
 
-    /// Whether the diverging keys of the base are known, or the target cannot tell them.
+    /// Returns whether the diverging keys of the base are known, or the target cannot report them.
     async fn knows_divergence(&self) -> Result<bool> {
         let Some(Base { here, there: Some(there), .. }) = &self.link.value.base else { return Ok(true) };
         let found = Divergence::find(&self.sites.store, &self.link.name).await?.map(|found| found.value);
@@ -369,7 +371,7 @@ impl Round<'_> {
         }
     }
 
-    /// Deletes the target's snapshots but for that of the base.
+    /// Deletes this link's snapshots at the target, except that of the base.
     async fn release_there(&self) -> Result<()> {
         let Link { binding, base, .. } = &self.link.value;
         if !self.target.is_plain {

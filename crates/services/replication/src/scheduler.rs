@@ -1,5 +1,5 @@
-//! Keeps a loop running for each link, pair and site that gets identities, while this node is the leader. Other nodes
-//! only compare the identities.
+//! Runs one background loop on the leader for each link, each pair, and each site that receives identities. Other nodes
+//! only compare identity hashes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,16 +15,16 @@ use crate::pair::Pair;
 use crate::site::{Site, Sites};
 use crate::stored::Stored;
 
-/// How often sites and rules are looked at.
+/// The interval at which sites and rules are polled.
 const TICK: Duration = Duration::from_secs(1);
-/// Rounds to one site at a time. A site that is slow holds up no other.
+/// Maximum number of concurrent rounds per site. A slow site does not delay other sites.
 const ROUNDS_AT_ONCE: usize = 8;
-/// After failures the pause grows to so many times its usual length.
+/// Maximum factor by which consecutive failures lengthen the interval between rounds (linear backoff).
 pub(crate) const BACKOFF_MAX: u32 = 4;
-/// The pause of a link whose site was removed.
+/// The interval between rounds of a link whose site was removed.
 const IDLE_SECONDS: u64 = 3600;
 
-/// What a loop does. When this changes, the loop begins anew.
+/// The work of one loop. The loop restarts when this value changes.
 #[derive(Clone, PartialEq)]
 enum Job {
     Identities(Site),
@@ -33,7 +33,7 @@ enum Job {
     Pair { name: String, site: Option<Site>, start: (u128, u64) },
 }
 
-/// A loop, which ends when this is dropped.
+/// A running loop. Dropping it aborts the task.
 struct Running {
     job: Job,
     task: Task,
@@ -56,7 +56,7 @@ impl Job {
 }
 
 impl Sites {
-    /// Replicates until it is dropped.
+    /// Runs replication until the future is dropped.
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         // The box makes this crate compile the rounds, not each caller (decision 0034).
         Box::pin(self.schedule())

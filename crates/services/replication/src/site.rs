@@ -23,42 +23,42 @@ use crate::link::Link;
 use crate::pair::Pair;
 use crate::stored::Stored;
 
-/// How long a site may take while somebody waits for the answer.
+/// The timeout for an operation on a site while a caller waits for the response.
 const PATIENCE: Duration = Duration::from_secs(20);
 const DAY_SECONDS: u64 = 24 * 3600;
 const NO_REVOCATIONS: &str = "without --identities, the site keeps the identities that it has received, and keys that \
     are deleted here stay valid there";
 
-/// Says why a version of a site cannot be stored here.
+/// Validates a version received from a site. The error is the reason why it cannot be stored locally.
 pub type RecordCheck = fn(&Record) -> std::result::Result<(), String>;
 
-/// The sites of a cluster, and what is replicated to them.
+/// The replication service: a cluster's remote sites, and the links and pairs that use them.
 pub struct Sites {
     pub(crate) env: Env,
     pub(crate) store: Store,
-    /// Refuses what no PutObject here could have stored.
+    /// Rejects records that a local PutObject could not have stored.
     pub(crate) check_record: RecordCheck,
-    /// Most versions that may fail in a pass of a pair which ends.
+    /// Maximum number of failed versions with which a pass of a pair can still complete.
     pub(crate) pair_failures_max: usize,
     pub(crate) directory: Arc<Directory>,
     authorities: Arc<[u8]>,
     connections: Mutex<BTreeMap<String, Arc<Connection>>>,
-    /// By site, why it lacked the identities when this node last sent or compared them.
+    /// For each site, the failure from this node's last attempt to send or compare the identities.
     pub(crate) identity_failures: Mutex<BTreeMap<String, String>>,
 }
 
-/// A site as it is stored.
+/// The stored configuration of a site.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Site {
     pub(crate) name: String,
     pub(crate) options: SiteOptions,
     pub(crate) access_key: String,
     pub(crate) sealed_secret: String,
-    /// By this the site knows the identities that it has from here.
+    /// The source id under which the site stores the identities received from this cluster.
     pub(crate) source: u128,
 }
 
-/// A site that can be asked.
+/// A client for a site, with its bandwidth limiter.
 pub(crate) struct Connection {
     pub(crate) site: Site,
     pub(crate) service: Service,
@@ -81,8 +81,8 @@ impl Sites {
     /// The default of [`Sites::with_pair_failures_max`].
     pub const PAIR_FAILURES_MAX: usize = 1000;
 
-    /// The sites of `store`. `directory` seals their secrets; `authorities` (PEM) may vouch for them besides those of
-    /// the machine.
+    /// Creates the service for `store`. `directory` seals the sites' secret keys. `authorities` holds CA certificates
+    /// (PEM) that are trusted in addition to the system's.
     pub fn new(
         env: Env,
         store: Store,
@@ -109,7 +109,7 @@ impl Sites {
         Self { pair_failures_max, ..self }
     }
 
-    /// Adds a site once it has answered, or replaces the one of this name.
+    /// Adds a site after checking that it responds. Replaces an existing site of the same name.
     ///
     /// # Errors
     ///
@@ -139,7 +139,7 @@ impl Sites {
         Ok(SiteEntry { warning, ..self.entry(site).await })
     }
 
-    /// All sites, each as it answers now.
+    /// Returns all sites, each with the result of a live check.
     ///
     /// # Errors
     ///
@@ -148,7 +148,7 @@ impl Sites {
         Ok(join_all(self.all().await?.into_values().map(|site| self.entry(site))).await)
     }
 
-    /// Forgets a site. What it has stays there.
+    /// Removes a site from the configuration. The data at the site is not deleted.
     ///
     /// # Errors
     ///
@@ -172,7 +172,7 @@ impl Sites {
             return Ok(kept.clone());
         }
         let opened = Arc::new(self.open(&site).await?);
-        // Rounds that begin together must share one limiter.
+        // Rounds that start concurrently must share one limiter.
         let mut connections = self.connections.lock();
         connections.retain(|_, kept| kept.site.name != name || kept.site == site);
         Ok(connections.entry(site.name).or_insert(opened).clone())
@@ -232,7 +232,7 @@ fn check(NewSite { name, access_key, options, .. }: &NewSite) -> Result<()> {
             (1..=40).contains(&name.len()) && name.bytes().all(is_name),
             "the name of a site has 1 to 40 of a-z, 0-9 and -",
         ),
-        // The address is not repeated: it may have a secret in it.
+        // The message omits the address, which may contain a secret.
         (host.is_some_and(|host| !host.contains(['@', '/', '?', '#'])), "the address of a site is http(s)://HOST:PORT"),
         (is_word(access_key) && is_word(&options.region), "an access key and a region are ASCII without spaces"),
         ((1..=DAY_SECONDS).contains(&options.every_seconds), "the pause between rounds is 1s to 1d"),

@@ -1,4 +1,4 @@
-//! [`Selection`]: what the rules of a link select of a snapshot.
+//! [`Selection`]: the versions of a snapshot that the rules of a link select.
 
 use std::sync::Arc;
 
@@ -18,12 +18,12 @@ use crate::losses::{KEPT, Losses};
 /// The enabled rules of a link.
 pub(crate) struct Rules(Vec<ReplicationRule>);
 
-/// What is sent in one round.
+/// The versions that one round sends.
 pub(crate) struct Selection<'a> {
     pub(crate) store: &'a Store,
     pub(crate) bucket: &'a Bucket,
     pub(crate) snapshot: Bucket,
-    /// From the base to the snapshot.
+    /// The span from the base to the snapshot.
     pub(crate) span: Span,
     pub(crate) rules: Rules,
     pub(crate) limiter: Arc<Limiter>,
@@ -39,19 +39,19 @@ impl Rules {
         self.0.is_empty()
     }
 
-    /// Whether they ask for all versions, and no others.
+    /// Returns whether the rules make the target an exact copy: all keys, delete markers and deletions.
     pub(crate) fn are_exact(&self) -> bool {
         self.of_key("").is_some() && self.0.iter().all(|rule| rule.sends_markers && rule.removes)
     }
 
-    /// Whether the rules of `link` remove versions of a key for which those of its last round did not.
+    /// Returns whether the rules of `link` replicate deletions for a key for which those of its last round did not.
     pub(crate) fn remove_kept(link: &Link) -> crate::Result<bool> {
         if link.kept_under.is_none() {
             return Ok(false);
         }
         let before = Self::of(&Link { configuration: link.kept_under.clone(), ..link.clone() })?;
         let now = Self::of(link)?;
-        // Every key is treated as the longest of these prefixes that it has.
+        // Testing the prefixes is sufficient: every key behaves like the longest of them that it starts with.
         Ok(now.0.iter().chain(&before.0).any(|rule| now.remove(&rule.prefix) && !before.remove(&rule.prefix)))
     }
 
@@ -69,7 +69,7 @@ impl Rules {
 }
 
 impl Selection<'_> {
-    /// The sum of all of it, given that of the base.
+    /// Returns the set digest of the whole selection, given the digest of the base.
     pub(crate) async fn sum(&self, env: &Env, mut sum: Sum) -> Result<Sum> {
         let mut after = None;
         loop {
@@ -107,12 +107,12 @@ impl Source for Selection<'_> {
     }
 }
 
-/// Whether all versions of a bucket here can be read, at a cost that suits every round.
+/// Returns whether all versions of a local bucket are readable. The cost is bounded, so every round can call this.
 pub(crate) async fn verdict(store: &Store, bucket: &Bucket) -> store::Result<Verdict> {
     Verdict::settled(|| async move { store.records().readability(bucket).await.map(Some) }).await
 }
 
-/// The bytes of an excerpt of a snapshot here. Nothing is read before the stream is polled.
+/// Streams an excerpt of a local snapshot. Nothing is read before the stream is polled.
 pub(crate) fn read(store: &Store, snapshot: &Bucket, excerpt: Excerpt) -> Bytestream {
     let (store, snapshot) = (store.clone(), snapshot.clone());
     let chunks = stream::once(async move { store.records().read(&snapshot, excerpt).await }).try_flatten();

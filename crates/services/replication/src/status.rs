@@ -1,4 +1,4 @@
-//! How the replication of a bucket stands. Both sides are asked now: nothing is called proven from memory.
+//! The replication status of a bucket. The state `proven` always requires a live query of both sides.
 
 use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
@@ -18,15 +18,15 @@ use crate::site::Sites;
 use crate::source::Rules;
 use crate::stored::Stored;
 
-/// Pages of changes that are counted.
+/// Maximum number of pages that are read to count pending changes.
 const COUNTED_PAGES_MAX: usize = 50;
 
 impl Sites {
-    /// How the replication of a bucket stands.
+    /// Returns the replication status of a bucket.
     ///
     /// # Errors
     ///
-    /// [`Error::Store`](crate::Error::Store). What is wrong with a site is a part of the answer.
+    /// [`Error::Store`](crate::Error::Store). Problems with a site are reported in the status.
     pub async fn status(&self, bucket: &Bucket) -> Result<ReplicationStatus> {
         let mut links = self.links(bucket).await?;
         links.retain(|link| link.value.configuration.is_some());
@@ -39,7 +39,7 @@ impl Sites {
                 let here = Verdict::of(Some(self.store.records().readability(bucket).await?));
                 qualify(&mut status, "this site", here);
                 self.check_readable(&mut status, &peer).await;
-                // The last round also knows why the repair has failed.
+                // The last round's error also contains the reason why the repair failed.
                 status.error = status.error.take().or(error.filter(|_| 0 < status.failed));
             }
             targets.push(status);
@@ -56,7 +56,7 @@ impl Sites {
         let (rules, target) = (Rules::of(&link)?, Target::of(&*self.connect(&link.site).await?, &link));
         let found = self.in_time(target.inspect(bucket, &link)).await;
         let pending = self.pending(bucket, link.base.as_ref().map(|base| base.here), |it| rules.select(it)).await?;
-        // A round that has begun meanwhile makes the target look newer than its source.
+        // A round that has started meanwhile makes the target look newer than its source.
         let has_moved =
             Stored::<Link>::find(&self.store, &name).await?.is_none_or(|now| now.value.binding != link.binding);
         let is_there =
@@ -95,7 +95,7 @@ impl Sites {
         };
         if has_arrived(&status) && !target.is_plain {
             self.check_readable(&mut status, &target.peer).await;
-            // The last round also knows why the repair has failed.
+            // The last round's failures also contain the reason why the repair failed.
             if 0 < status.failed && 0 < link.failures.count {
                 (status.failed, status.failures) = (link.failures.count, link.failures.named.clone());
             }
@@ -110,7 +110,7 @@ impl Sites {
         Ok(status)
     }
 
-    /// Withdraws the claim of `status` until the site has the bucket's settings. `error` is that of the last round.
+    /// Downgrades `status` unless the site has the bucket's settings. `error` is the error of the last round.
     async fn check_settings(
         &self,
         status: &mut TargetStatus,
@@ -144,7 +144,7 @@ impl Sites {
         Ok(())
     }
 
-    /// Withdraws the claim of `status` unless the site can read all versions.
+    /// Downgrades `status` unless the site can read all versions.
     async fn check_readable(&self, status: &mut TargetStatus, peer: &Peer) {
         match self.in_time(async { Ok(peer.readability().await?) }).await {
             Ok(answer) => {
@@ -155,7 +155,7 @@ impl Sites {
         }
     }
 
-    /// How the records that are `selected` have changed since a snapshot.
+    /// Counts the changes to the `selected` records since a snapshot.
     pub(crate) async fn pending(
         &self,
         bucket: &Bucket,
@@ -186,12 +186,12 @@ impl Sites {
     }
 }
 
-/// Whether the records of both sides match.
+/// Returns whether the records of both sides match.
 fn has_arrived(status: &TargetStatus) -> bool {
     matches!(status.state, TargetState::Proven | TargetState::Compared | TargetState::Incomplete)
 }
 
-/// Withdraws the claim of `status` while the target serves other current versions than the source.
+/// Downgrades `status` while the target serves different current versions than the source.
 fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, base: Hold) {
     match status.state {
         _ if Divergence::is_known(divergence, base, status.exact) => {}
@@ -213,7 +213,7 @@ fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, bas
     }
 }
 
-/// Withdraws the claim of `status` unless the source can read all its versions, and names the way back.
+/// Downgrades `status` unless the source can read all its versions, and adds failback instructions.
 fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, verdict: Verdict) {
     let is_lost = verdict.is_repairable();
     // Versions that the source could not send are among the failures already.
@@ -238,7 +238,7 @@ fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, verdic
     status.notes.push(way_back);
 }
 
-/// Lowers the state to what the verdict of one `side` supports.
+/// Downgrades the state according to the readability of one `side`.
 fn qualify(status: &mut TargetStatus, side: &str, verdict: Verdict) {
     let note = match verdict {
         Verdict::Readable => return,

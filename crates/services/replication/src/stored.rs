@@ -1,4 +1,4 @@
-//! [`Stored`]: a value in a document of the metadata (`docs/formats/sites.md`).
+//! [`Stored`]: a typed value in a metadata document (`docs/formats/sites.md`).
 
 use replication_wire::message;
 use serde::Serialize;
@@ -8,7 +8,7 @@ use store::documents::Document;
 
 use crate::error::Result;
 
-/// A value as it was read. It is written only if nobody else has written it since.
+/// A value with the document version that was read. Saving it is a compare-and-swap on that version.
 #[derive(Clone)]
 pub(crate) struct Stored<T> {
     pub(crate) name: String,
@@ -17,12 +17,12 @@ pub(crate) struct Stored<T> {
 }
 
 impl<T: Serialize + DeserializeOwned> Stored<T> {
-    /// One that is not there yet.
+    /// Creates a value whose document does not exist yet.
     pub(crate) fn new(name: String, value: T) -> Self {
         Self { name, version: 0, value }
     }
 
-    /// All whose names start with `prefix`.
+    /// Returns all documents whose names start with `prefix`.
     pub(crate) async fn list(store: &Store, prefix: &str) -> Result<Vec<Self>> {
         let decode = |Document { name, version, value }| match message::decode(&value) {
             Ok(value) => Ok(Self { name, version, value }),

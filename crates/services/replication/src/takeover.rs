@@ -1,4 +1,4 @@
-//! Tells which settings of a target `--overwrite` will not replace, and how many objects it will remove.
+//! Reports which settings of a target `--overwrite` will not replace, and how many objects it will remove.
 
 use replication_client::Peer;
 use replication_wire::Span;
@@ -13,10 +13,10 @@ use crate::link::check_target_name;
 use crate::plain::{self, BINDING_KEY};
 use crate::site::Sites;
 
-/// A count ends once it has compared this many versions or objects of the target.
+/// Counting stops after this many versions or objects of the target have been compared.
 const COMPARED_MAX: usize = 10_000;
 
-/// What a target has and its new source lacks.
+/// The number of versions or objects that a target has and its new source lacks.
 #[derive(Default)]
 struct Surplus {
     count: usize,
@@ -129,7 +129,7 @@ impl Sites {
         loop {
             let page = target.changes(&span).await?;
             surplus.compared += page.changes.len();
-            // Versions under customers' keys stay.
+            // A takeover does not remove SSE-C versions.
             let records = page.changes.into_iter().filter_map(|change| change.after).filter(|it| it.is_readable());
             let names = Vec::from_iter(records.map(|record| record.name));
             let mut rest = names.as_slice();

@@ -1,4 +1,4 @@
-//! [`Buckets`]: both buckets of a pair, asked alike: this cluster's by calls, the site's by requests.
+//! [`Buckets`]: one interface to both buckets of a pair. It calls the local store and sends requests to the site.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::losses::{Losses, Origin};
 use crate::site::{Connection, Sites};
 use crate::source;
 
-/// Requests to the site that are under way for one page.
+/// Maximum number of concurrent requests to the site for one page.
 const REQUESTS_AT_ONCE: usize = 4;
 
 /// Both buckets of a pair.
@@ -34,11 +34,11 @@ pub(super) struct Buckets<'a> {
     pub(super) connection: Arc<Connection>,
 }
 
-/// How both buckets were found, if they can be a pair.
+/// The observed state of two buckets that are eligible to be a pair.
 pub(super) struct Found {
-    /// `None` if there is no such bucket.
+    /// The state of each bucket; `None` if it does not exist.
     pub(super) pairings: BySide<Option<Pairing>>,
-    /// What both are to have.
+    /// The versioning state that both buckets must have.
     pub(super) versioning: Versioning,
 }
 
@@ -61,7 +61,7 @@ impl<'a> Buckets<'a> {
         Ok(Self { sites, here, there: connection.peer(&pair.target), connection })
     }
 
-    /// Decides whether both can be `pair`. Changes nothing.
+    /// Checks that the two buckets can form `pair`, and returns their state. Changes nothing.
     pub(super) async fn inspect(&self, pair: &Pair) -> Result<Found> {
         let here = self.pairing(Side::Here).await?;
         let there = match self.pairing(Side::There).await {
@@ -101,7 +101,7 @@ impl<'a> Buckets<'a> {
         })
     }
 
-    /// The current default retention of a bucket.
+    /// Returns the current default retention of a bucket.
     pub(super) async fn default_retention(&self, side: Side) -> Result<Option<DefaultRetention>> {
         if side == Side::Here {
             return Ok(self.sites.store.buckets().find(&self.here.name).await?.lock.and_then(|lock| lock.default));
@@ -134,7 +134,7 @@ impl<'a> Buckets<'a> {
         }
     }
 
-    /// Deletes the snapshots of passes but for those with these tags, unless another round has begun.
+    /// Deletes the snapshots of passes, except those with these tags. `binding` fences the call against a newer round.
     pub(super) async fn keep(&self, side: Side, binding: Binding, tags: Vec<u64>) -> Result<()> {
         match side {
             Side::Here => Ok(self.records().keep(self.here, binding, &tags).await?),
@@ -149,7 +149,7 @@ impl<'a> Buckets<'a> {
         })
     }
 
-    /// The sum of all changes of a span.
+    /// Returns the set digest of all changes in a span.
     pub(super) async fn sum(&self, side: Side, mut span: Span) -> Result<Sum> {
         if side == Side::There {
             return Ok(self.there.sum(span).await?);
@@ -165,7 +165,7 @@ impl<'a> Buckets<'a> {
         }
     }
 
-    /// Whether a bucket is as it was in a snapshot that it still has.
+    /// Returns whether the snapshot `since` still exists and the bucket has not changed since.
     pub(super) async fn is_unchanged(&self, side: Side, since: Hold) -> Result<bool> {
         Ok(match side {
             Side::Here => self.sites.is_unchanged(self.here, since).await?,
@@ -173,7 +173,7 @@ impl<'a> Buckets<'a> {
         } == Some(true))
     }
 
-    /// What a snapshot has under each name, or else the bucket as it is.
+    /// Looks up each name in `snapshot`, or in the live bucket if that is `None`.
     pub(super) async fn look_up(&self, side: Side, snapshot: Option<Hold>, names: &[Name]) -> Result<Vec<Lookup>> {
         let look_up = async |names: &[Name]| {
             let mut found = Vec::new();
@@ -190,7 +190,7 @@ impl<'a> Buckets<'a> {
         stream::iter(requests).buffered(REQUESTS_AT_ONCE).try_concat().await
     }
 
-    /// Makes `writes` at the other side, with the bytes that a snapshot of `source` has.
+    /// Applies `writes` to the side opposite `source`, reading their data from `snapshot` of `source`.
     pub(super) async fn send(
         &self,
         source: Side,
@@ -228,7 +228,7 @@ impl<'a> Buckets<'a> {
         encryption: &Option<BucketEncryption>,
     ) -> std::result::Result<(), String> {
         write.record().into_iter().try_for_each(self.sites.check_record)?;
-        // The store would only say that the body has ended early.
+        // The stream's error is saved, because the store would report only an incomplete body.
         let cause = Arc::new(Mutex::new(None));
         let noted = cause.clone();
         let chunks = self.connection.limiter.clone().slow_received(chunks).map_err(move |error| {
@@ -241,7 +241,7 @@ impl<'a> Buckets<'a> {
         received.map_err(|error| cause.lock().take().unwrap_or_else(|| error.to_string()))
     }
 
-    /// The default encryption of the bucket here, as it is now.
+    /// Returns the current default encryption of the local bucket.
     async fn encryption(&self) -> Result<Option<BucketEncryption>> {
         let (buckets, kind) = (self.sites.store.buckets(), ConfigurationKind::new(BucketEncryption::KIND));
         let bucket = buckets.find(&self.here.name).await?;

@@ -1,4 +1,4 @@
-//! [`Conflicts`]: the writes that have lost against one of the other side, and the snapshots that keep them.
+//! [`Conflicts`]: the writes that lost a conflict with the other side, and the snapshots that preserve them.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -12,39 +12,39 @@ use crate::error::Result;
 use crate::stored::Stored;
 
 const LISTED_MAX: usize = 100;
-/// Most conflicts that are kept before their versions are written. The list holds both losers of each, so an
-/// interrupted pass recognizes them.
+/// Maximum number of conflicts that are recorded before their versions are written. The list then has room for both
+/// losers of each, so an interrupted pass recognizes them.
 pub(super) const UNWRITTEN_MAX: usize = LISTED_MAX / 2;
 const SNAPSHOTS_MAX: usize = 100;
 const KEPT_SECONDS: u64 = 7 * 24 * 3600;
-/// How long a snapshot takes further losers of its pass.
+/// How long a conflict snapshot is reused for further losers of the same pass.
 const REUSED_SECONDS: u64 = 24 * 3600;
 
-/// What has lost, oldest first.
+/// The losing versions of a pair, oldest first.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Conflicts {
-    /// How many there were.
+    /// The total number of conflicts, including those that are no longer listed.
     pub(crate) count: u64,
-    /// The last ones.
+    /// The most recent conflicts.
     pub(crate) listed: VecDeque<Conflict>,
-    /// The holders of the last snapshots, each of which has one.
+    /// The holder ids of the most recent conflict snapshots. Each holder has one snapshot.
     pub(crate) holders: VecDeque<(Side, u64)>,
 }
 
-/// A version as it was before it lost.
+/// A losing version, as it was before the conflict was resolved.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Conflict {
     pub(crate) name: Name,
     pub(crate) stamp: [u8; 16],
     pub(crate) modified: u64,
     pub(crate) size: u64,
-    /// Where it was written, and is kept.
+    /// The side on which the version was written and is preserved.
     pub(crate) side: Side,
     pub(crate) snapshot: Hold,
     pub(crate) noticed: u64,
 }
 
-/// Returns once each side's losers are in a snapshot and on the list, so that they may be replaced.
+/// Preserves each side's losers in a snapshot and records them in the list. They may be replaced once this returns.
 pub(super) async fn keep(buckets: &Buckets<'_>, pair: &mut Stored<Pair>, mut lost: BySide<Vec<Record>>) -> Result<()> {
     let before = pair.value.conflicts.count;
     for side in Side::BOTH {
@@ -65,8 +65,8 @@ pub(super) async fn keep(buckets: &Buckets<'_>, pair: &mut Stored<Pair>, mut los
     if before < pair.value.conflicts.count { pair.save(&buckets.sites.store).await } else { Ok(()) }
 }
 
-/// A snapshot, and the losers that it has. The others were replaced by a client of their own side meanwhile. A pass
-/// takes as few as it can, however often it is repeated.
+/// Returns a snapshot and the losers that it contains. The other losers were replaced meanwhile by a client of their
+/// own side. Snapshots are reused where possible, also when a pass is repeated.
 async fn snapshot(
     buckets: &Buckets<'_>,
     pair: &mut Pair,
@@ -95,7 +95,7 @@ async fn snapshot(
 }
 
 impl Conflicts {
-    /// Those whose snapshots have not expired at `now`.
+    /// Returns the conflicts whose snapshots have not expired at `now`.
     pub(super) fn kept(&self, now: u64) -> impl Iterator<Item = &Conflict> {
         self.listed.iter().filter(move |conflict| now < conflict.noticed + KEPT_SECONDS * 1000)
     }
@@ -110,11 +110,11 @@ impl Conflicts {
 async fn kept_in(buckets: &Buckets<'_>, side: Side, snapshot: Hold, losers: &[Record]) -> Result<Vec<Record>> {
     let names: Vec<_> = losers.iter().map(|loser| loser.name.clone()).collect();
     let found = buckets.look_up(side, Some(snapshot), &names).await?.into_iter().map(|found| found.record);
-    // Its details may have changed meanwhile, and it loses all the same.
+    // Only the body is compared: a version still loses if its tags, locks or annotations have changed meanwhile.
     Ok(found.zip(losers).filter_map(|(found, loser)| found.filter(|found| found.has_same_body(loser))).collect())
 }
 
-/// Why neither the source's version nor the target's may take the place of the other.
+/// Returns the reason why neither the source's version nor the target's may replace the other, if there is one.
 pub(super) fn obstacle(
     pair: &Pair,
     (source, target): (&Record, &Record),

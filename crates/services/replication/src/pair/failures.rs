@@ -1,4 +1,4 @@
-//! [`Failures`]: the versions that have failed in a pass, as far as the pair's document can hold them.
+//! [`Failures`]: the versions that failed in a pass, up to the capacity of the pair's document.
 
 use replication_client::REASON_LENGTH_MAX;
 use replication_wire::message;
@@ -6,13 +6,13 @@ use replication_wire::message;
 use super::Undelivered;
 use super::buckets::Buckets;
 
-/// Most bytes that the failed versions of a pass which ends take in the pair's document.
+/// Maximum encoded size, in bytes, of a completed pass's failed versions in the pair's document.
 const FAILED_SIZE_MAX: usize = 1 << 20;
 
 /// The versions that have failed in a pass.
 pub(super) struct Failures {
     pub(super) count: usize,
-    /// As many as fit into the pair's document, and at least the first.
+    /// The failures that fit into the pair's document. The first one is always included.
     pub(super) listed: Vec<Undelivered>,
     size: usize,
     count_max: usize,
@@ -23,7 +23,7 @@ impl Failures {
         Self { count: 0, listed: Vec::new(), size: 0, count_max: buckets.sites.pair_failures_max }
     }
 
-    /// Whether the pair's document can hold them all.
+    /// Returns whether all failures fit into the pair's document.
     pub(super) fn fit(&self) -> bool {
         self.count <= self.count_max && self.size <= FAILED_SIZE_MAX
     }
@@ -37,7 +37,7 @@ impl Failures {
         }
     }
 
-    /// The key and the reason of the first one.
+    /// Returns the key and the reason of the first failure.
     pub(super) fn first(self) -> (String, String) {
         let first = self.listed.into_iter().next().expect("the first failure is always listed");
         (first.name.key, first.reason)

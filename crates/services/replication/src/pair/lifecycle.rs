@@ -29,7 +29,7 @@ pub(super) async fn check_new_pair(buckets: &Buckets<'_>, pair: &Pair, found: &F
     Ok(())
 }
 
-/// The enabled rules of a bucket that expire versions, without their actions on uploads.
+/// Returns the enabled lifecycle rules that expire versions, without their actions on multipart uploads.
 pub(super) fn expiring_rules(settings: &Settings, bucket: &str) -> Result<Vec<LifecycleRule>> {
     let Some(text) = settings.configurations.get(&Lifecycle::KIND) else { return Ok(Vec::new()) };
     let lifecycle = Lifecycle::parse(text.as_bytes(), bucket);

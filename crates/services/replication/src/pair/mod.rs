@@ -1,13 +1,17 @@
-//! [`Pair`]: a bucket here and one at a site, both of which take writes (decision 0033).
+//! [`Pair`]: two-way replication between a local bucket and one at a site. Both accept writes (decision 0033).
 //!
-//! `round` has the sides take turns, and decides when the base can be trusted. A `pass` merges one side's snapshot into
-//! the other, and notes in `conflicts` what loses. `buckets` asks either side the same questions, and `status` both how
-//! they stand. The site knows of a pair only by the binding of its bucket.
+//! The only state of a pair at the site is the binding (fencing token) of its bucket.
 //!
-//! `retention` applies a bucket's default retention to the versions that it receives (decision 0037). `order` places
-//! null versions among the versions of the other side. `restore` checks the partner before a bucket is restored.
-//! `failures` collects the versions that a pass has not delivered. `repair` restores unreadable ones from the partner.
-//! `lifecycle` compares the rules of both buckets before they become a pair.
+//! * `pass` merges a snapshot of one side into the other side, by a three-way merge against the base.
+//! * `round` alternates the direction of the passes, and validates the base.
+//! * `conflicts` preserves the versions that lose a merge.
+//! * `buckets` provides one interface to both sides, and `status` reports their replication status.
+//! * `retention` applies a bucket's default retention to the versions that it receives (decision 0037).
+//! * `order` positions null versions among the versions of the other side.
+//! * `restore` checks the partner before a bucket is restored.
+//! * `failures` collects the versions that a pass has not delivered.
+//! * `repair` restores unreadable versions from the partner.
+//! * `lifecycle` compares the rules of both buckets before they become a pair.
 
 mod buckets;
 mod conflicts;
@@ -37,69 +41,69 @@ use crate::link::{ATTEMPTS_MAX, check_target_name};
 use crate::site::Sites;
 use crate::stored::Stored;
 
-/// Whether the operator accepts that of two writes to a key only one stays.
+/// Whether the operator accepts that only one of two concurrent writes to a key survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Overwrites {
-    /// No: the bucket must have versioning, and two null versions of a key fail.
+    /// Both writes are kept. The bucket must have versioning, and conflicting null versions fail to replicate.
     KeptAsVersions,
-    /// Yes.
+    /// The later write replaces the earlier one.
     LastWriterWins,
 }
 
-/// A pair as it is stored.
+/// The stored state of a pair.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Pair {
     pub(crate) bucket_id: BucketId,
     pub(crate) bucket: String,
     pub(crate) site: String,
     pub(crate) target: String,
-    /// Of the bindings of both buckets.
+    /// The source id in the bindings of both buckets.
     pub(crate) source: u128,
     pub(crate) overwrites: Overwrites,
-    /// How often an operator has asked for it.
+    /// How many times an operator has started this pair.
     pub(crate) starts: u64,
-    /// Whether both buckets have had its binding since.
+    /// Whether both buckets have accepted the pair's binding since the last start.
     pub(crate) is_made: bool,
     pub(crate) progress: Progress,
     pub(crate) conflicts: Conflicts,
-    /// Of the last round.
+    /// The error of the last round.
     pub(crate) error: Option<String>,
 }
 
-/// How far the passes have come.
+/// The persistent progress of a pair's passes.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
     /// The side that is the source of the next pass. The other one's `last` is the base.
     pub(crate) turn: Side,
-    /// The snapshot of that pass once it has begun, and when it was taken.
+    /// The snapshot of that pass once it has started, and its timestamp.
     pub(crate) open: Option<(Hold, u64)>,
-    /// The newest snapshot on each side that keeps losers of that pass, and when it was taken.
+    /// For each side, the newest snapshot that preserves losers of that pass, and its timestamp.
     pub(crate) keeping: BySide<Option<(Hold, u64)>>,
-    /// The last pass of each side that has ended.
+    /// The last completed pass from each side.
     pub(crate) last: BySide<Option<Ended>>,
-    /// The snapshot that the base's side had before the base.
+    /// The snapshot that preceded the base on the same side.
     pub(crate) earlier: Option<Hold>,
-    /// A round in which the site was seen to have taken in the base.
+    /// A round number of the site's binding at which the site was known to contain the base.
     pub(crate) site_round: u64,
 }
 
-/// A pass that has ended, or was abandoned for the return pass of its return pass.
+/// A pass that has completed, or that was abandoned because its return pass needs a return pass too.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ended {
     pub(crate) snapshot: Hold,
     pub(crate) taken: u64,
-    /// Zero if it was abandoned. `failed` then lacks the versions that have a receipt.
+    /// The completion time; zero if the pass was abandoned. `failed` then omits the versions that have a receipt.
     pub(crate) ended: u64,
     pub(crate) sum: Sum,
-    /// What the other side has not taken in of it.
+    /// The versions of the snapshot that the other side has not applied.
     pub(crate) failed: Vec<Undelivered>,
 }
 
-/// A version that has failed.
+/// A version that a pass has failed to deliver.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Undelivered {
     pub(crate) name: Name,
-    /// What both sides last had in common of it, which the snapshot of its pass does not say.
+    /// The merge base: the last state of this version that both sides shared. The snapshot of the pass lacks it.
     pub(crate) base: Option<Record>,
     pub(crate) reason: String,
 }
@@ -117,7 +121,7 @@ impl Progress {
         self.last[self.turn.other()].as_ref()
     }
 
-    /// Both sides' last passes, if their snapshots are equal but for what cannot be sent.
+    /// Returns the last pass of each side if their snapshots are equal, ignoring SSE-C versions, which are not sent.
     fn agreed(&self) -> Option<BySide<&Ended>> {
         let (here, there) = self.last[Side::Here].as_ref().zip(self.last[Side::There].as_ref())?;
         (here.sum.readable() == there.sum.readable()).then_some(BySide::new(here, there))
@@ -129,8 +133,8 @@ impl Progress {
 }
 
 impl Sites {
-    /// Replicates `bucket` both ways with `target` of `site`. Both are compared from the beginning, and each gets what
-    /// it lacks.
+    /// Starts two-way replication of `bucket` with `target` at `site`. Both buckets are compared in full, and each
+    /// receives the versions that it lacks.
     ///
     /// # Errors
     ///
@@ -172,8 +176,8 @@ impl Sites {
         Err(store::Error::ConcurrentChange.into())
     }
 
-    /// Ends the pair of `bucket` with `site`, if there is one. Both keep what they have. A site that does not answer
-    /// keeps its binding too, until it is promoted.
+    /// Ends the pair of `bucket` with `site`, and returns whether there was one. Both buckets keep their data. An
+    /// unreachable site also keeps its binding until its bucket is promoted.
     pub(crate) async fn stop_pair(&self, bucket: &Bucket, site: &str) -> Result<bool> {
         for _ in 0..ATTEMPTS_MAX {
             let Some(pair) = self.pair_of(bucket).await?.filter(|pair| pair.value.site == site) else {
@@ -197,7 +201,7 @@ impl Sites {
         Stored::find(&self.store, &Pair::name_of(bucket)).await
     }
 
-    /// Makes the site's bucket an ordinary one, if it answers.
+    /// Promotes the site's bucket to an ordinary bucket. A failure is only logged.
     async fn release_site(&self, pair: &Pair) {
         let release = async {
             let peer = self.connect(&pair.site).await?.peer(&pair.target);
@@ -229,7 +233,7 @@ impl Sites {
     }
 }
 
-/// The holder of the snapshots of a pair's passes, on both sides.
+/// Returns the holder id under which both sides pin the snapshots of a pair's passes.
 fn holder(source: u128) -> u64 {
     Binding { source, round: 0 }.holder()
 }

@@ -15,10 +15,10 @@ use crate::error::Result;
 /// The site number of the delete markers of lifecycle rules. Their position does not follow from their date.
 const EXPIRY_SITE: u16 = u16::MAX;
 
-/// A null version that the target is to place higher than it has so far.
+/// A null version that is about to move up in the target's version order.
 pub(super) struct Rise<'a> {
     null: &'a mut Record,
-    /// Its present place at the target; 0 if it is new there.
+    /// The version's current position at the target; 0 if it is new there.
     floor: u64,
 }
 
@@ -38,18 +38,19 @@ struct Cursor<'a> {
     side: Side,
     end: Name,
     read: VecDeque<Record>,
-    /// The name after which the listing continues; `None` at its end.
+    /// The name after which the listing continues; `None` at the end of the listing.
     next: Option<Name>,
 }
 
 impl<'a> Rise<'a> {
-    /// Returns `None` unless writing `record` over `had` raises a null version. Apply places one that has no place.
+    /// Returns `None` unless writing `record` over `had` raises a null version. An existing null version without a
+    /// position is skipped: the metadata state machine assigns one.
     pub(super) fn of(record: &'a mut Record, had: Option<&Record>) -> Option<Self> {
         let floor = had.filter(|had| had.has_same_body(record)).map_or(Some(0), |had| had.place)?;
         (floor < record.place?).then_some(Self { null: record, floor })
     }
 
-    /// The names of the versions that it would pass: after the first, up to the second.
+    /// Returns the range of names that the null version would move past: exclusive start, inclusive end.
     fn range(&self) -> (Name, Name) {
         let name = |time| Name { key: self.null.name.key.clone(), id: Some((time, u16::MAX)) };
         (name(self.floor), name(self.null.place.unwrap_or(self.floor)))
@@ -61,7 +62,7 @@ impl Search {
         Self { date: null.modified, ceiling: null.place, last: floor, free: floor }
     }
 
-    /// Returns the new place of the null version if `version` must lie above it and does not.
+    /// Returns the new position of the null version if `version` must sort above it but does not.
     fn visit(&mut self, version: &Record) -> Option<u64> {
         let (time, site) = version.name.id.filter(|(time, _)| self.ceiling.is_none_or(|ceiling| *time <= ceiling))?;
         if self.last.saturating_add(1) < time {
@@ -73,7 +74,7 @@ impl Search {
 }
 
 impl Cursor<'_> {
-    /// The next version above `after` and up to `until`.
+    /// Returns the next version above `after`, up to and including `until`.
     async fn next(&mut self, after: &Name, until: &Name) -> Result<Option<Record>> {
         loop {
             match self.read.front() {
@@ -109,8 +110,8 @@ pub(super) async fn limit(buckets: &Buckets<'_>, target: Side, rises: Vec<Rise<'
     Ok(())
 }
 
-/// The target's `null` version at a lower place, if it would lie above a later one of the `arriving` versions. These
-/// are sorted by id.
+/// Returns the target's `null` version with a lower position if it would otherwise sort above a later version in
+/// `arriving`. `arriving` is sorted by id.
 pub(super) fn lowered(null: &Record, arriving: &[&Record]) -> Option<Record> {
     let mut search = Search::new(null, 0);
     let place = arriving.iter().find_map(|version| search.visit(version))?;

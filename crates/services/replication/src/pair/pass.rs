@@ -1,12 +1,13 @@
-//! [`Pass`]: finds how a snapshot of one side differs from the base, and merges that into the other side.
+//! [`Pass`]: diffs a snapshot of one side against the base, and applies the changes to the other side (three-way
+//! merge).
 //!
-//! The base is a snapshot of the target, so the two lie in different clusters. They can differ where the source has
-//! changed since its last pass, or where the target had changed before the base: there it may have undone what that
-//! pass brought. Sums show whether that was all.
+//! The base is a snapshot of the target, so the two are in different clusters. They can differ where the source has
+//! changed since its last pass, or where the target changed before the base and so may have undone that pass's writes.
+//! Set digests verify that no other name differs. The target records a *receipt* for each version that a pass writes.
 //!
-//! A *return pass* runs against a pass that has too many failures to end (decision 0037). It compares with the snapshot
-//! of that pass. For the names that the pass has not written, the previous base still applies. If the return pass
-//! has too many failures as well, a second run [carries](Pass::carrying) those bases over to the pass that answers it.
+//! A *return pass* runs opposite to a pass that has too many failures to complete (decision 0037), and diffs against
+//! that pass's snapshot. For names that the pass has not written, the previous base still applies. If the return pass
+//! also has too many failures, a second run [carries](Pass::carrying) those bases over to its own return pass.
 
 use std::collections::BTreeMap;
 
@@ -23,20 +24,20 @@ use crate::error::{Error, Result};
 use crate::losses::{KEPT, Losses};
 use crate::stored::Stored;
 
-/// How often a version is merged anew because the target's has changed meanwhile.
+/// Maximum number of times a version is merged again because the target's version changed concurrently.
 const ATTEMPTS_MAX: usize = 4;
 
-/// Names, and what the snapshot of each side has under them, as far as that is known.
+/// For each name, its record in each side's snapshot. The outer `None` means that it has not been looked up.
 type Candidates = BTreeMap<Name, BySide<Option<Option<Record>>>>;
 
-/// Which names are looked at.
+/// The set of names that a comparison covers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Changed,
     All,
 }
 
-/// What a run does with the names that differ.
+/// The action that a run takes for names that differ.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Task {
     Deliver,
@@ -48,7 +49,7 @@ struct News {
     name: Name,
     base: Option<Record>,
     source: Option<Record>,
-    /// What the target was expected to have when it failed, and why it did.
+    /// The hash of the version that a failed write expected at the target, and the reason for the failure.
     failure: Option<(Option<[u8; 16]>, String)>,
 }
 
@@ -60,12 +61,12 @@ struct Step {
     merged: Merged,
 }
 
-/// An open pass with too many failures to end.
+/// An open pass with too many failures to complete.
 #[derive(Clone)]
 pub(super) struct Unfinished {
     pub(super) snapshot: Hold,
     pub(super) sum: Sum,
-    /// The round of its target. The receipts do not change while that bucket has this round.
+    /// The binding of the pass's target. The receipts do not change while that bucket has this round.
     pub(super) binding: Binding,
 }
 
@@ -77,19 +78,19 @@ pub(super) struct Pass<'a> {
     source: Side,
     snapshot: Hold,
     base: Option<Hold>,
-    /// The snapshot that each side had before the one that is compared, if both still exist.
+    /// For each side, the predecessor of the snapshot that is compared, if both predecessors still exist.
     previous: Option<BySide<Hold>>,
     /// In a return pass, the [round](Unfinished::binding) of the source.
     returns: Option<Binding>,
-    /// Of the target.
+    /// The target's binding.
     binding: Binding,
-    /// The names that have failed in the last two passes; with their own base, those of the last one.
+    /// The names that failed in the last two passes. Those of the last pass have their own merge base.
     retried: BTreeMap<Name, Option<Option<Record>>>,
-    /// The base's sum, with the differences that were found so far.
+    /// The set digest of the base plus the differences found so far.
     reached: Sum,
     written: u64,
     failed: Failures,
-    /// Of the source.
+    /// The bodies that the source cannot read.
     losses: Losses<'a>,
 }
 
@@ -135,13 +136,13 @@ impl<'a> Pass<'a> {
         Self { source, base, previous, returns, reached: unfinished.sum, losses, ..self }
     }
 
-    /// Makes a return pass record, instead of delivering, each base that the unfinished pass's snapshot does not have.
-    /// A receipt records that the base is in this pass's snapshot. All other bases are returned as failures.
+    /// Makes a return pass record merge bases instead of delivering: each base that the unfinished pass's snapshot
+    /// lacks. A receipt marks a base that is in this pass's snapshot. All other bases are returned as failures.
     pub(super) fn carrying(self) -> Self {
         Self { task: Task::Carry, ..self }
     }
 
-    /// Merges all of the snapshot, which has this sum. Returns how many versions were written, and which have failed.
+    /// Merges the whole snapshot, whose set digest is `sum`. Returns the number of versions written and the failures.
     pub(super) async fn run(mut self, sum: &Sum) -> Result<(u64, Failures)> {
         if self.previous.is_some() {
             self.compare(Scope::Changed).await?;
@@ -154,7 +155,7 @@ impl<'a> Pass<'a> {
         Ok((self.written, self.failed))
     }
 
-    /// Goes through the changes of both sides. Each page of those here is a range of names.
+    /// Iterates over the changes of both sides. Each page of local changes defines a range of names.
     async fn compare(&mut self, scope: Scope) -> Result<()> {
         self.examine(self.retried.keys().map(|name| (name.clone(), BySide::default())).collect()).await?;
         let mut spans = self.spans(scope);
@@ -172,7 +173,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Without a base the target is looked at as it is, so that what it has already is not asked for name by name.
+    /// Returns each side's span. Without a base the live target is listed, which saves a lookup per existing version.
     fn spans(&self, scope: Scope) -> BySide<Span> {
         let mut spans = BySide::<Span>::default();
         for (side, to) in [(self.source, Some(self.snapshot)), (self.source.other(), self.base)] {
@@ -182,15 +183,15 @@ impl<'a> Pass<'a> {
         spans
     }
 
-    /// Whether the site has other versions in a range than `ours`. None of them crosses the link for that.
+    /// Returns whether the site's versions in a range differ from `ours`. Only a digest is transferred.
     async fn differs(&self, range: &Span, ours: Vec<Change>) -> Result<bool> {
         let ours = self.buckets.sites.env.blocking(move || Sum::of(&ours)).await;
         Ok(self.buckets.sum(Side::There, range.clone()).await?.readable() != ours.readable())
     }
 
-    /// Goes through the site's changes in one range, page by page, each with `ours` that belong to it.
+    /// Pages through the site's changes in one range, and examines each page with the matching part of `ours`.
     async fn range(&mut self, scope: Scope, mut range: Span, mut ours: Vec<Change>) -> Result<()> {
-        // Among all names, one that a side does not list is one that it lacks.
+        // In a full comparison, a name that a side does not list does not exist on that side.
         let unlisted = (scope == Scope::All).then_some(None);
         loop {
             let Page { changes: theirs, next } = self.buckets.changes(Side::There, range.clone()).await?;
@@ -249,17 +250,17 @@ impl<'a> Pass<'a> {
         Ok((news, differences))
     }
 
-    /// The base of a version that has failed in the last pass that ended.
+    /// Returns the recorded merge base of a version that failed in the last completed pass.
     fn own_base(&self, name: &Name) -> Option<Option<Record>> {
         self.retried.get(name).cloned().flatten()
     }
 
-    /// Gives the previous base to the versions that the unfinished pass has not written. Removes those that need no
-    /// work with that base.
+    /// Restores the previous merge base of the versions that the unfinished pass has not written. Removes those that
+    /// need no work with that base.
     async fn restore_bases(&self, news: &mut Vec<News>, binding: Binding) -> Result<()> {
         let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
         let found = self.buckets.look_up(self.source, None, &names).await?;
-        // A receipt of a later round would name a write that the snapshot lacks, which would look like a deletion.
+        // A receipt of a later round would refer to a write that the snapshot lacks, which would look like a deletion.
         if self.buckets.pairing(self.source).await?.description.binding != Some(binding) {
             return Err(Error::Unsettled);
         }
@@ -280,7 +281,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Records the bases of `news`. A write that changes nothing leaves the receipt.
+    /// Records the merge bases of `news`. A no-op write creates the receipt.
     async fn carry(&mut self, news: Vec<News>) -> Result<()> {
         let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
         let found = self.buckets.look_up(self.source.other(), None, &names).await?;
@@ -289,7 +290,7 @@ impl<'a> Pass<'a> {
             if has_receipt {
                 continue;
             }
-            // A delete marker would be written anew, with an event.
+            // Rewriting a delete marker is not a no-op: it would emit an event.
             let stays = had.as_ref().is_none_or(|had| had.is_readable() && had.object.is_some());
             if stays && is_same(&news.base, &news.source) {
                 writes.push(swap(news.name.clone(), had.as_ref(), had.clone()));
@@ -314,7 +315,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Merges each into what the target has now, and writes the result. Returns those that this has failed for.
+    /// Merges each version with the target's current one and writes the result. Returns those whose writes failed.
     async fn deliver(&mut self, mut news: Vec<News>, attempt: usize) -> Result<Vec<News>> {
         news.sort_by(|one, other| one.name.cmp(&other.name));
         let mut steps = self.plan(news, attempt).await?;
@@ -336,7 +337,7 @@ impl<'a> Pass<'a> {
         let (mut steps, mut undelivered) = (Vec::new(), Vec::new());
         for (mut news, found) in news.into_iter().zip(self.buckets.look_up(target, None, &names).await?) {
             if found.has_receipt {
-                // What seemed to fail has happened after all. Other receipts are of earlier attempts at the pass.
+                // A write that reported failure was applied after all. Other receipts are from earlier attempts.
                 self.written += u64::from(news.failure.is_some());
                 continue;
             }
@@ -352,7 +353,7 @@ impl<'a> Pass<'a> {
             }
             let has_other_body = news.source.as_ref().zip(had.as_ref()).is_some_and(|(it, had)| !it.has_same_body(had));
             if is_as_tried && has_other_body && !merged.losers.is_empty() {
-                // The conflict is decided and counted, and only its write has failed. The loser becomes the base.
+                // The conflict is resolved and counted, and only its write has failed. The loser becomes the base.
                 news.base = if merged.losers.contains(&Loser::Target) { had.clone() } else { news.source.clone() };
             }
             match failure.or(obstacle.map(str::to_owned)) {
@@ -413,7 +414,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Keeps the losers of conflicts, then writes the steps. Returns the versions whose writes have failed.
+    /// Preserves the losers of conflicts, then writes the steps. Returns the versions whose writes failed.
     async fn write(&mut self, steps: Vec<Step>) -> Result<Vec<News>> {
         let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
         for Step { news, had, merged: Merged { record, losers } } in steps {
@@ -434,8 +435,8 @@ impl<'a> Pass<'a> {
         Ok(failed)
     }
 
-    /// Notes versions that have failed, but for new ones that the source has deleted meanwhile: so deleting what cannot
-    /// be sent lets a pass end.
+    /// Records failed versions, except new ones that the source has since deleted. Deleting a version that cannot be
+    /// sent therefore lets a pass complete.
     async fn fail_all(&mut self, versions: Vec<Undelivered>) -> Result<()> {
         let names = Vec::from_iter(versions.iter().map(|version| version.name.clone()));
         let now = self.buckets.look_up(self.source, None, &names).await?;
@@ -449,8 +450,8 @@ impl<'a> Pass<'a> {
 }
 
 impl News {
-    /// The base, unless it would let one body replace a locked one. No client can do that, so the base is the loser of
-    /// a conflict that a client has locked since. That conflict is decided again.
+    /// Returns the merge base, unless it would let another body replace a locked one. No client can do that, so such a
+    /// base is a conflict loser that a client has locked since. That conflict is resolved again.
     fn trusted_base(&self, had: Option<&Record>) -> Option<&Record> {
         let base = self.base.as_ref()?;
         let Some((source, had)) = self.source.as_ref().zip(had) else { return Some(base) };
@@ -464,7 +465,7 @@ impl News {
 }
 
 impl Step {
-    /// Whether the target receives a version that it does not have.
+    /// Returns whether the target receives a version that it does not have.
     fn is_new(&self) -> bool {
         let had = self.had.as_ref();
         self.merged.record.as_ref().is_some_and(|record| had.is_none_or(|had| !had.has_same_body(record)))
@@ -483,7 +484,7 @@ fn is_same(one: &Option<Record>, other: &Option<Record>) -> bool {
 }
 
 fn swap(name: Name, had: Option<&Record>, mut record: Option<Record>) -> Write {
-    // Without the settings of their bucket, access control lists might let the public in.
+    // ACLs are not replicated: without the source bucket's settings they could grant public access.
     record.iter_mut().for_each(|record| record.local.acl = None);
     let pieces = record.as_ref().map(|record| record.pieces_beyond(had)).unwrap_or_default();
     Write::Swap(Box::new(Swap { name, expected: had.map(Record::stamp), record, pieces }))

@@ -16,7 +16,7 @@ pub(super) struct Damaged<'a> {
     pub(super) side: Side,
     /// The binding of that side.
     pub(super) binding: Binding,
-    /// A snapshot of the other side.
+    /// The snapshot of the other side that supplies the good copies.
     pub(super) good: Hold,
 }
 
@@ -50,7 +50,7 @@ impl Repair for Damaged<'_> {
     }
 }
 
-/// Whether each side can read all its versions.
+/// Returns, for each side, whether all its versions are readable.
 pub(super) async fn verdicts(buckets: &Buckets<'_>) -> Result<BySide<Verdict>> {
     let here = source::verdict(&buckets.sites.store, buckets.here).await?;
     Ok(BySide::new(here, buckets.there.verdict().await?))

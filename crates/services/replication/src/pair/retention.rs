@@ -13,7 +13,7 @@ use crate::error::Result;
 
 /// How much later than the arrival or `Last-Modified` the period of a default retention may start.
 const START_TOLERANCE_MILLIS: u64 = 60_000;
-/// How far the clocks of the sites may differ. Beyond that, one of them dates retentions wrongly.
+/// Maximum clock skew between the sites. Beyond it, one of them would compute wrong retention dates.
 const SKEW_MILLIS_MAX: u64 = 3_600_000;
 const SKEWED: &str = "the clocks of the sites differ by more than an hour, so no default retention can be dated";
 const CONTRADICTION: &str =
@@ -47,7 +47,7 @@ impl Defaults {
         }
         let wanted = retention(self.target, self.now);
         if let Some(own) = object.retention {
-            // A record does not say where its retention came from. One that exceeds the source's default is explicit.
+            // A record does not store the origin of its retention. One that exceeds the source's default is explicit.
             let start = UnixMillis(record.modified.max(self.now.0).saturating_add(START_TOLERANCE_MILLIS));
             let has_ended = own.until <= self.now.0;
             let inherited = self.source.filter(|default| has_ended || covers(retention(*default, start), own));
@@ -71,7 +71,7 @@ fn retention(default: DefaultRetention, start: UnixMillis) -> Retention {
     Retention { is_compliance: default.mode == RetentionMode::Compliance, until: default.from(start).until.0 }
 }
 
-/// Whether `one` is at least as strict and at least as long as `other`.
+/// Returns whether `one` is at least as strict and at least as long as `other`.
 fn covers(one: Retention, other: Retention) -> bool {
     (one.is_compliance || !other.is_compliance) && other.until <= one.until
 }

@@ -1,10 +1,10 @@
-//! One round of a pair: passes in turns, until both sides are the same or each has had its say.
+//! One round of a pair: passes in alternating directions, until both sides are equal or each has sent its changes.
 //!
-//! A pass may end anywhere. It is noted before it changes anything, and repeated until it is through.
+//! A pass may be interrupted at any point. It is persisted before it changes anything, and repeated until it completes.
 //!
-//! A pass with too many failures never ends. Its target answers it with a return pass, whose snapshot becomes the base
-//! (decision 0037). The pair's document notes a return pass by a [`masked`] name of the open snapshot. A return pass
-//! with too many failures becomes the open pass, and is answered in the same way.
+//! A pass with too many failures never completes. Its target then runs a return pass, whose snapshot becomes the base
+//! (decision 0037). The pair's document marks a return pass by storing a [`masked`] name of the open snapshot. A return
+//! pass with too many failures becomes the open pass, and gets a return pass of its own.
 
 use env::Bug;
 use http::HeaderMap;
@@ -20,20 +20,20 @@ use crate::error::{Error, Result, UNREADABLE};
 use crate::site::Sites;
 use crate::stored::Stored;
 
-/// One for each side, and one that finds both the same.
+/// Maximum passes per round: one from each side, and one that finds both sides equal.
 const PASSES_MAX: usize = 3;
-/// The bits in which the rounds of one pass differ.
+/// The bits of the round number that vary within one pass. The other bits identify the pass.
 const STEP_MASK: u64 = 0xffff;
 
 struct Round<'a> {
     buckets: Buckets<'a>,
     pair: &'a mut Stored<Pair>,
-    /// For each source, the error of its last pass if that had too many failures to end.
+    /// For each source, the error of its last pass if that had too many failures to complete.
     overflows: BySide<Option<Error>>,
 }
 
 impl Sites {
-    /// Runs a round of the pair with this name, and notes how it has ended. Returns whether all has arrived.
+    /// Runs one round of the named pair and stores its outcome. Returns whether it ended without an error or a failure.
     pub(crate) async fn pair_round(&self, name: &str) -> Result<bool> {
         let Some(mut pair) = Stored::<Pair>::find(&self.store, name).await? else { return Ok(true) };
         let Pair { bucket_id, bucket, source, .. } = &pair.value;
@@ -85,7 +85,7 @@ impl Round<'_> {
             }
             let is_finished = match self.begun_return(&found) {
                 Some((open, bindings)) => {
-                    // This shuts out a former leader.
+                    // This compare-and-swap fences a former leader.
                     self.save().await?;
                     self.return_pass(&found, open, bindings).await?;
                     0 < count && Side::BOTH.into_iter().all(|side| self.overflows[side].is_some())
@@ -103,13 +103,13 @@ impl Round<'_> {
         Ok(())
     }
 
-    /// Repairs each side from the last snapshot of the other one, and updates its verdict.
+    /// Repairs each side from the last snapshot of the other side, and updates its readability in `verdicts`.
     async fn repair(&mut self, verdicts: &mut BySide<Verdict>) -> Result<()> {
         let found = self.buckets.inspect(&self.pair.value).await?;
-        // This proves that no other leader has begun a pass under the bindings that were found.
+        // This compare-and-swap confirms that no other leader has started a pass under the bindings just read.
         self.save().await?;
         let progress = &self.pair.value.progress;
-        // A replacement leaves a receipt, which an open pass would take for one of its own writes.
+        // A replacement creates a receipt, which an open pass would mistake for one of its own writes.
         let remedy = if progress.open.is_none() { Remedy::ShardsAndReplacements } else { Remedy::Shards };
         for side in Side::BOTH {
             let good = progress.last[side.other()].as_ref().map(|last| last.snapshot);
@@ -121,7 +121,7 @@ impl Round<'_> {
         Ok(())
     }
 
-    /// Forgets the snapshots that are gone, and the base unless both sides still have all of it.
+    /// Validates the stored progress. Drops missing snapshots, and resets the base unless both sides still contain it.
     fn doubt(&mut self, found: &Found) {
         let progress = &mut self.pair.value.progress;
         let (source, target) = (progress.turn, progress.turn.other());
@@ -136,7 +136,7 @@ impl Round<'_> {
             binding.round == progress.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_planted()
         });
         let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
-        // Nothing tells what a pass has brought whose snapshot is gone.
+        // If the snapshot of a started pass is gone, the writes of that pass can no longer be determined.
         let has_open = match returned {
             Some(returned) => found.has(target, returned),
             None => open.is_none_or(|open| found.has(source, open) || !is_of_open_pass(target)),
@@ -150,7 +150,7 @@ impl Round<'_> {
         progress.site_round = found.binding(Side::There).map_or(0, |binding| binding.round);
     }
 
-    /// Whether both sides are the same, by snapshots that are far from their expiry.
+    /// Returns whether both sides are equal and unchanged, and their snapshots have over half their lifetime left.
     async fn is_idle(&self) -> Result<bool> {
         let progress = &self.pair.value.progress;
         let is_settled = progress.open.is_none() && progress.failed().next().is_none();
@@ -168,7 +168,7 @@ impl Round<'_> {
     async fn pass(&mut self, found: &Found) -> Result<()> {
         let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
         let (target, sum) = (source.other(), self.sum(source, snapshot).await?);
-        // The site first: if it refuses, the bucket here stays an ordinary one.
+        // The site is claimed first, so that the local bucket stays unpaired if the site refuses.
         let there = self.claim(Side::There, found, found.binding(Side::There), snapshot).await?;
         let mut bindings =
             BySide::new(self.claim(Side::Here, found, found.binding(Side::Here), snapshot).await?, there);
@@ -195,7 +195,7 @@ impl Round<'_> {
         self.buckets.hold(side, return_snapshot(bindings[side]), seconds).await
     }
 
-    /// Notes that the pass of the side whose turn it is has too many failures, and waits for its return pass.
+    /// Persists that the current pass has too many failures and needs a return pass.
     async fn note_return(
         &mut self,
         (snapshot, taken): (Hold, u64),
@@ -209,7 +209,7 @@ impl Round<'_> {
         self.save().await
     }
 
-    /// The open pass and the rounds of both buckets, if its return pass has begun. The open pass must not write again.
+    /// Returns the open pass and both bindings if its return pass has started. The open pass must not write again.
     fn begun_return(&self, found: &Found) -> Option<((Hold, u64), BySide<Binding>)> {
         let open = self.pair.value.progress.unfinished(found)?;
         Some((open, BySide::new(found.binding(Side::Here)?, found.binding(Side::There)?)))
@@ -249,8 +249,8 @@ impl Round<'_> {
         self.release(bindings, &[snapshot, return_snapshot(bindings[target])]).await
     }
 
-    /// Gives the target of a pass its last round, and checks that it has this many `receipts`. No write of the pass is
-    /// taken from here on, so each has its receipt or will never have one.
+    /// Fences the target of a pass with a final round number, and checks that it has exactly `receipts` receipts. No
+    /// write of the pass is accepted afterwards, so each write either has a receipt or will never have one.
     async fn close(
         &self,
         target: Side,
@@ -272,14 +272,14 @@ impl Round<'_> {
         self.release(bindings, &[]).await
     }
 
-    /// Gives the turn to the side that has taken in `ended`. Saves nothing.
+    /// Records `ended` and makes its target the source of the next pass. Does not persist the change.
     fn advance(&mut self, source: Side, ended: Ended) {
         let progress = &mut self.pair.value.progress;
         progress.earlier = progress.last[source].replace(ended).map(|last| last.snapshot);
         (progress.turn, progress.open, progress.keeping) = (source.other(), None, BySide::default());
     }
 
-    /// Takes the snapshot of the pass unless it has one, and notes the pass. That shuts out a former leader.
+    /// Persists the pass, which fences a former leader, and takes its snapshot unless it already has one.
     async fn open(&mut self, found: &Found) -> Result<(Hold, u64)> {
         let Buckets { sites, there, connection, .. } = &self.buckets;
         if found.pairings[Side::There].is_none() {
@@ -293,7 +293,7 @@ impl Round<'_> {
         self.pair.value.progress.open = Some((snapshot, taken));
         self.pair.save(&sites.store).await?;
         if open.is_none() {
-            // Only a pass that ends releases snapshots otherwise, and the first one may never do.
+            // Otherwise only a completed pass releases snapshots, and the first pass may never complete.
             if self.pair.value.progress.base().is_none() {
                 self.buckets.release(turn, snapshot.holder).await?;
             }
@@ -302,9 +302,9 @@ impl Round<'_> {
         Ok((snapshot, taken))
     }
 
-    /// Gives a bucket the next round of the pass with this snapshot.
+    /// Advances a bucket's binding, by compare-and-swap, to the next round of the pass with this snapshot.
     async fn claim(&self, side: Side, found: &Found, expected: Option<Binding>, snapshot: Hold) -> Result<Binding> {
-        // At random, so that neither another leader nor an old copy of the disks has the same.
+        // The stride is random, so that another leader or an old copy of the disks does not pick the same round.
         let stride = 1 + u64::try_from(self.buckets.sites.env.random_u128() % 0x7fff).expect("the remainder is small");
         let step = expected.map_or(0, |binding| binding.round).wrapping_add(stride) & STEP_MASK;
         let binding = Binding { source: self.pair.value.source, round: snapshot.tag & !STEP_MASK | step };
@@ -313,7 +313,7 @@ impl Round<'_> {
         Ok(binding)
     }
 
-    /// The sum of a side's snapshot.
+    /// Returns the set digest of a side's snapshot, computed incrementally from its last pass.
     async fn sum(&self, side: Side, snapshot: Hold) -> Result<Sum> {
         let last = &self.pair.value.progress.last[side];
         let from = last.as_ref().map(|last| last.snapshot.name());
@@ -343,7 +343,7 @@ impl Round<'_> {
 }
 
 impl Progress {
-    /// The snapshot of the open pass and its time, if the document notes a return pass.
+    /// Returns the snapshot of the open pass and its timestamp, if the document marks a return pass.
     fn unfinished(&self, found: &Found) -> Option<(Hold, u64)> {
         self.open.map(|(open, taken)| (masked(open), taken)).filter(|(open, _)| found.has(self.turn, *open))
     }
@@ -357,13 +357,13 @@ fn masked(snapshot: Hold) -> Hold {
     Hold { tag: snapshot.tag ^ STEP_MASK, ..snapshot }
 }
 
-/// The snapshot of a return pass is named for the round of its source. A further write of the unfinished pass needs
-/// another round, so the snapshot has all writes that have a receipt.
+/// Returns the snapshot name of a return pass, derived from the round number of its source. Any further write of the
+/// unfinished pass needs a new round, so the snapshot contains all writes that have a receipt.
 fn return_snapshot(binding: Binding) -> Hold {
     Hold { holder: binding.holder(), tag: binding.round.rotate_left(16) }
 }
 
-/// Whether a round belongs to the pass with this snapshot.
+/// Returns whether the round of `binding` belongs to the pass with this snapshot.
 fn is_of_pass(binding: Option<Binding>, snapshot: Option<Hold>) -> bool {
     binding.zip(snapshot).is_some_and(|(binding, snapshot)| (snapshot.tag ^ binding.round) & !STEP_MASK == 0)
 }

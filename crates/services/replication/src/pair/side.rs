@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 /// One of the two buckets of a pair.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Side {
-    /// That of this cluster, which runs the passes.
+    /// The bucket in this cluster, which runs the passes.
     #[default]
     Here,
-    /// That of the site.
+    /// The bucket at the remote site.
     There,
 }
 
@@ -25,7 +25,7 @@ impl Side {
         Self::BOTH[1 - self as usize]
     }
 
-    /// The number in its version ids: one of two neighbours that follow from the pair's `source`.
+    /// Returns the site number in this side's version ids. The two sides get consecutive numbers derived from `source`.
     pub(super) fn number(self, source: u128) -> u16 {
         let pair = u16::try_from(source % 32_000).expect("the remainder is small");
         2 + 2 * pair + self as u16

@@ -1,4 +1,4 @@
-//! How a pair stands, and what has lost in it. Both sides are asked now: nothing is called proven from memory.
+//! The replication status and the conflicts of a pair. The state `proven` always requires a live query of both sides.
 
 use env::{Bug, UnixMillis};
 use replication_client::Failures;
@@ -14,7 +14,7 @@ use crate::site::Sites;
 use crate::status::arrived;
 
 impl Sites {
-    /// What has lost against a write of the other side.
+    /// Returns the versions that lost a conflict with a write of the other side.
     ///
     /// # Errors
     ///
