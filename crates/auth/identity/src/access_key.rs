@@ -1,4 +1,4 @@
-//! Access keys: made, switched off, listed, removed.
+//! Access keys: creation, activation, listing and deletion.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,39 +12,39 @@ use crate::transaction::{Transaction, check_limit};
 use crate::user::Users;
 use crate::{account, name};
 
-/// Most keys of one user or root user.
+/// Maximum number of access keys per user or root user.
 const KEYS_MAX: usize = 20;
 
-/// Whose keys are meant.
+/// Identifies the owner of access keys: a user, or the root user of an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyHolder {
-    /// Twelve digits of the account.
+    /// The 12-digit account ID.
     pub account: String,
-    /// `None` for its root user.
+    /// The user name, or `None` for the account's root user.
     pub user: Option<String>,
 }
 
-/// A key that was made just now: nobody can ask for its secret again.
+/// A newly created access key. The API returns its secret only this once.
 #[derive(Clone)]
 pub struct NewAccessKey {
-    /// What can be asked for later.
+    /// The key's metadata, which can also be listed later.
     pub entry: AccessKeyEntry,
-    /// The secret.
+    /// The secret access key.
     pub secret_key: String,
 }
 
-/// What can be told of a key.
+/// The metadata of an access key, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessKeyEntry {
-    /// The key.
+    /// The access key ID.
     pub id: String,
-    /// Its user; `None` for the root user.
+    /// The name of the owning user, or `None` for the root user.
     pub user: Option<String>,
-    /// Whether it counts.
+    /// Whether the key is active. An inactive key cannot authenticate requests.
     pub active: bool,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
-    /// When it ends, if it does.
+    /// The expiry time, if any.
     pub expires: Option<UnixMillis>,
 }
 
@@ -60,26 +60,26 @@ impl AccessKeyEntry {
     }
 }
 
-/// 40 characters, 240 random bits.
+/// Generates a secret access key of 40 characters (240 random bits).
 pub(crate) fn random_secret(entropy: &dyn Entropy) -> String {
     let mut random = [0; 30];
     entropy.fill(&mut random);
     STANDARD.encode(random)
 }
 
-/// Seals a secret into the record of a key.
+/// Builds the record of an active key. The secret is encrypted with the key ID as associated data.
 pub(crate) fn seal(seals: &Seals, entropy: &dyn Entropy, id: &str, secret: &str, created: u64) -> KeyRecord {
     let sealed = STANDARD.encode(seals.keys.seal(secret.as_bytes(), id.as_bytes(), entropy));
     KeyRecord { id: id.to_owned(), sealed, active: true, created, expires: None }
 }
 
-/// The secret of a key.
+/// Decrypts the secret of `key`. Returns `None` if decryption fails.
 pub(crate) fn open(seals: &Seals, key: &KeyRecord) -> Option<zeroize::Zeroizing<String>> {
     let opened = seals.keys.open(&STANDARD.decode(&key.sealed).ok()?, key.id.as_bytes())?;
     Some(zeroize::Zeroizing::new(std::str::from_utf8(&opened).ok()?.to_owned()))
 }
 
-/// What holds keys: a root user or a user.
+/// The record that stores a list of access keys: an account (for its root user) or a user.
 enum Holder {
     Root(AccountRecord),
     User(UserRecord),
@@ -121,7 +121,7 @@ impl Holder {
     }
 }
 
-/// Gives somebody a key. Returns the user's name, unless it is a root user.
+/// Adds an access key to `holder`. Returns the user name, or `None` for a root user.
 ///
 /// # Errors
 ///
@@ -138,11 +138,11 @@ pub(crate) fn add(transaction: &mut Transaction<'_>, holder: &KeyHolder, record:
 }
 
 impl Users<'_> {
-    /// Makes a key, which ends at `expires` if that is given.
+    /// Creates an access key with an optional expiry time.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchEntity`], [`Error::LimitExceeded`], [`Error::Validation`] for an end that is over already.
+    /// [`Error::NoSuchEntity`], [`Error::LimitExceeded`]; [`Error::Validation`] if `expires` is not in the future.
     pub async fn create_access_key(self, holder: KeyHolder, expires: Option<UnixMillis>) -> Result<NewAccessKey> {
         let now = self.documents.now();
         if expires.is_some_and(|expires| expires.0 <= now) {
@@ -163,7 +163,7 @@ impl Users<'_> {
         Ok(NewAccessKey { entry: AccessKeyEntry::of(&record, user.as_deref()), secret_key })
     }
 
-    /// Switches a key on or off.
+    /// Activates or deactivates an access key.
     ///
     /// # Errors
     ///
@@ -181,7 +181,7 @@ impl Users<'_> {
             .await
     }
 
-    /// Removes a key for good.
+    /// Deletes an access key permanently.
     ///
     /// # Errors
     ///
@@ -202,7 +202,7 @@ impl Users<'_> {
             .await
     }
 
-    /// The keys of a user or root user, in the order in which they were made.
+    /// Lists the access keys of a user or root user, in order of creation.
     ///
     /// # Errors
     ///
@@ -217,7 +217,7 @@ impl Users<'_> {
             .await
     }
 
-    /// Whose key it is.
+    /// Returns the owner of the access key `id`.
     ///
     /// # Errors
     ///
@@ -238,7 +238,7 @@ impl Users<'_> {
     }
 }
 
-/// Removes what is called by the key.
+/// Deletes the owner document and the last-use document of the access key `id`.
 pub(crate) fn erase(transaction: &mut Transaction<'_>, id: &str) {
     transaction.erase(KeyOwner::document_name(id));
     transaction.erase(UseRecord::document_name(id));

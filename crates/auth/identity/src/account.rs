@@ -1,4 +1,4 @@
-//! Accounts: each owns buckets, and has a root user who may do everything in it.
+//! Accounts. Each account owns buckets and has a root user with full access to the account.
 
 use env::UnixMillis;
 use iam::{AccessKey, Account, SecretKey};
@@ -11,17 +11,17 @@ use crate::record::{
 use crate::transaction::{Transaction, check_limit};
 use crate::{access_key, name};
 
-/// Most accounts besides the cluster's own.
+/// Maximum number of accounts, including the cluster's own.
 const ACCOUNTS_MAX: usize = 1000;
 
-/// An account as operators see it.
+/// An account as reported to operators.
 #[derive(Clone, Debug)]
 pub struct AccountEntry {
-    /// Its ids and its name.
+    /// The account's IDs and name.
     pub account: Account,
-    /// Its mail address, by which access control lists may name it.
+    /// The email address by which ACL grants can refer to the account.
     pub email: Option<String>,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
 }
 
@@ -32,41 +32,41 @@ impl AccountEntry {
     }
 }
 
-/// An account that was made just now, with the keys of its root user.
+/// A newly created account, with the credentials of its root user.
 #[derive(Clone)]
 pub struct NewAccount {
     /// The account.
     pub entry: AccountEntry,
-    /// The key of its root user.
+    /// The root user's access key ID.
     pub access_key: String,
-    /// Its secret.
+    /// The root user's secret access key.
     pub secret_key: String,
 }
 
-/// How much of everything an account has.
+/// The number of entities of each kind in an account.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Summary {
-    /// Users.
+    /// The number of users.
     pub users: usize,
-    /// Groups.
+    /// The number of groups.
     pub groups: usize,
-    /// Roles.
+    /// The number of roles.
     pub roles: usize,
-    /// Managed policies.
+    /// The number of managed policies, excluding built-in ones.
     pub policies: usize,
-    /// Identity providers.
+    /// The number of identity providers.
     pub providers: usize,
-    /// Keys of the root user.
+    /// The number of stored access keys of the root user.
     pub root_keys: usize,
 }
 
-/// The account with these twelve digits. The cluster's own is always there.
+/// Loads an account by its 12-digit ID. The cluster's own account always exists.
 pub(crate) fn load(transaction: &Transaction<'_>, account: &str) -> Result<Option<AccountRecord>> {
     let found = transaction.read(&AccountRecord::document_name(account))?;
     Ok(found.or_else(|| Some(root_record()).filter(|_| account == Account::root().account_id())))
 }
 
-/// The record of an account as the keys that it has say; the cluster's own account needs none.
+/// Returns the default record of the cluster's own account, which needs no stored document until it gets a key.
 fn root_record() -> AccountRecord {
     let root = Account::root();
     AccountRecord {
@@ -78,7 +78,6 @@ fn root_record() -> AccountRecord {
     }
 }
 
-/// The account that a record is about.
 pub(crate) fn account_of(record: &AccountRecord) -> Account {
     Account::new(&record.canonical_id, &record.name)
 }
@@ -101,14 +100,14 @@ fn same_email(record: &AccountRecord, email: &str) -> bool {
     record.email.as_deref().is_some_and(|own| own.eq_ignore_ascii_case(email))
 }
 
-/// Makes, finds and removes accounts.
+/// Creates, looks up and deletes accounts.
 #[derive(Clone, Copy)]
 pub struct Accounts<'a> {
     pub(crate) documents: &'a Documents,
 }
 
 impl Accounts<'_> {
-    /// Makes an account. The keys of its root user are `keys`, or random ones.
+    /// Creates an account. Its root user gets the credentials `keys`, or random ones if `keys` is `None`.
     ///
     /// # Errors
     ///
@@ -164,7 +163,7 @@ impl Accounts<'_> {
         Ok(NewAccount { entry, access_key, secret_key })
     }
 
-    /// Removes an account that has nothing any more but its root user. Whether it owns buckets, the caller must know.
+    /// Deletes an account that contains only its root user. The caller must check that the account owns no buckets.
     ///
     /// # Errors
     ///
@@ -194,7 +193,7 @@ impl Accounts<'_> {
             .await
     }
 
-    /// All accounts, by name.
+    /// Lists all accounts, sorted by name.
     ///
     /// # Errors
     ///
@@ -203,7 +202,7 @@ impl Accounts<'_> {
         self.documents.view(|transaction| Ok(all(transaction)?.iter().map(AccountEntry::of).collect())).await
     }
 
-    /// The account with this canonical id.
+    /// Looks up an account by its canonical user ID.
     ///
     /// # Errors
     ///
@@ -219,7 +218,7 @@ impl Accounts<'_> {
             .await
     }
 
-    /// The account with this mail address.
+    /// Looks up an account by its email address, ignoring case.
     ///
     /// # Errors
     ///
@@ -234,7 +233,7 @@ impl Accounts<'_> {
             .await
     }
 
-    /// How much of everything an account has.
+    /// Counts the entities of each kind in an account.
     ///
     /// # Errors
     ///

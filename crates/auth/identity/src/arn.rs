@@ -1,11 +1,11 @@
-//! Names of identities as policies write them.
+//! Formatting and parsing of the Amazon Resource Names (ARNs) of IAM entities.
 
-/// The ARN of an entity of IAM; `path` begins and ends with a slash.
+/// Formats the ARN of an IAM entity. `path` must start and end with a slash.
 pub(crate) fn of(account: &str, kind: &str, path: &str, name: &str) -> String {
     format!("arn:aws:iam::{account}:{kind}{path}{name}")
 }
 
-/// The account and the name in `arn`, which is of an entity called `kind`; the path is not checked.
+/// Returns the account ID and the name from the ARN of an entity of type `kind`. The path is not checked.
 pub(crate) fn parse<'a>(arn: &'a str, kind: &str) -> Option<(&'a str, &'a str)> {
     let (account, rest) = arn.strip_prefix("arn:aws:iam::")?.split_once(':')?;
     let path_and_name = rest.strip_prefix(kind)?.strip_prefix('/')?;

@@ -1,4 +1,4 @@
-//! What was found for access keys, kept as long as it is true.
+//! An LRU cache of access key lookups, invalidated whenever any identity changes.
 
 use std::num::NonZero;
 use std::sync::Arc;
@@ -8,11 +8,11 @@ use parking_lot::Mutex;
 
 use crate::known::Known;
 
-/// Most keys that are remembered: those that were used last.
+/// Maximum number of cached access keys. The least recently used key is evicted first.
 const KEYS_MAX: NonZero<usize> = NonZero::new(8192).expect("not zero");
 
-/// Holders of access keys under one stamp: every change of an identity changes the stamp, which every look-up compares
-/// with the one in the metadata.
+/// Caches the owners of access keys for one value of the stamp, the version number of all identities. Every identity
+/// change advances the stamp, and every lookup compares it with the stamp in the metadata.
 #[derive(Default)]
 pub(crate) struct Cache {
     state: Mutex<State>,
@@ -20,7 +20,7 @@ pub(crate) struct Cache {
 
 struct State {
     stamp: u64,
-    /// By access key; sessions with the token that they were opened from.
+    /// Entries by access key ID. The entry of a session includes the token that it was decrypted from.
     entries: LruCache<String, (Option<String>, Arc<Known>)>,
 }
 
@@ -31,7 +31,7 @@ impl Default for State {
 }
 
 impl Cache {
-    /// What was found for a key and a token when the stamp was this one.
+    /// Returns the entry for `access_key` and `token` if it was cached at this `stamp`.
     pub(crate) fn find(&self, stamp: u64, access_key: &str, token: Option<&str>) -> Option<Arc<Known>> {
         let mut state = self.state.lock();
         if state.stamp != stamp {
@@ -41,7 +41,7 @@ impl Cache {
         (own.as_deref() == token).then(|| known.clone())
     }
 
-    /// Remembers what was found when the stamp was this one.
+    /// Caches a lookup made at `stamp`. A newer stamp clears the cache first, and an older one is ignored.
     pub(crate) fn keep(&self, stamp: u64, access_key: &str, token: Option<&str>, known: Arc<Known>) {
         let mut state = self.state.lock();
         if stamp < state.stamp {

@@ -1,4 +1,4 @@
-//! [`Directory`]: identities of the whole cluster, as this node sees them.
+//! [`Directory`]: this node's access to the identities of the cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,17 +25,17 @@ use crate::transaction::Transaction;
 use crate::user::Users;
 use crate::{access_key, account, policy, session};
 
-/// Whose an access key is.
+/// The result of an access key lookup.
 pub struct Found {
-    /// Its holder.
+    /// The owner of the key.
     pub known: Arc<Known>,
-    /// Index of the state that says so, which was read for it; `None` where there was no need to.
+    /// The log index of the metadata state that was read, or `None` for the root key, which needs no read.
     pub found_at: Option<u64>,
 }
 
-/// Answers for requests: whose an access key is, what its holder may do, when it was last used. Makes temporary keys.
+/// Resolves access keys to their owners and policies, tracks their last use, and issues temporary credentials.
 ///
-/// Its parts, [`Directory::users`] and the like, do everything else: they tell what there is, and change it.
+/// Identities are listed and changed through [`Directory::users`] and the similar accessors.
 pub struct Directory {
     pub(crate) documents: Documents,
     pub(crate) uses: Uses,
@@ -43,11 +43,12 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// The directory whose secrets `root` has sealed, or `previous`: then they are sealed anew.
+    /// Opens the directory with the root credential. If the sealing key is still wrapped under the `previous` root
+    /// secret, it is rewrapped under the current one.
     ///
     /// # Errors
     ///
-    /// [`Error::OtherRootSecret`] when neither has; [`Error::Meta`].
+    /// [`Error::OtherRootSecret`] if neither secret unwraps the sealing key; [`Error::Meta`].
     pub async fn open(
         env: Env,
         consensus: Arc<dyn Consensus>,
@@ -58,48 +59,48 @@ impl Directory {
         Ok(Self { documents, uses: Uses::default(), cache: Cache::default() })
     }
 
-    /// Where accounts are found and changed.
+    /// Returns the operations on accounts.
     pub fn accounts(&self) -> Accounts<'_> {
         Accounts { documents: &self.documents }
     }
 
-    /// Where users, their groups, and access keys are found and changed.
+    /// Returns the operations on users, groups and access keys.
     pub fn users(&self) -> Users<'_> {
         Users { documents: &self.documents }
     }
 
-    /// Where roles are found and changed.
+    /// Returns the operations on roles.
     pub fn roles(&self) -> Roles<'_> {
         Roles { documents: &self.documents }
     }
 
-    /// Where managed policies are found and changed, and the policies that users, groups and roles have.
+    /// Returns the operations on managed policies, inline policies and policy attachments.
     pub fn policies(&self) -> Policies<'_> {
         Policies { documents: &self.documents }
     }
 
-    /// Where identity providers are found and changed.
+    /// Returns the operations on identity providers.
     pub fn providers(&self) -> Providers<'_> {
         Providers { documents: &self.documents }
     }
 
-    /// The root user of the cluster's own account.
+    /// Returns the root user of the cluster's own account.
     pub fn root(&self) -> Arc<Known> {
         self.documents.root()
     }
 
-    /// The access key of [`Directory::root`].
+    /// Returns the access key ID of [`Directory::root`].
     pub fn root_key(&self) -> &AccessKey {
         &self.documents.root_key
     }
 
-    /// Whose access key it is, with everything that decides what it may. A temporary one counts only with its token.
+    /// Looks up the owner of an access key and the policies that apply. A temporary key requires its session token.
     ///
-    /// Access keys are public, so the look-up need not run in constant time; comparing what a secret signs must.
+    /// Access key IDs are public, so the lookup need not run in constant time. The comparison of signatures must.
     ///
     /// # Errors
     ///
-    /// [`LookUpError`] says what the client can do.
+    /// [`LookUpError`] distinguishes an unknown key, an invalid or expired token, and a failed lookup.
     pub async fn find(&self, access_key: &str, token: Option<&str>) -> std::result::Result<Found, LookUpError> {
         if access_key == self.documents.root_key.as_str() {
             let found = Found { known: self.documents.root(), found_at: None };
@@ -135,7 +136,7 @@ impl Directory {
         access_key: &str,
         token: Option<&str>,
     ) -> std::result::Result<Arc<Known>, LookUpError> {
-        // Somebody must have sealed something before there can be a key or a session.
+        // No stored key or session can exist before the sealing key has been created.
         let seals = match self.documents.seals_of(view.clone()).await? {
             Some(seals) => seals,
             None if token.is_some() => return Err(LookUpError::BadToken),
@@ -159,7 +160,7 @@ impl Directory {
     }
 }
 
-/// The holder of a lasting key.
+/// Loads the owner of a long-term access key.
 fn load_key(transaction: &Transaction<'_>, seals: &Seals, access_key: &str) -> std::result::Result<Known, LookUpError> {
     let Ok(parsed) = AccessKey::parse(access_key) else { return Err(LookUpError::UnknownKey) };
     let owner: KeyOwner = transaction.read(&KeyOwner::document_name(access_key))?.ok_or(LookUpError::UnknownKey)?;
@@ -185,7 +186,7 @@ fn open_secret(seals: &Seals, key: &KeyRecord) -> Result<SecretKey> {
     SecretKey::parse(&opened).map_err(|_| damaged())
 }
 
-/// The holder of a temporary key.
+/// Loads the owner of a temporary access key from its session token.
 fn load_session(
     transaction: &Transaction<'_>,
     seals: &Seals,
@@ -235,7 +236,8 @@ fn load_session(
     Ok(Known { credential, principal, policies, expires, temporary: true, external, transitive_tags, root_binding })
 }
 
-/// A user of a provider or a directory. The session ends with any of its policies: that one might have denied.
+/// Returns the principal and policies of an OIDC or LDAP user. Deleting any of the policies invalidates the session,
+/// because that policy may have contained a `Deny`.
 fn external_of(
     transaction: &Transaction<'_>,
     account: &Account,
@@ -250,7 +252,7 @@ fn external_of(
     Ok((Principal::federated_user(account, name), EffectivePolicies { granted, ..EffectivePolicies::default() }))
 }
 
-/// A user as policies see it, and what its account says about it.
+/// Returns the principal of a user, with the user's policies, group policies and permissions boundary.
 fn user_of(
     transaction: &Transaction<'_>,
     account: &Account,
@@ -268,7 +270,7 @@ fn user_of(
     Ok((principal, EffectivePolicies { granted, boundary, session: None }))
 }
 
-/// A session of a role as policies see it, and what the role's account says about the role.
+/// Returns the principal of a role session, with the role's policies and permissions boundary.
 fn role_of(
     transaction: &Transaction<'_>,
     account: &Account,
@@ -280,7 +282,7 @@ fn role_of(
     compile(transaction, account, &role.grants, PolicyLimit::InRole, &mut granted)?;
     let boundary = boundary(transaction, account, role.boundary.as_deref())?;
     let arn = crate::arn::of(account.account_id(), "role", &role.path, &role.name);
-    // Tags of the session win over those of the role, whatever their letter case.
+    // Session tags override role tags with the same key, ignoring case.
     let mut tags = record.tags.clone();
     let given = |name: &String| record.tags.keys().any(|own| own.eq_ignore_ascii_case(name));
     tags.extend(role.tags.iter().filter(|(name, _)| !given(name)).map(|(name, value)| (name.clone(), value.clone())));
@@ -288,7 +290,8 @@ fn role_of(
     Ok((principal, EffectivePolicies { granted, boundary, session: None }))
 }
 
-/// Reads the policies of a user, group or role. One that cannot be read lets nobody do anything: it might deny.
+/// Parses the policies of a user, group or role into `granted`. An unreadable policy fails the whole lookup, because it
+/// may contain a `Deny`.
 fn compile(
     transaction: &Transaction<'_>,
     account: &Account,
@@ -315,7 +318,7 @@ fn boundary(transaction: &Transaction<'_>, account: &Account, arn: Option<&str>)
     arn.map(|arn| managed(transaction, account, arn)).transpose()
 }
 
-/// The policies that came with a session, if any did. One that is gone meanwhile allows nothing.
+/// Returns the session policies, or `None` if the session has none. A managed policy that was deleted allows nothing.
 fn session_policies(transaction: &Transaction<'_>, record: &SessionRecord) -> Result<Option<Vec<Arc<Policy>>>> {
     if record.policy.is_none() && record.policy_arns.is_empty() {
         return Ok(None);

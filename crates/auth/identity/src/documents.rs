@@ -1,5 +1,4 @@
-//! [`Documents`]: the documents of all identities, read and changed in transactions, and what seals the secrets in
-//! them.
+//! [`Documents`]: transactional access to the identity documents, and the keys that encrypt the secrets in them.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -20,40 +19,41 @@ use crate::transaction::Transaction;
 /// A change whose result type is erased, so that the retry loop is compiled once and not for each change.
 type ErasedChange = Arc<dyn Fn(&mut Transaction<'_>) -> Result<Box<dyn Any + Send>> + Send + Sync>;
 
-/// How often the seal is looked for: there is one after the first attempt, whoever has set it.
+/// Maximum number of attempts to create or rewrap the sealing key. Creation needs one write, by any node.
 const SEAL_ATTEMPTS_MAX: usize = 16;
 
-/// How long a change waits for those before it, here and on other nodes.
+/// Timeout for a change that waits for, or conflicts with, other changes on this node and on other nodes.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(30);
 
-/// Longest pause before a change is tried again that another node's was faster than. The first is a hundredth of it.
+/// Maximum backoff before a change is retried after a conflict. The initial backoff is a hundredth of this value.
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// What the directory and everything that changes identities have in common.
+/// The state shared by the directory and all operations that change identities.
 pub(crate) struct Documents {
     pub(crate) env: Env,
     pub(crate) consensus: Arc<dyn Consensus>,
-    /// The root user of the cluster's own account, whose secret seals what seals all others.
+    /// The root user of the cluster's own account. Its secret wraps the sealing key, which encrypts all other secrets.
     root: RwLock<Arc<Known>>,
     /// The access key of `root`. A rotation does not change it.
     pub(crate) root_key: AccessKey,
     seals: Mutex<Option<Arc<Seals>>>,
-    /// Changes of this node queue here: of those made at once all but one would be refused.
+    /// Serializes the changes of this node. Of several concurrent changes, all but one would fail with a conflict.
     turn: tokio::sync::Mutex<()>,
 }
 
 impl Documents {
-    /// Does not check that `root` opens the seal.
+    /// Creates the handle without checking that `root` unwraps the sealing key.
     pub(crate) fn new(env: Env, consensus: Arc<dyn Consensus>, root: Credential) -> Self {
         let (root_key, root) = (root.access_key.clone(), RwLock::new(Arc::new(Known::root(root))));
         Self { env, consensus, root, root_key, seals: Mutex::default(), turn: tokio::sync::Mutex::default() }
     }
 
-    /// The documents whose secrets `root` has sealed, or `previous`: then they are sealed anew.
+    /// Opens the documents with the root credential. If the sealing key is still wrapped under the `previous` root
+    /// secret, it is rewrapped under the current one.
     ///
     /// # Errors
     ///
-    /// [`Error::OtherRootSecret`] when neither has; [`Error::Meta`].
+    /// [`Error::OtherRootSecret`] if neither secret unwraps the sealing key; [`Error::Meta`].
     pub(crate) async fn open(
         env: Env,
         consensus: Arc<dyn Consensus>,
@@ -87,13 +87,13 @@ impl Documents {
         Ok(is_new)
     }
 
-    /// What seals secrets, if anything was sealed yet.
+    /// Loads the sealing keys. Returns `None` if they have not been created yet.
     async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
         let reading = self.consensus.read().await?;
         self.seals_of(reading.view).await
     }
 
-    /// The same, as `view` has it.
+    /// Returns the cached sealing keys, or loads them from `view`. Returns `None` if they have not been created yet.
     pub(crate) async fn seals_of(&self, view: Arc<dyn View>) -> Result<Option<Arc<Seals>>> {
         if let Some(seals) = self.seals.lock().clone() {
             return Ok(Some(seals));
@@ -106,7 +106,7 @@ impl Documents {
         Ok(Some(seals))
     }
 
-    /// What seals secrets, from now on at the latest.
+    /// Returns the sealing keys, creating them if necessary.
     pub(crate) async fn seals(&self) -> Result<Arc<Seals>> {
         for _ in 0..SEAL_ATTEMPTS_MAX {
             if let Some(seals) = self.load_seals().await? {
@@ -146,12 +146,12 @@ impl Documents {
 
     async fn set_seal(&self, expected: DocumentState, record: &SealRecord) -> Result<()> {
         let set = SetDocument { name: SEAL.to_owned(), expected, value: Some(encode(record)) };
-        // Refused means that another node was faster: what it has set is read next.
+        // A rejection means that another node wrote the seal first. The caller then reads that seal.
         drop(self.consensus.propose(Command::SetDocument(set)).await?);
         Ok(())
     }
 
-    /// Asks the newest identities.
+    /// Runs the read-only query `question` on the latest identities.
     pub(crate) async fn view<T: Send + 'static>(
         &self,
         question: impl FnOnce(&Transaction<'_>) -> Result<T> + Send + 'static,
@@ -160,12 +160,12 @@ impl Documents {
         self.env.blocking(move || question(&Transaction::new(reading.view.as_ref()))).await
     }
 
-    /// Makes `change` in the newest identities, once those before it are made. Durable on return, and seen by every
-    /// look-up that begins then. `change` is asked again when others were changed meanwhile.
+    /// Applies `change` to the latest identities, with optimistic concurrency control: `change` runs again after a
+    /// conflict. On return the change is durable and visible to every later lookup.
     ///
     /// # Errors
     ///
-    /// What `change` refuses; [`Error::Contended`] when its turn does not come in time; [`Error::Meta`].
+    /// Any error of `change`; [`Error::Contended`] on timeout; [`Error::Meta`].
     pub(crate) async fn change<T: Send + 'static>(
         &self,
         change: impl Fn(&mut Transaction<'_>) -> Result<T> + Send + Sync + 'static,
@@ -186,7 +186,7 @@ impl Documents {
             if let Some(result) = self.try_change(change.clone()).await? {
                 return Ok(result);
             }
-            // Another node was faster. Both would meet again if they waited equally long.
+            // Another node committed first. The backoff has jitter, so that the two nodes do not conflict again.
             if deadline <= self.env.clock.monotonic() {
                 return Err(Error::Contended);
             }
@@ -197,7 +197,7 @@ impl Documents {
         }
     }
 
-    /// Makes `change` if no identity is changed meanwhile; `None` if one was.
+    /// Tries once to commit `change`. Returns `None` if any identity was changed concurrently.
     async fn try_change(&self, change: ErasedChange) -> Result<Option<Box<dyn Any + Send>>> {
         let reading = self.consensus.read().await?;
         let work = move || {
@@ -221,7 +221,7 @@ impl Documents {
         self.env.clock.now().0
     }
 
-    /// `prefix` and random letters and digits, 20 characters as AWS's ids have.
+    /// Generates an ID of 20 characters, as in AWS: `prefix` followed by random letters and digits.
     pub(crate) fn random_id(&self, prefix: &str) -> String {
         const ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
         let mut random = [0; 20];

@@ -1,68 +1,69 @@
-//! Why an operation on identities failed, or a key was not found.
+//! Errors of identity operations and access key lookups.
 
 use iam::PolicyError;
 
-/// What this crate's operations return.
+/// The result type of this crate.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why an operation on identities failed.
+/// The error of an identity operation.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Name something that exists.
+    /// The entity does not exist.
     #[error("The {what} with name {name} cannot be found.")]
     NoSuchEntity {
-        /// What kind of thing.
+        /// The entity type.
         what: &'static str,
-        /// Its name.
+        /// The entity name.
         name: String,
     },
-    /// Choose another name.
+    /// The name is already in use.
     #[error("{what} with name {name} already exists.")]
     EntityAlreadyExists {
-        /// What kind of thing.
+        /// The entity type.
         what: &'static str,
-        /// Its name.
+        /// The entity name.
         name: String,
     },
-    /// Remove what hangs on it first.
+    /// The entity has dependents that must be removed first.
     #[error("Cannot delete entity, must {0} first.")]
     DeleteConflict(&'static str),
-    /// Remove others first.
+    /// The operation would exceed a quota.
     #[error("Cannot exceed quota for {what}: {limit}")]
     LimitExceeded {
-        /// Of what there are too many.
+        /// The name of the quota.
         what: &'static str,
-        /// How many there may be.
+        /// The maximum that the quota allows.
         limit: usize,
     },
-    /// Correct the policy.
+    /// The policy document is invalid.
     #[error("{0}")]
     MalformedPolicy(#[from] PolicyError),
-    /// Correct the value of a parameter: it has a form that nothing can have.
+    /// A parameter has an invalid format or is out of range.
     #[error("{0}")]
     Validation(String),
-    /// Correct the value of a parameter: it does not fit what is there.
+    /// A parameter is well formed but not acceptable for this operation.
     #[error("{0}")]
     InvalidInput(String),
-    /// What the server brings along cannot be changed.
+    /// Built-in policies cannot be changed.
     #[error("Policy {0} is managed by the server and cannot be changed.")]
     Unmodifiable(String),
-    /// Start the server with the former root secret once.
+    /// The root secret does not unwrap the sealing key. To change the secret, start the server once with the previous
+    /// one as well.
     #[error(
         "secrets of users are sealed under another root secret key: set the current one. To change the secret, start \
          once with the former one in STONECROP_PREVIOUS_SECRET_KEY, which seals them anew"
     )]
     OtherRootSecret,
-    /// Restore the document, or delete what it describes.
+    /// A stored document cannot be read. Restore it, or delete the entity that it describes.
     #[error("the document {name} of an identity cannot be read")]
     Damaged {
         /// The document's name.
         name: String,
     },
-    /// Try again: others changed identities all the time.
+    /// Concurrent changes prevented the commit. The operation can be retried.
     #[error("others change identities at the same time")]
     Contended,
-    /// Try again later.
+    /// The metadata operation failed. It can be retried later.
     #[error("the metadata does not answer")]
     Meta(#[from] meta::Error),
 }
@@ -77,19 +78,19 @@ impl Error {
     }
 }
 
-/// Why nobody was found for an access key.
+/// The error of an access key lookup.
 #[derive(Debug, thiserror::Error)]
 pub enum LookUpError {
-    /// No key of this name, or an inactive one.
+    /// The access key does not exist, is inactive or has expired.
     #[error("there is no such access key")]
     UnknownKey,
-    /// A session token that this server has not made, for another key, or of somebody who is gone.
+    /// The session token was not issued by this cluster, belongs to another key, or is no longer valid for its subject.
     #[error("the session token is not valid")]
     BadToken,
-    /// Temporary credentials whose time is over.
+    /// The temporary credentials have expired.
     #[error("the session token has expired")]
     Expired,
-    /// It could not be found out.
+    /// The lookup itself failed, so the key may still be valid.
     #[error(transparent)]
     Failed(#[from] Error),
 }

@@ -1,4 +1,5 @@
-//! Users of an identity provider or a directory, who have no document here: their sessions name managed policies.
+//! Users of an OIDC provider or an LDAP directory. They have no stored document, and their sessions refer to managed
+//! policies.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +12,13 @@ use crate::record::PolicyRecord;
 use crate::session::Subject;
 use crate::transaction::Transaction;
 
-/// From which level on a token may be of such a user.
+/// The feature level required for session tokens of external users.
 const LEVEL: Level = 4;
-/// Most policies of one session: the token has to fit into a header.
+/// Maximum number of policies per session. The token must fit into an HTTP header.
 const POLICIES_MAX: usize = 20;
 
-/// The user called `name` with those of the `wanted` policies that exist: providers list groups of all kinds.
+/// Builds the session subject for the external user `name`. Names in `wanted` that match no policy are skipped, because
+/// providers also list unrelated groups.
 pub(crate) fn subject(
     transaction: &Transaction<'_>,
     account: &str,
@@ -35,13 +37,13 @@ pub(crate) fn subject(
     }
 }
 
-/// A managed policy that was found by its name.
+/// The ARN and unique ID of a managed policy.
 pub(crate) struct Named {
     pub(crate) arn: String,
     pub(crate) id: String,
 }
 
-/// The account's own policy of this name, or else the built-in one.
+/// Looks up a managed policy by name. The account's own policy takes precedence over a built-in one.
 pub(crate) fn find(transaction: &Transaction<'_>, account: &str, name: &str) -> Result<Option<Named>> {
     if let Some(own) = transaction.find::<PolicyRecord>(account, &fold(name))? {
         return Ok(Some(Named { arn: crate::arn::of(account, "policy", &own.path, &own.name), id: own.id }));

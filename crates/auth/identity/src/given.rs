@@ -1,4 +1,4 @@
-//! [`Given`]: what the store remembers of a plan that the operator gives to every start.
+//! [`Given`]: the provisioning state, which records the values that provisioning plans have already applied.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -6,37 +6,37 @@ use sha2::{Digest, Sha256};
 use crate::error::Result;
 use crate::record;
 
-/// The values that one entry of a plan was given so far, such as the policy of a bucket. Never a secret.
+/// The history of one provisioned entry, such as the policy of a bucket. It never contains a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Given {
-    /// [`Given::digest`] of each, in the order in which they were given.
+    /// The [`Given::digest`] of each provisioned value, oldest first.
     pub values: Vec<String>,
-    /// There as long as nobody knows whether the last one took effect.
+    /// Present while it is unknown whether the last value took effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub begun: Option<Begun>,
 }
 
-/// Who is about to give an entry its last value.
+/// An intent record, written before the last value of an entry is applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Begun {
-    /// The start of a node that does.
+    /// Identifies the node start that applies the value.
     pub by: String,
-    /// What tells whether anything has happened to the entry since.
+    /// A marker of the entry's state, used to detect later changes.
     pub stamp: String,
 }
 
 impl Given {
-    /// The name of the document about `entry`.
+    /// Returns the name of the document that stores the state of `entry`.
     pub fn document_name(entry: &str) -> String {
         format!("provision/{}", Self::digest(entry))
     }
 
-    /// What is remembered of `text`: 32 hexadecimal digits.
+    /// Returns the first 32 hexadecimal digits of the SHA-256 of `text`.
     pub fn digest(text: &str) -> String {
         Sha256::digest(text).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Explains why an entry that a plan gives the earlier value `wanted` again still has the value `found`.
+    /// Explains why an entry keeps the value `found` although the plan requests the earlier value `wanted` again.
     ///
     /// The earlier value is not applied, because it may come from a node with an outdated file. Returns `None` if the
     /// plan is current, or if the entry was changed by hand.
@@ -47,12 +47,12 @@ impl Given {
         )
     }
 
-    /// The document.
+    /// Serializes the state as a document.
     pub fn encode(&self) -> Vec<u8> {
         record::encode(self)
     }
 
-    /// The inverse of [`Given::encode`] for the document `name`.
+    /// Parses the document `name`, as written by [`Given::encode`].
     ///
     /// # Errors
     ///

@@ -1,5 +1,5 @@
-//! Documents of identities, byte by byte. Their names are part of them: a renamed member would be read as if it were
-//! absent, and a policy that denies something would be gone.
+//! Golden tests of the identity documents. Field names are part of the format: a renamed field would be read as absent,
+//! which could drop a policy that denies access.
 
 use std::collections::BTreeMap;
 
@@ -127,7 +127,7 @@ fn golden_identities() {
     samples.check();
 }
 
-/// What is sealed in a token: sessions outlive an upgrade.
+/// The contents of session tokens must stay readable, because sessions outlive an upgrade.
 #[test]
 fn golden_sessions() {
     let mut samples = Samples::new("sessions");
@@ -174,7 +174,7 @@ fn golden_sessions() {
     samples.check();
 }
 
-/// How secrets are sealed: each of these opens for as long as the root secret is known.
+/// Every published sample of an encrypted secret must stay decryptable with its root secret.
 #[test]
 fn golden_seals() {
     let entropy = SeededEntropy::new(1);

@@ -1,4 +1,4 @@
-//! Policies of users, groups and roles: inline ones, and managed ones that are attached.
+//! The inline policies and attached managed policies of users, groups and roles.
 
 use iam::{Policy, PolicyError, PolicyLimit};
 
@@ -14,7 +14,7 @@ use crate::transaction::{Page, Transaction, check_limit};
 const POLICY_NAME_LENGTH_MAX: usize = 128;
 const ATTACHED_MAX: usize = 10;
 
-/// What has policies.
+/// The kind of entity that has policies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HolderKind {
     /// A user.
@@ -25,12 +25,12 @@ pub enum HolderKind {
     Role,
 }
 
-/// A managed policy that is attached to something.
+/// A managed policy that is attached to a user, group or role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attached {
-    /// Its name.
+    /// The policy name.
     pub name: String,
-    /// Its ARN.
+    /// The policy ARN.
     pub arn: String,
 }
 
@@ -44,7 +44,7 @@ impl HolderKind {
     }
 }
 
-/// The record of something that has policies, of a kind that the request says.
+/// The record of a user, group or role, where the kind is known only at run time.
 enum AnyHolder {
     User(UserRecord),
     Group(GroupRecord),
@@ -77,14 +77,14 @@ impl AnyHolder {
     }
 }
 
-/// All inline policies of one holder together have one limit.
+/// Checks the limit on the combined length of an entity's inline policies. Whitespace is not counted.
 fn check_whole_length(grants: &Grants, limit: PolicyLimit) -> Result<()> {
     let length = |text: &String| text.chars().filter(|character| !character.is_whitespace()).count();
     let whole: usize = grants.inline.values().map(length).sum();
     if whole <= limit.length_max() { Ok(()) } else { Err(PolicyError::TooLong.into()) }
 }
 
-/// Attaches a managed policy, which may be attached already.
+/// Attaches a managed policy. Does nothing if it is already attached.
 ///
 /// # Errors
 ///
@@ -106,7 +106,7 @@ pub(crate) fn attach(
     Ok(())
 }
 
-/// Whether a managed policy is attached; `None` if there is nobody of this name.
+/// Returns whether a managed policy is attached, or `None` if the user, group or role does not exist.
 ///
 /// # Errors
 ///
@@ -125,7 +125,7 @@ pub(crate) fn is_attached(
 }
 
 impl Policies<'_> {
-    /// Sets an inline policy.
+    /// Creates or replaces an inline policy.
     ///
     /// # Errors
     ///
@@ -151,7 +151,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// An inline policy.
+    /// Returns the document of an inline policy.
     ///
     /// # Errors
     ///
@@ -183,7 +183,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// A page of the names of inline policies.
+    /// Returns one page of the names of inline policies.
     ///
     /// # Errors
     ///
@@ -204,7 +204,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// Attaches a managed policy, which may be attached already.
+    /// Attaches a managed policy. Does nothing if it is already attached.
     ///
     /// # Errors
     ///
@@ -217,7 +217,7 @@ impl Policies<'_> {
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchEntity`], also when it is not attached.
+    /// [`Error::NoSuchEntity`], also if the policy is not attached.
     pub async fn detach(self, account: String, holder: (HolderKind, String), policy: String) -> Result<()> {
         let (kind, name) = holder;
         self.documents
@@ -233,7 +233,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// A page of the managed policies that are attached.
+    /// Returns one page of the attached managed policies.
     ///
     /// # Errors
     ///
@@ -259,7 +259,7 @@ impl Policies<'_> {
     }
 }
 
-/// Puts a permissions boundary in the place of another, and counts its uses.
+/// Replaces or removes a permissions boundary, and updates the usage counts of the old and the new policy.
 ///
 /// # Errors
 ///

@@ -17,15 +17,15 @@ const GROUPS_PER_USER_MAX: usize = 10;
 /// A group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
-    /// As it was first written.
+    /// The name, in its original letter case.
     pub name: String,
-    /// Begins and ends with a slash.
+    /// The IAM path, which starts and ends with a slash.
     pub path: String,
-    /// Unique for all time, `AGPA...`.
+    /// The unique ID (`AGPA...`), which is never reused.
     pub id: String,
-    /// What policies call it.
+    /// The ARN.
     pub arn: String,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
 }
 
@@ -37,7 +37,7 @@ impl Group {
     }
 }
 
-/// Puts a user into a group, who may be in it already.
+/// Adds a user to a group. Succeeds if the user is already a member.
 ///
 /// # Errors
 ///
@@ -57,7 +57,7 @@ pub(crate) fn add(transaction: &mut Transaction<'_>, account: &str, group: &str,
 }
 
 impl Users<'_> {
-    /// Makes a group.
+    /// Creates a group.
     ///
     /// # Errors
     ///
@@ -75,7 +75,7 @@ impl Users<'_> {
             .await
     }
 
-    /// A group and a page of its users.
+    /// Returns a group and one page of its members.
     ///
     /// # Errors
     ///
@@ -95,7 +95,7 @@ impl Users<'_> {
             .await
     }
 
-    /// Renames or moves a group, which keeps everything else.
+    /// Changes the name or path of a group. Its ID, members and policies are preserved.
     ///
     /// # Errors
     ///
@@ -132,7 +132,7 @@ impl Users<'_> {
             .await
     }
 
-    /// Removes a group without members and policies.
+    /// Deletes a group, which must have no members and no policies.
     ///
     /// # Errors
     ///
@@ -149,7 +149,7 @@ impl Users<'_> {
             .await
     }
 
-    /// A page of the groups of an account, by name.
+    /// Returns one page of an account's groups, sorted by name.
     ///
     /// # Errors
     ///
@@ -163,7 +163,7 @@ impl Users<'_> {
             .await
     }
 
-    /// A page of the groups that a user is in, by name.
+    /// Returns one page of a user's groups, sorted by name.
     ///
     /// # Errors
     ///
@@ -182,7 +182,7 @@ impl Users<'_> {
             .await
     }
 
-    /// Puts a user into a group, who may be in it already.
+    /// Adds a user to a group. Succeeds if the user is already a member.
     ///
     /// # Errors
     ///
@@ -191,11 +191,11 @@ impl Users<'_> {
         self.documents.change(move |transaction| add(transaction, &account, &group, &user)).await
     }
 
-    /// Takes a user out of a group.
+    /// Removes a user from a group.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchEntity`], also when the user is not in it.
+    /// [`Error::NoSuchEntity`], also if the user is not a member.
     pub async fn remove_from_group(self, account: String, group: String, user: String) -> Result<()> {
         self.documents
             .change(move |transaction| {

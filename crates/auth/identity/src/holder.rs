@@ -1,4 +1,5 @@
-//! What users, groups and roles have in common: names, policies, and, of those who act, tags and a boundary.
+//! Operations shared by users, groups and roles. All have names and policies. Users and roles also have tags and a
+//! permissions boundary.
 
 use std::collections::BTreeMap;
 
@@ -10,33 +11,33 @@ use crate::record::{Grants, GroupRecord, Record, RoleRecord, UserRecord};
 use crate::tags;
 use crate::transaction::{Transaction, check_limit};
 
-/// The record of something that has policies.
+/// The record of an entity that has policies: a user, group or role.
 pub(crate) trait Holder: Record + 'static {
-    /// What it is.
+    /// The entity type in lower case, for ARNs and error messages.
     const WHAT: &'static str;
 
-    /// The same at the beginning of a sentence.
+    /// The capitalized entity type, for the start of an error message.
     const TITLE: &'static str;
 
-    /// How many an account may have, and what that quota is called.
+    /// The maximum number per account, and the name of that quota.
     const QUOTA: (usize, &'static str);
 
-    /// Its name, as it was first written.
+    /// Returns the name in its original letter case.
     fn name(&self) -> &str;
 
-    /// Its policies.
+    /// Returns the inline and attached policies.
     fn grants(&mut self) -> &mut Grants;
 }
 
-/// The record of a holder that acts.
+/// The record of an entity that can be a principal: a user or role.
 pub(crate) trait Actor: Holder {
-    /// What it lacks when it has no permissions boundary.
+    /// The description of the permissions boundary in a `NoSuchEntity` error.
     const BOUNDARY: &'static str;
 
-    /// Its tags.
+    /// Returns the tags.
     fn tags(&mut self) -> &mut BTreeMap<String, String>;
 
-    /// The ARN of its permissions boundary.
+    /// Returns the ARN of the permissions boundary.
     fn boundary(&mut self) -> &mut Option<String>;
 }
 
@@ -85,7 +86,7 @@ actors! {
     RoleRecord "role";
 }
 
-/// The record of this name.
+/// Loads the record `name`, which must exist.
 ///
 /// # Errors
 ///
@@ -94,7 +95,7 @@ pub(crate) fn require<H: Holder>(transaction: &Transaction<'_>, account: &str, n
     transaction.find(account, &fold(name))?.ok_or_else(|| Error::no_such(H::WHAT, name))
 }
 
-/// Refuses a name that is taken.
+/// Checks that `name` is not in use.
 ///
 /// # Errors
 ///
@@ -104,7 +105,7 @@ pub(crate) fn check_free<H: Holder>(transaction: &Transaction<'_>, account: &str
     if taken { Err(Error::exists(H::TITLE, name)) } else { Ok(()) }
 }
 
-/// Adds a record under a name of its own.
+/// Adds a record, after checking that its name is unused and that the quota allows it.
 ///
 /// # Errors
 ///
@@ -117,17 +118,17 @@ pub(crate) fn add<H: Holder>(transaction: &mut Transaction<'_>, account: &str, r
     Ok(())
 }
 
-/// Sets a record under its name.
+/// Writes a record under its case-folded name.
 pub(crate) fn save<H: Holder>(transaction: &mut Transaction<'_>, account: &str, record: &H) {
     transaction.put(account, &fold(record.name()), record);
 }
 
-/// What stands against deleting something with these policies.
+/// Returns the conflicts that remaining policies cause on deletion, each as a flag and the required remedy.
 pub(crate) fn policies_left(grants: &Grants) -> [(bool, &'static str); 2] {
     [(!grants.inline.is_empty(), "delete policies"), (!grants.attached.is_empty(), "detach all policies")]
 }
 
-/// Refuses to delete what has something of these left.
+/// Fails with the first of the deletion `conflicts` whose flag is set.
 ///
 /// # Errors
 ///
@@ -139,11 +140,11 @@ pub(crate) fn check_bare(conflicts: impl IntoIterator<Item = (bool, &'static str
     }
 }
 
-/// Sets tags, or takes those with the keys `gone` away.
+/// Removes the tags with the keys in `gone`, then sets the tags in `more`.
 ///
 /// # Errors
 ///
-/// [`Error::NoSuchEntity`], and as tags are checked.
+/// [`Error::NoSuchEntity`], or a tag validation error.
 pub(crate) async fn tag<A: Actor>(
     documents: &Documents,
     account: String,
@@ -162,7 +163,7 @@ pub(crate) async fn tag<A: Actor>(
         .await
 }
 
-/// Sets the permissions boundary, or takes it away.
+/// Sets the permissions boundary, or removes it if `boundary` is `None`.
 ///
 /// # Errors
 ///

@@ -1,7 +1,7 @@
-//! What comes from another store: its identities, and the secrets with which it is asked.
+//! Import of identities from another object store, and encryption of the credentials used to access other servers.
 //!
-//! An identity is made with all its policies or not at all, as the one that is missing might deny. One that is there
-//! is never changed.
+//! An identity is created atomically with all its policies, because a missing policy might contain a `Deny`. An
+//! existing identity is never overwritten.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ use crate::seal::Seals;
 use crate::transaction::Transaction;
 use crate::{arn, group, holder, policy};
 
-/// An identity of another store, for the cluster's own account. Policies and groups are given by name.
+/// An identity to import into the cluster's own account. Policies and groups are referenced by name.
 #[derive(Clone, Debug)]
 pub enum ForeignIdentity {
     /// A managed policy with this document.
@@ -28,43 +28,43 @@ pub enum ForeignIdentity {
     Group(BTreeSet<String>),
     /// A user.
     User {
-        /// Its policies.
+        /// The names of the attached policies.
         policies: BTreeSet<String>,
-        /// Its groups.
+        /// The names of the user's groups.
         groups: BTreeSet<String>,
-        /// Its permissions boundary.
+        /// The name of the policy that is the permissions boundary.
         boundary: Option<String>,
     },
     /// An access key.
     Key {
-        /// Whose it is.
+        /// The name of the owning user.
         user: String,
-        /// Its secret.
+        /// The secret access key.
         secret_key: SecretKey,
-        /// Whether it counts.
+        /// Whether the key is active.
         active: bool,
-        /// When it ends, in milliseconds since 1970.
+        /// The expiry time, in milliseconds since the Unix epoch.
         expires: Option<u64>,
     },
 }
 
 impl Directory {
-    /// Whether what is called `name` here is the same as `identity`; `None` if there is nothing of this name.
+    /// Returns whether the local identity `name` equals `identity`, or `None` if it does not exist.
     ///
     /// # Errors
     ///
-    /// [`Error::Validation`] and [`Error::MalformedPolicy`] for what could not be made.
+    /// [`Error::Validation`] or [`Error::MalformedPolicy`] if `identity` is invalid.
     pub async fn compare_foreign(&self, name: String, identity: ForeignIdentity) -> Result<Option<bool>> {
         self.check_foreign(&name, &identity)?;
         let seals = self.documents.seals().await?;
         self.documents.view(move |transaction| compare(transaction, &seals, &name, &identity)).await
     }
 
-    /// As [`Directory::compare_foreign`], and makes what is not there.
+    /// Compares like [`Directory::compare_foreign`], and creates the identity if it does not exist.
     ///
     /// # Errors
     ///
-    /// Also [`Error::NoSuchEntity`] and [`Error::LimitExceeded`].
+    /// The errors of the comparison, [`Error::NoSuchEntity`] and [`Error::LimitExceeded`].
     pub async fn import(&self, name: String, identity: ForeignIdentity) -> Result<Option<bool>> {
         self.check_foreign(&name, &identity)?;
         let (seals, created) = (self.documents.seals().await?, self.documents.now());
@@ -84,7 +84,7 @@ impl Directory {
         self.documents.change(change).await
     }
 
-    /// Seals the secret with which the server at `address` is asked. It opens for that address only.
+    /// Encrypts the secret used to access the server at `address`. Decryption requires the same address.
     ///
     /// # Errors
     ///
@@ -94,7 +94,7 @@ impl Directory {
         Ok(seals.foreign.seal_text(secret.as_bytes(), address.as_bytes(), self.documents.env.entropy.as_ref()))
     }
 
-    /// Opens what [`Directory::seal_foreign`] has sealed.
+    /// Decrypts a secret that [`Directory::seal_foreign`] has encrypted.
     ///
     /// # Errors
     ///
@@ -119,7 +119,8 @@ impl Directory {
     }
 }
 
-/// Never one that the server brings along, which may allow more under the same name.
+/// Returns the ARN of the account's policy `name`. A built-in policy is never used, because it may allow more under the
+/// same name.
 fn policy_arn(name: &str) -> String {
     arn::of(Account::root().account_id(), "policy", "/", name)
 }
@@ -164,7 +165,8 @@ fn compare(
     })
 }
 
-/// `id` is what a transaction, which may be asked again, cannot make up: of a key, its sealed secret.
+/// Creates an imported identity. `id` is its unique ID or, for an access key, its encrypted secret. The caller
+/// generates this random value, because the transaction may be retried.
 fn make(
     transaction: &mut Transaction<'_>,
     name: &str,

@@ -1,4 +1,4 @@
-//! Whom a request is from, with everything about them that decisions need.
+//! The authenticated caller of a request, with all the data that authorization needs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,29 +6,29 @@ use std::sync::Arc;
 use env::UnixMillis;
 use iam::{Credential, IdentityPolicies, Policy, Principal};
 
-/// The holder of an access key.
+/// The owner of an access key, as resolved by a lookup.
 #[derive(Clone, Debug)]
 pub struct Known {
-    /// The key, its secret, and the account it acts for.
+    /// The access key ID, its secret and its account.
     pub credential: Credential,
-    /// Whom policies see.
+    /// The principal that policies are evaluated for.
     pub principal: Principal,
-    /// What its account says about it.
+    /// The identity-based policies that apply.
     pub policies: EffectivePolicies,
-    /// When the key ends, if it does.
+    /// The expiry time of the key, if any.
     pub(crate) expires: Option<UnixMillis>,
-    /// Whose session it is, when it is a temporary one.
+    /// Whether the key belongs to a session.
     pub(crate) temporary: bool,
-    /// Whether a provider or a directory has named its policies.
+    /// Whether the policies were selected by an OIDC provider or an LDAP directory.
     pub(crate) external: bool,
-    /// Tags that sessions begun by this one inherit.
+    /// The transitive tags, which sessions started by this session inherit.
     pub(crate) transitive_tags: BTreeMap<String, String>,
     /// For a session that the root secret has started: the binding to that secret.
     pub(crate) root_binding: Option<String>,
 }
 
 impl Known {
-    /// The root user of an account, to which no policies apply.
+    /// Returns the root user of the credential's account, which has no identity-based policies.
     pub fn root(credential: Credential) -> Self {
         let principal = Principal::root(&credential.account);
         Self::lasting(credential, principal, EffectivePolicies::default(), None)
@@ -52,17 +52,17 @@ impl Known {
         }
     }
 
-    /// The tags that sessions begun by this one inherit.
+    /// Returns the transitive tags, which sessions started by this session inherit.
     pub fn transitive_tags(&self) -> &BTreeMap<String, String> {
         &self.transitive_tags
     }
 
-    /// Whether a provider or a directory has named its policies.
+    /// Returns whether the policies were selected by an OIDC provider or an LDAP directory.
     pub fn is_external(&self) -> bool {
         self.external
     }
 
-    /// Whether it has signed in for a while only.
+    /// Returns whether the credentials are temporary.
     pub fn is_temporary(&self) -> bool {
         self.temporary
     }
@@ -71,16 +71,16 @@ impl Known {
 /// The policies that apply to the holder of an access key.
 #[derive(Clone, Debug, Default)]
 pub struct EffectivePolicies {
-    /// Those of the user and its groups, or of the role.
+    /// The policies of the user and its groups, or of the role.
     pub(crate) granted: Vec<Arc<Policy>>,
     /// The permissions boundary.
     pub(crate) boundary: Option<Arc<Policy>>,
-    /// Those that came with the session, if any did.
+    /// The session policies, if the session has any.
     pub(crate) session: Option<Vec<Arc<Policy>>>,
 }
 
 impl EffectivePolicies {
-    /// As the evaluator takes them.
+    /// Borrows the policies in the form that the policy evaluator takes.
     pub fn as_identity(&self) -> IdentityPolicies<'_> {
         IdentityPolicies {
             granted: &self.granted,

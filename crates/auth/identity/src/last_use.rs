@@ -1,4 +1,4 @@
-//! When access keys were last used: noted in memory with each request, written down seldom.
+//! Tracks the last use of access keys. Each request updates memory, and the updates are persisted periodically.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,16 +12,16 @@ use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::record::{KeyOwner, UseRecord, encode};
 
-/// How long a use stays in this node's memory alone.
+/// The interval at which recorded uses are persisted.
 const FLUSH_PERIOD: Duration = Duration::from_secs(10 * 60);
 
-/// Most keys whose uses wait to be written down; of others nothing is noted until then.
+/// Maximum number of keys with unpersisted uses. Uses of further keys are dropped until the next flush.
 const WAITING_MAX: usize = 8192;
 
-/// When and for what a key was last used.
+/// The time, service and region of the last use of an access key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastUse {
-    /// When.
+    /// The time of the request.
     pub at: UnixMillis,
     /// The service, `s3`, `iam` or `sts`.
     pub service: String,
@@ -29,7 +29,7 @@ pub struct LastUse {
     pub region: String,
 }
 
-/// Uses that are not written down yet.
+/// The uses that have not been persisted yet, by access key ID.
 #[derive(Default)]
 pub(crate) struct Uses(Mutex<BTreeMap<String, LastUse>>);
 
@@ -52,12 +52,12 @@ impl Uses {
 }
 
 impl Directory {
-    /// Notes that a signature of `access_key` was right. Approximate: a crash forgets the last minutes.
+    /// Records a request with a valid signature of `access_key`. A crash loses the uses since the last flush.
     pub fn note_use(&self, access_key: &str, service: &str, region: &str) {
         self.uses.note(access_key, self.documents.env.clock.now(), service, region);
     }
 
-    /// Writes down now and then which keys were used. Runs until it is dropped.
+    /// Persists the recorded uses periodically. Runs until the future is dropped.
     pub async fn keep_uses(&self) {
         loop {
             self.documents.env.clock.sleep(FLUSH_PERIOD).await;
@@ -65,7 +65,7 @@ impl Directory {
         }
     }
 
-    /// Writes down which keys were used. What cannot be written waits for the next time.
+    /// Persists the recorded uses. Uses that cannot be written are kept for the next flush.
     pub async fn flush_uses(&self) {
         let mut waiting = std::mem::take(&mut *self.uses.0.lock());
         while let Some((access_key, last)) = waiting.pop_first() {
@@ -73,7 +73,7 @@ impl Directory {
             tracing::warn!(%error, "the last use of an access key was not written down");
             self.uses.0.lock().entry(access_key).or_insert(last);
             if matches!(error, Error::Meta(_)) {
-                // Each of the others would wait as long for the same answer, and a shutdown with them.
+                // Each remaining write would wait as long for the same error, which would delay a shutdown.
                 break;
             }
         }
@@ -92,12 +92,12 @@ impl Directory {
         let value = encode(&UseRecord { at: at.0, service, region });
         let name = UseRecord::document_name(access_key);
         let set = SetDocument { name, expected: DocumentState::Any, value: Some(value) };
-        // Nothing about a document that may be anything can be refused.
+        // An unconditional write cannot be rejected.
         drop(self.documents.consensus.propose(Command::SetDocument(set)).await?);
         Ok(())
     }
 
-    /// When and for what `access_key` was last used, as far as is known on this node.
+    /// Returns the last use of `access_key`. Uses that other nodes have not persisted yet are not visible.
     ///
     /// # Errors
     ///

@@ -1,17 +1,21 @@
-//! Who there is: accounts, users, groups, roles, policies and access keys, as documents of the metadata.
+//! Identities: accounts, users, groups, roles, policies and access keys, stored as metadata documents.
 //!
-//! A request names an access key. [`Directory::find`] returns whom it belongs to with the secret that proves it and the
-//! policies that apply ([`Known`]), from the newest metadata; what was found is kept as long as no identity changes
-//! (`cache`). It also makes temporary keys that need no document at all (`session`), and knows when a key was last
-//! used.
+//! [`Directory::find`] resolves the access key of a request to its owner, its secret and the policies that apply
+//! ([`Known`]), from the latest metadata. The result is cached until any identity changes (`cache`). The directory also
+//! issues temporary credentials, which need no stored document (`session`), and tracks the last use of each key.
 //!
-//! Everything else is done by one of its parts: [`Accounts`]; [`Users`] with their groups and access keys; [`Roles`];
-//! [`Policies`]; [`Providers`]. They read and write `record`s of the `documents` that all share, each time within one
-//! `transaction`, which takes effect as a whole or is asked again. `seal` encrypts secrets.
+//! The other operations are grouped into [`Accounts`], [`Users`] (with groups and access keys), [`Roles`], [`Policies`]
+//! and [`Providers`]. They read and write `record`s in the shared `documents`. Each operation is one `transaction`,
+//! which commits atomically or is retried. `seal` encrypts secrets: "seal" and "open" mean authenticated encryption and
+//! decryption.
 //!
-//! Invariants: a removed or inactive key is refused by the next request on any node; no secret is stored in the clear;
-//! what a document says was checked before it was written. This crate knows nothing of HTTP, and does not ask who may
-//! change what: its caller has.
+//! Invariants:
+//!
+//! * The next request on any node rejects a deleted or inactive key.
+//! * No secret is stored in plaintext.
+//! * Documents are validated before they are written.
+//!
+//! This crate has no HTTP code and performs no authorization. Its callers must authorize each change.
 
 mod access_key;
 mod account;

@@ -1,6 +1,6 @@
-//! Replaces the seal after the root secret was lost (decision 0040).
+//! Replaces the seal (the wrapped sealing key) after the root secret was lost (decision 0040).
 //!
-//! Nobody can decrypt the secrets of access keys any more, so the keys are deleted. Everything else stays.
+//! The secrets of access keys can no longer be decrypted, so the keys are deleted. All other identity data is kept.
 
 use std::sync::Arc;
 
@@ -17,12 +17,13 @@ use crate::seal::{SealRecord, Seals};
 use crate::transaction::Transaction;
 use crate::transfer;
 
-/// What the replacement of the seal has changed.
+/// The changes made by replacing the seal.
 #[derive(Default)]
 pub struct ReplacedSeal {
     /// The name of the user or account, and the id, of each deleted access key.
     pub deleted_keys: Vec<(String, String)>,
-    /// The name, access key and secret key of each further account. Only its root user could create a key for it.
+    /// The name and the new root access key and secret key of each account other than the cluster's own. Without a new
+    /// key such an account would be locked out, because only its root user can create keys for it.
     pub account_keys: Vec<(String, String, String)>,
 }
 

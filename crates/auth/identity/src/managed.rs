@@ -1,6 +1,6 @@
-//! Managed policies that every account finds, by the names that AWS gives them.
+//! The built-in managed policies, which every account can use under their AWS names.
 
-/// A policy that the server brings along.
+/// A built-in managed policy.
 pub(crate) struct Builtin {
     pub(crate) name: &'static str,
     pub(crate) id: &'static str,
@@ -8,10 +8,10 @@ pub(crate) struct Builtin {
     pub(crate) document: &'static str,
 }
 
-/// When all of them were made.
+/// The creation time reported for all built-in policies, in milliseconds since the Unix epoch.
 pub(crate) const CREATED: u64 = 1_423_248_000_000;
 
-/// By name.
+/// All built-in policies, sorted by name.
 pub(crate) const ALL: [Builtin; 6] = [
     Builtin {
         name: "AdministratorAccess",
@@ -51,12 +51,12 @@ pub(crate) const ALL: [Builtin; 6] = [
     },
 ];
 
-/// The ARN of one of them.
+/// Returns the ARN of a built-in policy.
 pub(crate) fn arn(builtin: &Builtin) -> String {
     crate::arn::of("aws", "policy", "/", builtin.name)
 }
 
-/// The one with this ARN.
+/// Looks up a built-in policy by its ARN.
 pub(crate) fn find(arn_wanted: &str) -> Option<&'static Builtin> {
     let (account, name) = crate::arn::parse(arn_wanted, "policy")?;
     let found = ALL.iter().find(|builtin| builtin.name == name)?;

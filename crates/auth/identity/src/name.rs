@@ -1,4 +1,4 @@
-//! What names, paths and other parameters may look like (IAM user guide, "IAM and AWS STS quotas").
+//! Validation of names, paths and other parameters (IAM user guide, "IAM and AWS STS quotas").
 
 use crate::error::{Error, Result};
 
@@ -18,7 +18,7 @@ pub(crate) fn check(parameter: &str, name: &str, length_max: usize) -> Result<()
     )))
 }
 
-/// Checks a path: it begins and ends with a slash.
+/// Checks that a path starts and ends with a slash and has at most 512 visible ASCII characters.
 ///
 /// # Errors
 ///
@@ -35,7 +35,7 @@ pub(crate) fn check_path(path: &str) -> Result<()> {
     ))
 }
 
-/// Checks a text that people read.
+/// Checks that a description has at most 1,000 characters.
 ///
 /// # Errors
 ///
@@ -47,19 +47,19 @@ pub(crate) fn check_description(text: &str) -> Result<()> {
     Err(Error::Validation("The specified value for description must have a length of at most 1000".to_owned()))
 }
 
-/// Names that differ in letter case alone are the same name.
+/// Folds a name to lower case. Names are compared case-insensitively.
 pub(crate) fn fold(name: &str) -> String {
     name.to_ascii_lowercase()
 }
 
-/// Which part of a listing is wanted.
+/// The filter and pagination parameters of a listing.
 #[derive(Clone, Debug, Default)]
 pub struct Listing {
-    /// What the paths must begin with; empty for all.
+    /// The required path prefix. An empty prefix matches all paths.
     pub path_prefix: String,
-    /// The marker of the page before.
+    /// The marker returned with the previous page.
     pub marker: Option<String>,
-    /// Most entries.
+    /// The maximum number of entries.
     pub limit: usize,
 }
 

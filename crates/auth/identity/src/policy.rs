@@ -23,62 +23,62 @@ const VERSIONS_MAX: usize = 5;
 /// A managed policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManagedPolicy {
-    /// As it was first written.
+    /// The name, in its original letter case.
     pub name: String,
-    /// Begins and ends with a slash.
+    /// The IAM path, which starts and ends with a slash.
     pub path: String,
-    /// Unique for all time, `ANPA...`.
+    /// The unique ID (`ANPA...`), which is never reused.
     pub id: String,
-    /// What others call it.
+    /// The ARN.
     pub arn: String,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
-    /// When the version that counts last changed.
+    /// The time at which the default version last changed.
     pub updated: UnixMillis,
-    /// For people.
+    /// A free-text description.
     pub description: Option<String>,
-    /// The number of the version that counts.
+    /// The number of the default version, which is the one in effect.
     pub default_version: u32,
-    /// How many users, groups and roles it is attached to.
+    /// The number of users, groups and roles that the policy is attached to.
     pub attachments: u32,
-    /// How many it is the boundary of.
+    /// The number of users and roles that use the policy as their permissions boundary.
     pub boundaries: u32,
-    /// Its tags.
+    /// The tags.
     pub tags: BTreeMap<String, String>,
 }
 
 /// One version of a managed policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolicyVersion {
-    /// Its number.
+    /// The version number.
     pub number: u32,
-    /// Whether it is the one that counts.
+    /// Whether this is the default version, which is the one in effect.
     pub is_default: bool,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
-    /// What it says.
+    /// The policy document.
     pub document: String,
 }
 
-/// Whose managed policies a listing is to show.
+/// Selects the managed policies of a listing by their owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyScope {
-    /// Both.
+    /// Both built-in policies and the account's own.
     All,
-    /// Those of the server.
+    /// Only built-in policies.
     Server,
-    /// Those of the account.
+    /// Only the account's own policies.
     Account,
 }
 
-/// Which managed policies a listing is to show.
+/// The filter for a listing of managed policies.
 #[derive(Clone, Copy, Debug)]
 pub struct PolicyFilter {
-    /// Whose.
+    /// Selects built-in policies, the account's own, or both.
     pub scope: PolicyScope,
-    /// Whether only those that are attached to something.
+    /// Whether to list only policies that are attached to a user, group or role.
     pub only_attached: bool,
-    /// Whether only those that are used in this way.
+    /// If set, only policies with this kind of use are listed.
     pub how: Option<PolicyUse>,
 }
 
@@ -113,7 +113,7 @@ impl ManagedPolicy {
         }
     }
 
-    /// One of the server's, which an account uses so often.
+    /// Describes a built-in policy, with one account's usage counts.
     fn of_builtin(builtin: &Builtin, uses: Uses) -> Self {
         Self {
             name: builtin.name.to_owned(),
@@ -131,19 +131,19 @@ impl ManagedPolicy {
     }
 }
 
-/// The name that ends an ARN.
+/// Returns the name at the end of an ARN.
 pub(crate) fn name_of(arn: &str) -> String {
     arn.rsplit('/').next().unwrap_or_default().to_owned()
 }
 
-/// The path within an ARN.
+/// Returns the path within an ARN.
 pub(crate) fn path_of(arn: &str) -> &str {
     let start = arn.find('/').unwrap_or(0);
     let end = arn.rfind('/').map_or(0, |slash| slash + 1);
     arn.get(start..end).unwrap_or_default()
 }
 
-/// The policy with this ARN, if it is one of the account, with its folded name.
+/// Looks up one of the account's own policies by ARN. Returns its case-folded name and its record.
 fn find(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result<Option<(String, PolicyRecord)>> {
     let Some((own, name)) = arn::parse(wanted, WHAT).filter(|(own, _)| *own == account) else { return Ok(None) };
     let folded = fold(name);
@@ -152,7 +152,7 @@ fn find(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result<Op
     Ok(found.map(|record| (folded, record)))
 }
 
-/// As [`find`], for a policy that is to be changed.
+/// Looks up a policy like [`find`], but fails if it is missing or built in.
 fn require(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result<(String, PolicyRecord)> {
     if managed::find(wanted).is_some() {
         return Err(Error::Unmodifiable(wanted.to_owned()));
@@ -160,7 +160,7 @@ fn require(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result
     find(transaction, account, wanted)?.ok_or_else(|| Error::no_such(WHAT, wanted))
 }
 
-/// Whether there is a policy with this ARN that the account can use.
+/// Checks that `wanted` is the ARN of a built-in policy or of one of the account's own.
 ///
 /// # Errors
 ///
@@ -169,7 +169,7 @@ pub(crate) fn check_exists(transaction: &Transaction<'_>, account: &str, wanted:
     if managed::find(wanted).is_some() { Ok(()) } else { require(transaction, account, wanted).map(drop) }
 }
 
-/// What counts of the policy with this ARN.
+/// Returns the document of the default version of the policy with the ARN `wanted`.
 pub(crate) fn effective_document(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result<Option<String>> {
     if let Some(builtin) = managed::find(wanted) {
         return Ok(Some(builtin.document.to_owned()));
@@ -178,7 +178,7 @@ pub(crate) fn effective_document(transaction: &Transaction<'_>, account: &str, w
     Ok(found.and_then(|(_, mut record)| record.versions.remove(&record.default)).map(|version| version.document))
 }
 
-/// Notes that a policy is used once more, or once less.
+/// Adds `difference` to a usage count of a policy. Built-in policies have no stored counts.
 ///
 /// # Errors
 ///
@@ -200,7 +200,7 @@ pub(crate) fn count_use(
     Ok(())
 }
 
-/// Makes a managed policy, or gives the one of this name a new default version. The oldest version makes room for it.
+/// Creates a managed policy or adds a new default version to it. At the limit, deletes the oldest non-default version.
 ///
 /// # Errors
 ///
@@ -247,15 +247,15 @@ pub(crate) fn set_document(
     Ok(())
 }
 
-/// Makes, finds, changes and removes managed policies, says what uses them (`policy_use`), and gives policies to users,
-/// groups and roles (`grants`).
+/// Creates, looks up, changes and deletes managed policies. Also lists their users (`policy_use`) and assigns policies
+/// to users, groups and roles (`grants`).
 #[derive(Clone, Copy)]
 pub struct Policies<'a> {
     pub(crate) documents: &'a Documents,
 }
 
 impl Policies<'_> {
-    /// Makes a managed policy, with its first version.
+    /// Creates a managed policy with its first version.
     ///
     /// # Errors
     ///
@@ -301,7 +301,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// A managed policy.
+    /// Looks up a managed policy by ARN.
     ///
     /// # Errors
     ///
@@ -318,7 +318,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// Removes a managed policy that nothing uses and of which one version is left.
+    /// Deletes a managed policy, which must be unused and have only one version.
     ///
     /// # Errors
     ///
@@ -337,7 +337,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// A page of managed policies, those of the server first.
+    /// Returns one page of managed policies, with the built-in policies first.
     ///
     /// # Errors
     ///
@@ -345,7 +345,7 @@ impl Policies<'_> {
     pub async fn list(self, account: String, filter: PolicyFilter, listing: Listing) -> Result<Page<ManagedPolicy>> {
         self.documents
             .view(move |transaction| {
-                // Markers of the account's begin with a letter above all of the others.
+                // The marker prefixes `a` and `b` sort built-in policies before the account's own.
                 let mut all: Vec<(String, ManagedPolicy)> = Vec::new();
                 if filter.scope != PolicyScope::Account {
                     let uses = policy_use::count(transaction, &account)?;
@@ -365,7 +365,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// Adds a version to a managed policy, and has it count if `becomes_default`.
+    /// Adds a version to a managed policy. It becomes the default version if `becomes_default` is set.
     ///
     /// # Errors
     ///
@@ -397,7 +397,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// All versions of a managed policy, the newest first.
+    /// Lists all versions of a managed policy, newest first.
     ///
     /// # Errors
     ///
@@ -427,7 +427,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// Has a version of a managed policy count.
+    /// Sets the default version of a managed policy.
     ///
     /// # Errors
     ///
@@ -446,7 +446,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// Removes a version that does not count.
+    /// Deletes a version other than the default version.
     ///
     /// # Errors
     ///

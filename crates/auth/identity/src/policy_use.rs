@@ -1,4 +1,4 @@
-//! Who uses managed policies, and for what.
+//! Finds the users, groups and roles that use a managed policy.
 
 use std::collections::BTreeMap;
 
@@ -13,31 +13,31 @@ use crate::transaction::{Page, Transaction};
 /// How a managed policy is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyUse {
-    /// It gives permissions.
+    /// The policy is attached as a permissions policy.
     Attached,
-    /// It bounds them.
+    /// The policy is a permissions boundary.
     Boundary,
 }
 
 /// A user, group or role that uses a managed policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolicyUser {
-    /// What it is.
+    /// The kind of entity.
     pub kind: HolderKind,
-    /// Its name.
+    /// The entity name.
     pub name: String,
-    /// Its unique id.
+    /// The entity's unique ID.
     pub id: String,
 }
 
-/// How often an account uses a policy.
+/// The usage counts of a policy within one account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Uses {
     pub(crate) attachments: u32,
     pub(crate) boundaries: u32,
 }
 
-/// What the records of users, groups and roles say about the policies that they use.
+/// The fields of a user, group or role record that describe its use of policies.
 struct Holder<'a> {
     kind: HolderKind,
     name: &'a str,
@@ -54,7 +54,7 @@ impl Holder<'_> {
     }
 }
 
-/// Shows `each` all groups, then all roles, then all users of an account, by name.
+/// Calls `each` for all groups, then all roles, then all users of an account, each kind sorted by name.
 fn visit(transaction: &Transaction<'_>, account: &str, mut each: impl FnMut(&Holder<'_>)) -> Result<()> {
     visit_kind(transaction, account, |record: &GroupRecord| {
         let GroupRecord { name, id, path, grants, .. } = record;
@@ -76,7 +76,7 @@ fn visit_kind<R: Record>(transaction: &Transaction<'_>, account: &str, mut each:
     Ok(())
 }
 
-/// How often an account uses each policy, by ARN.
+/// Counts an account's uses of each policy, by ARN.
 pub(crate) fn count(transaction: &Transaction<'_>, account: &str) -> Result<BTreeMap<String, Uses>> {
     let mut counted: BTreeMap<String, Uses> = BTreeMap::new();
     visit(transaction, account, |holder| {
@@ -91,7 +91,7 @@ pub(crate) fn count(transaction: &Transaction<'_>, account: &str) -> Result<BTre
 }
 
 impl Policies<'_> {
-    /// A page of what uses a managed policy: of one kind or of all, in one way or in any.
+    /// Returns one page of the entities that use a managed policy, optionally filtered by entity kind and kind of use.
     ///
     /// # Errors
     ///
@@ -111,7 +111,7 @@ impl Policies<'_> {
                     let fits =
                         kind.is_none_or(|kind| kind == holder.kind) && holder.path.starts_with(&listing.path_prefix);
                     if fits && holder.uses(&wanted, how) {
-                        // As they are visited, so in order.
+                        // These markers sort in the order in which the entities are visited.
                         let marker = match holder.kind {
                             HolderKind::Group => "group",
                             HolderKind::Role => "role",

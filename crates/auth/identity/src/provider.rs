@@ -1,4 +1,4 @@
-//! Identity providers: issuers of OpenID Connect tokens whose users may take roles.
+//! Identity providers: OpenID Connect token issuers whose users may assume roles.
 
 use std::collections::BTreeMap;
 
@@ -15,23 +15,23 @@ const WHAT: &str = "OpenIDConnect Provider";
 const PROVIDERS_MAX: usize = 100;
 const CLIENT_IDS_MAX: usize = 100;
 const THUMBPRINTS_MAX: usize = 5;
-/// The document of a provider is called by it.
+/// Limits the URL, which is part of the name of the provider's document.
 const URL_LENGTH_MAX: usize = 200;
 
 /// An identity provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Provider {
-    /// What policies call it.
+    /// The ARN.
     pub arn: String,
-    /// The issuer as tokens name it.
+    /// The issuer URL, as in the `iss` claim of tokens.
     pub url: String,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
-    /// For whom tokens must be (`aud`).
+    /// The accepted audiences (`aud` claim).
     pub client_ids: Vec<String>,
-    /// SHA-1 of certificates, kept for clients; certificates are checked as others on the web are.
+    /// SHA-1 certificate thumbprints, stored only for API clients. Certificates are verified by normal TLS validation.
     pub thumbprints: Vec<String>,
-    /// Its tags.
+    /// The tags.
     pub tags: BTreeMap<String, String>,
 }
 
@@ -43,7 +43,7 @@ impl Provider {
     }
 }
 
-/// An issuer without its scheme, as ARNs and condition keys have it.
+/// Returns an issuer URL without its scheme and trailing slashes, as used in ARNs and condition keys.
 pub(crate) fn address(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, rest)| rest).trim_end_matches('/')
 }
@@ -76,7 +76,7 @@ fn check_thumbprints(thumbprints: &[String]) -> Result<()> {
     Err(Error::Validation("Thumbprints must have 40 hexadecimal digits.".to_owned()))
 }
 
-/// The provider with this ARN, and the name of its record.
+/// Loads the provider with the ARN `wanted`. Returns the name of its record and the record.
 fn require(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result<(String, ProviderRecord)> {
     let prefix = format!("arn:aws:iam::{account}:oidc-provider/");
     let unknown = || Error::no_such(WHAT, wanted);
@@ -85,14 +85,14 @@ fn require(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result
     Ok((name.to_owned(), record))
 }
 
-/// Makes, finds, changes and removes identity providers.
+/// Creates, looks up, changes and deletes identity providers.
 #[derive(Clone, Copy)]
 pub struct Providers<'a> {
     pub(crate) documents: &'a Documents,
 }
 
 impl Providers<'_> {
-    /// Makes a provider.
+    /// Creates a provider.
     ///
     /// # Errors
     ///
@@ -123,7 +123,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// A provider.
+    /// Looks up a provider by ARN.
     ///
     /// # Errors
     ///
@@ -134,7 +134,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// All providers of an account.
+    /// Lists all providers of an account.
     ///
     /// # Errors
     ///
@@ -149,7 +149,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// The provider of an account whose tokens have this issuer.
+    /// Looks up an account's provider by the issuer of its tokens.
     ///
     /// # Errors
     ///
@@ -157,7 +157,7 @@ impl Providers<'_> {
     pub async fn find_by_issuer(self, account: String, issuer: String) -> Result<Provider> {
         let wanted = format!("arn:aws:iam::{account}:oidc-provider/{}", address(&issuer));
         let provider = self.find(account, wanted).await?;
-        // Another scheme is another issuer.
+        // The ARN omits the scheme, but a different scheme means a different issuer.
         let same = provider.url.trim_end_matches('/') == issuer.trim_end_matches('/');
         if same { Ok(provider) } else { Err(Error::no_such(WHAT, &issuer)) }
     }
@@ -177,7 +177,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// Adds a client to those for whom a provider's tokens may be, unless it is one of them already.
+    /// Adds a client ID to a provider's accepted audiences. Does nothing if it is already present.
     ///
     /// # Errors
     ///
@@ -196,7 +196,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// Removes a client of a provider; one that is none is no error.
+    /// Removes a client ID from a provider. An unknown client ID is not an error.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! Identities of a plan that the operator gives to every start: each is made once, and never again.
+//! Idempotent provisioning of identities. The plan is applied at every start, but each identity is created only once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,20 +15,20 @@ use crate::seal::Seals;
 use crate::transaction::Transaction;
 use crate::{access_key, arn, group, holder, managed, policy};
 
-/// The digest of what has no value, but is there.
+/// The placeholder digest for entries that have no value and only need to exist.
 const THERE: &str = "there";
 
-/// Changes of one transaction.
+/// Maximum number of entries per transaction.
 const BATCH: usize = 256;
 
-/// Something that there should be in the cluster's own account.
+/// An identity to provision in the cluster's own account.
 #[derive(Clone, Debug)]
 pub enum NewIdentity {
     /// A managed policy.
     Policy {
-        /// Its name.
+        /// The policy name.
         name: String,
-        /// What it says.
+        /// The policy document.
         document: String,
     },
     /// A group.
@@ -37,23 +37,23 @@ pub enum NewIdentity {
     User(String),
     /// An access key of a user.
     Key {
-        /// Whose.
+        /// The name of the owning user.
         user: String,
-        /// The key.
+        /// The access key ID.
         access_key: AccessKey,
-        /// Its secret.
+        /// The secret access key.
         secret_key: SecretKey,
     },
-    /// A user in a group.
+    /// A group membership.
     Member {
-        /// Who.
+        /// The user name.
         user: String,
-        /// Where.
+        /// The group name.
         group: String,
     },
-    /// A managed policy that somebody has.
+    /// The attachment of a managed policy.
     Attached {
-        /// Who.
+        /// The kind and name of the entity that the policy is attached to.
         holder: (HolderKind, String),
         /// The ARN of the policy.
         policy: String,
@@ -61,7 +61,7 @@ pub enum NewIdentity {
 }
 
 impl NewIdentity {
-    /// Refuses what nobody could make.
+    /// Validates the name and the policy document, without reading the store.
     ///
     /// # Errors
     ///
@@ -78,19 +78,19 @@ impl NewIdentity {
         }
     }
 
-    /// The ARN of the managed policy `name`: one that the server brings along, or the account's own.
+    /// Returns the ARN of the managed policy `name`. A built-in policy takes precedence over the account's own.
     pub fn policy_arn(name: &str) -> String {
         let builtin = managed::ALL.iter().find(|builtin| builtin.name == name);
         let own = || arn::of(Account::root().account_id(), "policy", "/", name);
         builtin.map_or_else(own, managed::arn)
     }
 
-    /// The names of the policies that the server brings along.
+    /// Returns the names of the built-in policies.
     pub fn builtin_policies() -> impl Iterator<Item = &'static str> {
         managed::ALL.iter().map(|builtin| builtin.name)
     }
 
-    /// What it is called among all entries.
+    /// Returns the key that identifies this entry in the provisioning state.
     fn entry(&self) -> String {
         match self {
             Self::Policy { name, .. } => format!("policy {}", fold(name)),
@@ -105,7 +105,7 @@ impl NewIdentity {
         }
     }
 
-    /// The digest of what it is to be like.
+    /// Returns the digest of the desired value.
     fn value(&self) -> String {
         match self {
             Self::Policy { document, .. } => Given::digest(document),
@@ -113,7 +113,7 @@ impl NewIdentity {
         }
     }
 
-    /// For people.
+    /// Describes the entry for messages.
     fn title(&self) -> String {
         match self {
             Self::Policy { name, .. } => format!("the policy {name}"),
@@ -126,17 +126,17 @@ impl NewIdentity {
     }
 }
 
-/// What there is in the place of an entry.
+/// The current state of a provisioned entry.
 enum Found {
-    /// Nobody whom it could belong to.
+    /// The user or group that the entry belongs to does not exist.
     NoHolder,
-    /// Nothing.
+    /// The entry does not exist.
     Nothing,
-    /// Something with this value.
+    /// The entry exists, and its value has this digest.
     Value(String),
 }
 
-/// What an entry needs that a transaction, which may be asked again, cannot make up.
+/// An entry with its random and time-dependent values, generated in advance because the transaction may be retried.
 #[derive(Clone)]
 struct Prepared {
     wanted: NewIdentity,
@@ -146,8 +146,8 @@ struct Prepared {
 }
 
 impl Directory {
-    /// Makes the identities that were never given to this store before. Returns what was left out, and why, in
-    /// sentences. Repeated, it does nothing.
+    /// Creates the identities that have never been provisioned in this store. Returns a message with the reason for
+    /// each skipped entry. The call is idempotent.
     ///
     /// # Errors
     ///
@@ -184,7 +184,8 @@ impl Directory {
     }
 }
 
-/// Gives an entry its value, unless it had it before. Returns why not, where that is news.
+/// Applies the value of an entry, unless that value was provisioned before. Returns a message if the operator should
+/// know why it was not applied.
 fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option<String>> {
     let (wanted, account) = (&prepared.wanted, Account::root());
     let (account, title, value) = (account.account_id(), wanted.title(), wanted.value());
@@ -206,7 +207,7 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
             if found.as_ref() == given.values.last() {
                 match make(transaction, account, prepared) {
                     Err(error @ (Error::Damaged { .. } | Error::Meta(_))) => return Err(error),
-                    // The next start may find what is missing.
+                    // The value is not recorded, so the next start retries it.
                     Err(refused) => return Ok(Some(format!("{title} was not made: {refused}"))),
                     Ok(()) => None,
                 }
@@ -220,7 +221,7 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
     Ok(left)
 }
 
-/// Says so where a key has another secret than the plan: it keeps it.
+/// Returns a message if an existing key's secret differs from the plan. The secret is not changed.
 fn other_secret(transaction: &Transaction<'_>, account: &str, prepared: &Prepared) -> Result<Option<String>> {
     let (NewIdentity::Key { user, access_key, secret_key }, Some((_, seals))) = (&prepared.wanted, &prepared.key)
     else {

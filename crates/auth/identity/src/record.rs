@@ -1,4 +1,4 @@
-//! What documents of identities say (`docs/formats/identities.md`).
+//! The stored records of identity documents (`docs/formats/identities.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,27 +7,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 
-/// The format of all these documents.
+/// The format version, stored in the first byte of each document.
 const VERSION: u8 = 1;
 
-/// Changed whenever any of the others is, by the same command.
+/// The stamp document. Every identity transaction rewrites it, so its version identifies the state of all identities.
 pub(crate) const STAMP: &str = "iam/stamp";
 
-/// The sealed key under which secrets are sealed.
+/// The seal document, which holds the wrapped key that encrypts secrets.
 pub(crate) const SEAL: &str = "iam/seal";
 
-/// A document of one kind.
+/// A kind of record that is stored per account.
 pub(crate) trait Record: Serialize + DeserializeOwned {
-    /// What its name has behind `iam/`.
+    /// The component of the document name that follows `iam/`.
     const KIND: &'static str;
 }
 
-/// The name of a document: of the record `name` of an account.
+/// Returns the document name for the record `name` of an account.
 pub(crate) fn document_name<R: Record>(account: &str, name: &str) -> String {
     format!("iam/{}/{account}/{name}", R::KIND)
 }
 
-/// Writes a record.
+/// Serializes a record as a version byte followed by JSON.
 pub(crate) fn encode(record: &impl Serialize) -> Vec<u8> {
     let mut bytes = vec![VERSION];
     serde_json::to_writer(&mut bytes, record).expect("records have text for keys");
@@ -38,7 +38,7 @@ pub(crate) fn encode(record: &impl Serialize) -> Vec<u8> {
 ///
 /// # Errors
 ///
-/// [`Error::Damaged`], also for one that newer software wrote.
+/// [`Error::Damaged`], also for a newer format version.
 pub(crate) fn decode<R: DeserializeOwned>(name: &str, bytes: &[u8]) -> Result<R> {
     let record = match bytes {
         [VERSION, json @ ..] => serde_json::from_slice(json).ok(),
@@ -51,21 +51,21 @@ pub(crate) fn decode<R: DeserializeOwned>(name: &str, bytes: &[u8]) -> Result<R>
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct KeyRecord {
     pub(crate) id: String,
-    /// The secret under the sealing key, with the id as associated data; base64.
+    /// The secret, encrypted under the sealing key with the ID as associated data, in base64.
     pub(crate) sealed: String,
     pub(crate) active: bool,
-    /// Milliseconds since 1970, as all times here.
+    /// Milliseconds since the Unix epoch, like all timestamps in these records.
     pub(crate) created: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) expires: Option<u64>,
 }
 
-/// Whose access key it is: the document is called by the key alone.
+/// The owner of an access key. The document is keyed by the access key ID alone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct KeyOwner {
-    /// Twelve digits.
+    /// The 12-digit account ID.
     pub(crate) account: String,
-    /// Folded name; none for the root user of the account.
+    /// The case-folded user name, or `None` for the account's root user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) user: Option<String>,
 }
@@ -76,7 +76,7 @@ impl KeyOwner {
     }
 }
 
-/// An account. The document is called by its twelve digits.
+/// An account. The document is keyed by the 12-digit account ID.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct AccountRecord {
     pub(crate) canonical_id: String,
@@ -84,7 +84,7 @@ pub(crate) struct AccountRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) email: Option<String>,
     pub(crate) created: u64,
-    /// Those of its root user.
+    /// The access keys of the root user.
     #[serde(default)]
     pub(crate) keys: Vec<KeyRecord>,
 }
@@ -100,7 +100,7 @@ impl AccountRecord {
 /// The policies of a user, group or role.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Grants {
-    /// Documents by name.
+    /// Inline policy documents, by policy name.
     #[serde(default)]
     pub(crate) inline: BTreeMap<String, String>,
     /// ARNs of managed policies.
@@ -108,7 +108,7 @@ pub(crate) struct Grants {
     pub(crate) attached: BTreeSet<String>,
 }
 
-/// A user. The document is called by its folded name.
+/// A user. The document is keyed by the case-folded name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UserRecord {
     pub(crate) name: String,
@@ -117,7 +117,7 @@ pub(crate) struct UserRecord {
     pub(crate) created: u64,
     #[serde(default)]
     pub(crate) tags: BTreeMap<String, String>,
-    /// Folded names.
+    /// The case-folded names of the user's groups.
     #[serde(default)]
     pub(crate) groups: BTreeSet<String>,
     #[serde(default)]
@@ -128,28 +128,28 @@ pub(crate) struct UserRecord {
     pub(crate) keys: Vec<KeyRecord>,
 }
 
-/// A group. The document is called by its folded name.
+/// A group. The document is keyed by the case-folded name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct GroupRecord {
     pub(crate) name: String,
     pub(crate) path: String,
     pub(crate) id: String,
     pub(crate) created: u64,
-    /// Folded names of users, each of which names the group too.
+    /// The case-folded names of the members. Each member's record also lists the group.
     #[serde(default)]
     pub(crate) members: BTreeSet<String>,
     #[serde(default)]
     pub(crate) grants: Grants,
 }
 
-/// A role. The document is called by its folded name.
+/// A role. The document is keyed by the case-folded name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RoleRecord {
     pub(crate) name: String,
     pub(crate) path: String,
     pub(crate) id: String,
     pub(crate) created: u64,
-    /// Who may take it.
+    /// The trust policy.
     pub(crate) trust: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) description: Option<String>,
@@ -162,7 +162,7 @@ pub(crate) struct RoleRecord {
     pub(crate) boundary: Option<String>,
 }
 
-/// A managed policy. The document is called by its folded name.
+/// A managed policy. The document is keyed by the case-folded name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PolicyRecord {
     pub(crate) name: String,
@@ -174,16 +174,16 @@ pub(crate) struct PolicyRecord {
     pub(crate) description: Option<String>,
     #[serde(default)]
     pub(crate) tags: BTreeMap<String, String>,
-    /// By number.
+    /// The versions, by version number.
     pub(crate) versions: BTreeMap<u32, VersionRecord>,
-    /// The one that counts.
+    /// The number of the default version.
     pub(crate) default: u32,
-    /// The number of the last one that was made.
+    /// The highest version number assigned so far.
     pub(crate) newest: u32,
-    /// How many users, groups and roles it is attached to.
+    /// The number of users, groups and roles that the policy is attached to.
     #[serde(default)]
     pub(crate) attachments: u32,
-    /// How many it is the boundary of.
+    /// The number of users and roles that use the policy as their permissions boundary.
     #[serde(default)]
     pub(crate) boundaries: u32,
 }
@@ -195,7 +195,7 @@ pub(crate) struct VersionRecord {
     pub(crate) document: String,
 }
 
-/// An identity provider. The document is called by its address without the scheme.
+/// An identity provider. The document is keyed by the issuer URL without its scheme.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ProviderRecord {
     pub(crate) url: String,
@@ -208,7 +208,7 @@ pub(crate) struct ProviderRecord {
     pub(crate) tags: BTreeMap<String, String>,
 }
 
-/// When and for what a key was last used. The document is called by the key alone and does not change the stamp.
+/// The last use of an access key. The document is keyed by the access key ID. Writing it does not change the stamp.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UseRecord {
     pub(crate) at: u64,

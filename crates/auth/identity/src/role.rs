@@ -1,4 +1,4 @@
-//! Roles: identities that others take for a while.
+//! Roles: identities that other principals assume temporarily.
 
 use std::collections::BTreeMap;
 
@@ -16,61 +16,61 @@ use crate::{arn, tags};
 
 const NAME_LENGTH_MAX: usize = 64;
 
-/// How long a session of a role may be if nothing else is said.
+/// The default for a role's maximum session duration.
 const SESSION_SECONDS: u32 = 3600;
 
 /// A role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Role {
-    /// As it was first written.
+    /// The name, in its original letter case.
     pub name: String,
-    /// Begins and ends with a slash.
+    /// The IAM path, which starts and ends with a slash.
     pub path: String,
-    /// Unique for all time, `AROA...`.
+    /// The unique ID (`AROA...`), which is never reused.
     pub id: String,
-    /// What policies call it.
+    /// The ARN.
     pub arn: String,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
-    /// The policy that says who may take it.
+    /// The trust policy, which determines the principals that may assume the role.
     pub trust: String,
-    /// For people.
+    /// A free-text description.
     pub description: Option<String>,
-    /// Longest session.
+    /// The maximum session duration.
     pub session_seconds_max: u32,
-    /// Its tags.
+    /// The tags.
     pub tags: BTreeMap<String, String>,
-    /// The ARN of its permissions boundary.
+    /// The ARN of the permissions boundary.
     pub boundary: Option<String>,
 }
 
-/// A role to be made.
+/// The parameters for creating a role.
 #[derive(Clone, Debug, Default)]
 pub struct NewRole {
-    /// Its name.
+    /// The entity name.
     pub name: String,
-    /// Begins and ends with a slash.
+    /// The IAM path, which starts and ends with a slash.
     pub path: String,
-    /// The policy that says who may take it.
+    /// The trust policy, which determines the principals that may assume the role.
     pub trust: String,
-    /// For people.
+    /// A free-text description.
     pub description: Option<String>,
-    /// Longest session; an hour if it is not said.
+    /// The maximum session duration. Defaults to one hour.
     pub session_seconds_max: Option<u32>,
-    /// Its tags.
+    /// The tags.
     pub tags: BTreeMap<String, String>,
-    /// The ARN of its permissions boundary.
+    /// The ARN of the permissions boundary.
     pub boundary: Option<String>,
 }
 
-/// What is to become different about a role.
+/// An update of a role. Fields that are `None` stay unchanged.
 #[derive(Clone, Debug, Default)]
 pub struct RoleChange {
-    /// The policy that says who may take it.
+    /// The trust policy, which determines the principals that may assume the role.
     pub trust: Option<String>,
-    /// For people.
+    /// A free-text description.
     pub description: Option<String>,
-    /// Longest session.
+    /// The maximum session duration.
     pub session_seconds_max: Option<u32>,
 }
 
@@ -91,14 +91,14 @@ fn check_session(seconds: u32) -> Result<()> {
     Err(Error::Validation("The specified value for maxSessionDuration must be between 3600 and 43200".to_owned()))
 }
 
-/// Makes, finds, changes and removes roles.
+/// Creates, looks up, changes and deletes roles.
 #[derive(Clone, Copy)]
 pub struct Roles<'a> {
     pub(crate) documents: &'a Documents,
 }
 
 impl Roles<'_> {
-    /// Makes a role.
+    /// Creates a role.
     ///
     /// # Errors
     ///
@@ -133,7 +133,7 @@ impl Roles<'_> {
             .await
     }
 
-    /// A role.
+    /// Looks up a role by name.
     ///
     /// # Errors
     ///
@@ -156,7 +156,7 @@ impl Roles<'_> {
                 let mut role: RoleRecord = require(transaction, &account, &name)?;
                 let RoleChange { trust, description, session_seconds_max } = change.clone();
                 role.trust = trust.unwrap_or(role.trust);
-                // An empty one takes away what was there.
+                // An empty description removes the existing one.
                 role.description = description.or(role.description).filter(|text| !text.is_empty());
                 role.session_seconds_max = session_seconds_max.unwrap_or(role.session_seconds_max);
                 holder::save(transaction, &account, &role);
@@ -165,7 +165,7 @@ impl Roles<'_> {
             .await
     }
 
-    /// Removes a role without policies. Its sessions end with it.
+    /// Deletes a role, which must have no policies. Its sessions become invalid.
     ///
     /// # Errors
     ///
@@ -182,7 +182,7 @@ impl Roles<'_> {
             .await
     }
 
-    /// A page of the roles of an account, by name.
+    /// Returns one page of an account's roles, sorted by name.
     ///
     /// # Errors
     ///
@@ -196,11 +196,11 @@ impl Roles<'_> {
             .await
     }
 
-    /// Sets tags of a role, or takes those with the keys `gone` away.
+    /// Removes the role's tags with the keys in `gone`, then sets the tags in `more`.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchEntity`], and as tags are checked.
+    /// [`Error::NoSuchEntity`], or a tag validation error.
     pub async fn tag(
         self,
         account: String,
@@ -211,7 +211,7 @@ impl Roles<'_> {
         holder::tag::<RoleRecord>(self.documents, account, name, more, gone).await
     }
 
-    /// Sets the permissions boundary of a role, or takes it away.
+    /// Sets the permissions boundary of a role, or removes it if `boundary` is `None`.
     ///
     /// # Errors
     ///

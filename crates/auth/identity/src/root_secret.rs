@@ -1,6 +1,7 @@
-//! The steps by which running nodes change the root secret (decision 0040).
+//! Rotation of the root secret on running nodes (decision 0040).
 //!
-//! The seal decides which root secret is valid: a node adopts only a secret that opens it.
+//! The seal (the wrapped sealing key) determines which root secret is valid. A node adopts only a secret that unwraps
+//! it.
 
 use iam::SecretKey;
 use ring::hmac;

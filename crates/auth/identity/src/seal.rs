@@ -1,6 +1,7 @@
-//! Secrets at rest: AES-256-GCM under a random key, which itself is sealed under one derived from the root secret.
+//! Envelope encryption of secrets at rest. Secrets are encrypted with AES-256-GCM under keys derived from a random
+//! master key, the sealing key. That key is wrapped under a key derived from the root secret.
 //!
-//! So a change of the root secret seals one key anew, not every secret.
+//! A rotation of the root secret therefore rewraps one key and re-encrypts no secrets.
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -15,12 +16,12 @@ use crate::error::{Error, Result};
 
 const KEY_SIZE: usize = 32;
 
-/// The sealed key of the cluster.
+/// The seal: the cluster's master key in wrapped form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SealRecord {
-    /// Random, hexadecimal: the salt of the key derived from the root secret.
+    /// The random HKDF salt for deriving the wrapping key from the root secret, in hexadecimal.
     salt: String,
-    /// The key of the cluster under the derived one; base64.
+    /// The master key, encrypted under the wrapping key, in base64.
     sealed: String,
 }
 
@@ -31,22 +32,22 @@ impl SealRecord {
     }
 }
 
-/// Seals and opens, for one purpose.
+/// An AES-256-GCM key that is derived for one purpose.
 pub(crate) struct Sealer(LessSafeKey);
 
-/// What seals secrets and sessions of this cluster.
+/// The cluster's master key and the keys derived from it.
 pub(crate) struct Seals {
-    /// Secrets of access keys.
+    /// Encrypts the secrets of access keys.
     pub(crate) keys: Sealer,
-    /// Secrets with which other servers are asked.
+    /// Encrypts the credentials used to access other servers.
     pub(crate) foreign: Sealer,
-    /// Session tokens.
+    /// Encrypts session tokens.
     pub(crate) sessions: Sealer,
     master: Zeroizing<[u8; KEY_SIZE]>,
 }
 
 impl Seals {
-    /// Those of a new cluster.
+    /// Generates a random master key and derives the other keys from it.
     pub(crate) fn generate(entropy: &dyn Entropy) -> Self {
         let mut master = Zeroizing::new([0; KEY_SIZE]);
         entropy.fill(master.as_mut_slice());
@@ -59,7 +60,7 @@ impl Seals {
         Self { keys, foreign: derive(b"stonecrop foreign secrets 1"), sessions, master }
     }
 
-    /// Seals them under the root secret.
+    /// Wraps the master key under the root secret.
     pub(crate) fn wrap(&self, root: &SecretKey, entropy: &dyn Entropy) -> SealRecord {
         let mut salt = [0; 16];
         entropy.fill(&mut salt);
@@ -67,7 +68,7 @@ impl Seals {
         SealRecord { salt: hex::encode(salt), sealed: STANDARD.encode(sealed) }
     }
 
-    /// Opens them with the root secret.
+    /// Unwraps the master key with the root secret.
     ///
     /// # Errors
     ///
@@ -93,7 +94,8 @@ impl Sealer {
         Self(LessSafeKey::new(UnboundKey::from(key)))
     }
 
-    /// A random nonce, then what `plain` becomes. `associated` must be the same to open it.
+    /// Encrypts `plain` and returns a random nonce, the ciphertext and the tag. Decryption requires the same
+    /// `associated` data.
     pub(crate) fn seal(&self, plain: &[u8], associated: &[u8], entropy: &dyn Entropy) -> Vec<u8> {
         let mut nonce = [0; NONCE_LEN];
         entropy.fill(&mut nonce);
@@ -107,7 +109,7 @@ impl Sealer {
         whole
     }
 
-    /// What was sealed; `None` when it was not sealed by this key for `associated`.
+    /// Decrypts `sealed`. Returns `None` unless it was encrypted with this key and the same `associated` data.
     pub(crate) fn open(&self, sealed: &[u8], associated: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let (nonce, sealed) = sealed.split_first_chunk::<NONCE_LEN>()?;
         let mut buffer = Zeroizing::new(sealed.to_vec());
@@ -117,12 +119,12 @@ impl Sealer {
         Some(buffer)
     }
 
-    /// As [`Sealer::seal`], as text that headers can carry.
+    /// Encrypts like [`Sealer::seal`], and encodes the result as base64url for use in HTTP headers.
     pub(crate) fn seal_text(&self, plain: &[u8], associated: &[u8], entropy: &dyn Entropy) -> String {
         URL_SAFE_NO_PAD.encode(self.seal(plain, associated, entropy))
     }
 
-    /// Opens what [`Sealer::seal_text`] has sealed.
+    /// Decrypts the output of [`Sealer::seal_text`].
     pub(crate) fn open_text(&self, text: &str, associated: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         self.open(&URL_SAFE_NO_PAD.decode(text).ok()?, associated)
     }

@@ -1,5 +1,5 @@
-//! Temporary credentials: all about them travels in the session token, sealed, so that every node knows them at once
-//! and none has to write anything.
+//! Temporary credentials. The encrypted session token carries all session state, so every node accepts a new session
+//! immediately and nothing is stored.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,20 +21,20 @@ use crate::root_secret::session_binding;
 use crate::seal::Seals;
 use crate::tags;
 
-/// Most managed policies that may come with a session.
+/// Maximum number of managed session policies.
 const POLICY_ARNS_MAX: usize = 10;
 
-/// From which level on a token may name a policy as its subject.
+/// The feature level required for tokens whose subject is a policy.
 const POLICY_LEVEL: Level = 2;
 
-/// What a session token holds.
+/// The plaintext of a session token.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SessionRecord {
     pub(crate) secret: String,
-    /// Twelve digits.
+    /// The 12-digit account ID.
     pub(crate) account: String,
     pub(crate) subject: Subject,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub(crate) issued: u64,
     pub(crate) expires: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,7 +43,7 @@ pub(crate) struct SessionRecord {
     pub(crate) policy_arns: Vec<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) tags: BTreeMap<String, String>,
-    /// Keys of those tags that sessions begun by this one inherit.
+    /// The keys of the transitive tags, which sessions started by this session inherit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) transitive: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -56,14 +56,14 @@ pub(crate) struct SessionRecord {
 }
 
 impl SessionRecord {
-    /// The tags that sessions begun by this one inherit.
+    /// Returns the transitive tags, which sessions started by this session inherit.
     pub(crate) fn transitive_tags(&self) -> BTreeMap<String, String> {
         let inherited = |key: &String| self.transitive.iter().any(|own| own.eq_ignore_ascii_case(key));
         self.tags.iter().filter(|(key, _)| inherited(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 }
 
-/// Who has a session. The unique id tells a user or role from a later one of the same name.
+/// The subject of a session. The unique ID distinguishes a user or role from a later one with the same name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Subject {
     Root,
@@ -76,84 +76,84 @@ pub(crate) enum Subject {
         id: String,
         session_name: String,
     },
-    /// Whoever has shown a certificate that names this policy.
+    /// A client whose TLS certificate names this policy.
     Policy {
         name: String,
         id: String,
     },
-    /// A user of a provider or a directory, with the ids of their policies by name.
+    /// An OIDC or LDAP user, with a map from policy names to policy IDs.
     External {
         name: String,
         policies: BTreeMap<String, String>,
     },
 }
 
-/// Who is to have a session.
+/// The subject for which a session is requested.
 #[derive(Clone, Debug)]
 pub enum SessionSubject {
-    /// The holder of a lasting key, itself: the root user of its account, or the user of this name.
+    /// The owner of a long-term access key: a user or an account's root user.
     Own {
-        /// Twelve digits of the account.
+        /// The 12-digit account ID.
         account: String,
         /// `None` for the root user.
         user: Option<String>,
         /// The key that has signed the request.
         credential: Box<Credential>,
     },
-    /// Whoever takes a role.
+    /// A principal that assumes a role.
     Role {
-        /// Twelve digits of the account.
+        /// The 12-digit account ID.
         account: String,
         /// The role's name.
         name: String,
-        /// What the session is called.
+        /// The role session name.
         session_name: String,
     },
-    /// Somebody without an identity of its own, who may do what a managed policy permits.
+    /// A caller without a stored identity, whose permissions come from one managed policy.
     Policy {
-        /// Twelve digits of the account.
+        /// The 12-digit account ID.
         account: String,
         /// The policy's name.
         name: String,
     },
-    /// A user of an identity provider or a directory, who may do what some managed policies permit.
+    /// An OIDC or LDAP user, whose permissions come from managed policies.
     External {
-        /// Twelve digits of the account.
+        /// The 12-digit account ID.
         account: String,
-        /// What policies and logs call the user.
+        /// The user name that appears in policies and logs.
         name: String,
-        /// Names of policies. Those that do not exist are passed over, but one must.
+        /// Policy names. Unknown names are skipped, but at least one policy must exist.
         policies: Vec<String>,
     },
 }
 
-/// A session to be made.
+/// A request to create a session.
 #[derive(Clone, Debug)]
 pub struct SessionOrder {
-    /// Whose.
+    /// The subject of the session.
     pub subject: SessionSubject,
-    /// For how long.
+    /// The lifetime of the session.
     pub duration: Duration,
-    /// When it is over in any case.
+    /// An upper bound on the expiry time, regardless of `duration`.
     pub ends_by: Option<UnixMillis>,
-    /// A policy that limits it.
+    /// An inline session policy, which restricts the session's permissions.
     pub policy: Option<String>,
-    /// Managed policies that limit it.
+    /// The ARNs of managed session policies, which restrict the session's permissions.
     pub policy_arns: Vec<String>,
-    /// Its tags.
+    /// The session tags.
     pub tags: BTreeMap<String, String>,
-    /// Keys of those tags that sessions begun by this one inherit.
+    /// The keys of the transitive tags, which sessions started by this session inherit.
     pub transitive: Vec<String>,
-    /// The name that the first caller of a chain of roles has given.
+    /// The source identity, set by the first caller in a role chain.
     pub source_identity: Option<String>,
-    /// The identity provider that vouched.
+    /// The identity provider that authenticated the user.
     pub provider: Option<String>,
-    /// Shortest token, in bytes.
+    /// The minimum token size in bytes. Shorter tokens are padded.
     pub token_size_min: usize,
 }
 
 impl SessionOrder {
-    /// A session of `known` itself.
+    /// Creates a request for a session of the caller `known` itself.
     pub fn own(known: &Known, duration: Duration) -> Self {
         let account = known.credential.account.account_id().to_owned();
         let user = known.principal.user_name().map(str::to_owned);
@@ -161,7 +161,7 @@ impl SessionOrder {
         Self::new(SessionSubject::Own { account, user, credential }, duration)
     }
 
-    /// A session without tags and limits.
+    /// Creates a request for a session without tags or session policies.
     pub fn new(subject: SessionSubject, duration: Duration) -> Self {
         Self {
             subject,
@@ -178,21 +178,21 @@ impl SessionOrder {
     }
 }
 
-/// What a session signs with.
+/// The temporary credentials of a session.
 #[derive(Clone)]
 pub struct TemporaryCredential {
-    /// Names it.
+    /// The access key ID.
     pub access_key: String,
-    /// Proves the name.
+    /// The secret access key.
     pub secret_key: String,
-    /// Says all about it; sent with each request.
+    /// The session token, which holds the encrypted session state. The client sends it with each request.
     pub token: String,
-    /// When it ends.
+    /// The expiry time.
     pub expires: UnixMillis,
 }
 
 impl Directory {
-    /// Makes temporary credentials.
+    /// Issues temporary credentials.
     ///
     /// # Errors
     ///
@@ -266,7 +266,7 @@ impl Directory {
         };
         let access_key = self.documents.random_id("ASIA");
         let mut plain = serde_json::to_vec(&record).expect("sessions have text for keys");
-        // Four characters carry three bytes, and space behind JSON means nothing.
+        // Base64 encodes three bytes as four characters. JSON parsers ignore the trailing spaces.
         let size = plain.len().max(order.token_size_min.div_ceil(4) * 3);
         plain.resize(size, b' ');
         let token = seals.sessions.seal_text(&plain, access_key.as_bytes(), self.documents.env.entropy.as_ref());
@@ -274,7 +274,7 @@ impl Directory {
     }
 }
 
-/// What the token of `access_key` says; `None` when it was not made here for this key.
+/// Decrypts a session token. Returns `None` unless this cluster issued it for `access_key`.
 pub(crate) fn open(seals: &Seals, access_key: &str, token: &str) -> Option<SessionRecord> {
     let plain = seals.sessions.open_text(token, access_key.as_bytes())?;
     serde_json::from_slice(&plain).ok()

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::{Error, Result};
 
-/// Most tags of one thing.
+/// Maximum number of tags per entity or session.
 const TAGS_MAX: usize = 50;
 
 /// Checks a whole set of tags.
@@ -39,7 +39,7 @@ fn is_writable(text: &str) -> bool {
     text.chars().all(|character| character.is_alphanumeric() || " _.:/=+-@".contains(character))
 }
 
-/// Puts `more` into `tags`: a key of another letter case is replaced.
+/// Merges `more` into `tags`. A new tag replaces an existing tag with the same key, ignoring ASCII case.
 ///
 /// # Errors
 ///
@@ -51,7 +51,7 @@ pub(crate) fn merge(tags: &mut BTreeMap<String, String>, more: &BTreeMap<String,
     check(tags)
 }
 
-/// Takes tags away by key, in any letter case.
+/// Removes tags by key, ignoring ASCII case.
 pub(crate) fn remove(tags: &mut BTreeMap<String, String>, keys: &[String]) {
     tags.retain(|key, _| !keys.iter().any(|gone| gone.eq_ignore_ascii_case(key)));
 }

@@ -1,4 +1,4 @@
-//! [`Transaction`]: one change of identities, however many documents it touches.
+//! [`Transaction`]: an atomic change of any number of identity documents.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +12,13 @@ use crate::error::{Error, Result};
 use crate::name::Listing;
 use crate::record::{self, Record, STAMP};
 
-/// Most documents that are read at once.
+/// Maximum number of documents that a scan reads per batch.
 const BATCH: usize = 256;
 
-/// Documents as they are in one state of the metadata, and what is to become of them.
+/// A consistent view of the identity documents, with buffered writes.
 ///
-/// The change is proposed on condition that no identity was changed meanwhile, so what a transaction has read is true
-/// when it takes effect.
+/// Concurrency control is optimistic. The writes commit only if no identity has changed since the view was taken, so
+/// the transaction's reads are still valid at commit.
 pub(crate) struct Transaction<'a> {
     view: &'a dyn View,
     changes: BTreeMap<String, Option<Vec<u8>>>,
@@ -27,19 +27,19 @@ pub(crate) struct Transaction<'a> {
 /// A page of a listing.
 #[derive(Clone, Debug)]
 pub struct Page<T> {
-    /// What is on it.
+    /// The entries of this page.
     pub entries: Vec<T>,
-    /// Where the next one starts, if there is one.
+    /// The marker for requesting the next page, or `None` on the last page.
     pub marker: Option<String>,
 }
 
 impl<T> Page<T> {
-    /// The same page of something else.
+    /// Converts each entry and keeps the marker.
     pub fn map<U>(self, each: impl FnMut(T) -> U) -> Page<U> {
         Page { entries: self.entries.into_iter().map(each).collect(), marker: self.marker }
     }
 
-    /// The part of `all` that `listing` wants; each entry comes with what the next page's marker would say.
+    /// Selects the page that `listing` requests. `all` yields pairs of marker and entry, sorted by marker.
     pub(crate) fn of(all: impl IntoIterator<Item = (String, T)>, listing: &Listing) -> Self {
         let after = listing.marker.as_deref().unwrap_or_default();
         let mut rest = all.into_iter().filter(|(name, _)| listing.marker.is_none() || after < name.as_str());
@@ -59,12 +59,12 @@ impl<'a> Transaction<'a> {
         Self { view, changes: BTreeMap::new() }
     }
 
-    /// Refuses what older releases do not understand until the upgrade from them is finished.
+    /// Fails if the cluster's feature level is below `level`, because older releases may still be running.
     pub(crate) fn require_level(&self, level: Level) -> Result<()> {
         Ok(level::require(self.view, level)?)
     }
 
-    /// The document `name`, as it will be.
+    /// Reads the document `name`, including this transaction's own writes.
     pub(crate) fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
         match self.changes.get(name) {
             Some(change) => change.as_deref().map(|bytes| record::decode(name, bytes)).transpose(),
@@ -85,7 +85,7 @@ impl<'a> Transaction<'a> {
         self.changes.insert(name, None);
     }
 
-    /// The record `name` of an account.
+    /// Reads the record `name` of an account.
     pub(crate) fn find<R: Record>(&self, account: &str, name: &str) -> Result<Option<R>> {
         self.read(&record::document_name::<R>(account, name))
     }
@@ -100,8 +100,8 @@ impl<'a> Transaction<'a> {
         self.erase(record::document_name::<R>(account, name));
     }
 
-    /// All documents whose names start with `prefix` and come after `after`, as `each` takes them until it has enough;
-    /// changes of this transaction are not seen.
+    /// Calls `each` for the documents under `prefix` that sort after `after`, until it returns `false`. The scan does
+    /// not see this transaction's own writes.
     pub(crate) fn scan<T: DeserializeOwned>(
         &self,
         prefix: &str,
@@ -123,13 +123,13 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// How many records of this kind an account has.
+    /// Counts an account's records of this kind. The count does not include this transaction's own writes.
     pub(crate) fn count<R: Record>(&self, account: &str) -> Result<usize> {
         let prefix = record::document_name::<R>(account, "");
         Ok(query::documents(self.view, &prefix, None, usize::MAX)?.len())
     }
 
-    /// A page of the records of an account that `matches` accepts, by name.
+    /// Returns one page of the account's records that satisfy `matches`, sorted by name.
     pub(crate) fn page<R: Record>(
         &self,
         account: &str,
@@ -153,12 +153,12 @@ impl<'a> Transaction<'a> {
         Ok(page)
     }
 
-    /// The version of the stamp.
+    /// Returns the version of the stamp document, which advances with every identity change.
     pub(crate) fn stamp(&self) -> Result<u64> {
         Ok(query::document(self.view, STAMP)?.map_or(0, |document| document.version))
     }
 
-    /// What to propose; `None` when nothing changes.
+    /// Builds the command that commits the writes if the stamp is unchanged. Returns `None` if there are no writes.
     pub(crate) fn into_command(self) -> Result<Option<SetDocuments>> {
         if self.changes.is_empty() {
             return Ok(None);
@@ -172,7 +172,7 @@ impl<'a> Transaction<'a> {
     }
 }
 
-/// Refuses one more of something than there may be.
+/// Checks that one more entity can be added to the existing `count` without exceeding `limit`.
 ///
 /// # Errors
 ///

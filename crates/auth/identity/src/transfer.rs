@@ -1,7 +1,7 @@
-//! All identities as one text, for another site or a backup (decision 0030).
+//! Export and import of all identities as one JSON text, for site replication and backups (decision 0030).
 //!
-//! They are taken in one transaction or not at all, as the one that is missing might deny. A document is replaced or
-//! removed only if it is still as the same source has sent it.
+//! An import is atomic, because a missing identity might contain a `Deny`. A document is replaced or deleted only if it
+//! has not changed since the same source sent it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,29 +29,29 @@ const ROLLED_BACK: &str = "The identities are older than those that their source
 const CIRCULAR: &str = "The target sends its own identities to this cluster, and identities travel one way. To reverse \
     it, repeat `stonecrop site add` there without --identities";
 
-/// Accounts, users, groups, roles, policies, providers and access keys. The secrets are not sealed.
+/// An export of accounts, users, groups, roles, policies, providers and access keys. The secrets are in plaintext.
 #[derive(Serialize, Deserialize)]
 pub struct Identities {
-    /// Rises with each change at their source.
+    /// The version of the identities at their source. It increases with each change.
     stamp: u64,
     documents: BTreeMap<String, Value>,
-    /// Absent in a backup, and if the source is of release 0.6.
+    /// Absent in backups and in exports from release 0.6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     origin: Option<Origin>,
 }
 
-/// Where identities that are sent to a site come from.
+/// Describes the sender of replicated identities.
 #[derive(Serialize, Deserialize)]
 struct Origin {
     /// The id of the sending cluster.
     cluster: String,
     /// The sources that this cluster has received identities from, directly or through others.
     upstream: BTreeSet<String>,
-    /// The hash of what the site had from this source before the identities were read.
+    /// The hash of the identities that the target had from this source before the export was read.
     seen: String,
 }
 
-/// What a source has sent last.
+/// A record of the identities that a source sent last.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Receipt {
     pub(crate) stamp: u64,
@@ -62,13 +62,13 @@ pub(crate) struct Receipt {
     /// As in [`Origin`].
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) upstream: BTreeSet<String>,
-    /// Whether the source has since been found with an older state.
+    /// Whether the source has since sent an older state, which indicates a rollback.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_rolled_back: bool,
 }
 
 impl Identities {
-    /// Reads what [`Identities::text`] has written.
+    /// Parses the output of [`Identities::text`].
     ///
     /// # Errors
     ///
@@ -79,17 +79,17 @@ impl Identities {
         read.ok_or_else(|| Error::Validation("The identities are damaged, or of a newer release".to_owned()))
     }
 
-    /// As JSON.
+    /// Serializes the identities as JSON.
     pub fn text(&self) -> String {
         serde_json::to_string(self).expect("documents have text for keys")
     }
 
-    /// Is the same for equal identities, in whichever cluster.
+    /// Returns a hash of the documents. Equal identities have the same hash in every cluster.
     pub fn hash(&self) -> String {
         hash(&self.documents)
     }
 
-    /// The same without access keys.
+    /// Removes all access keys from the export.
     #[must_use]
     pub fn without_keys(mut self) -> Self {
         self.documents.retain(|name, _| !name.starts_with(KEY_PREFIX));
@@ -97,7 +97,7 @@ impl Identities {
         self
     }
 
-    /// Refuses identities of a cluster that receives those which this one sends as one of `sources`.
+    /// Detects a replication cycle: fails if the sender has received identities from one of this cluster's `sources`.
     ///
     /// # Errors
     ///
@@ -121,7 +121,7 @@ impl Identities {
         Ok(Self { stamp: transaction.stamp()?, documents, origin: None })
     }
 
-    /// The documents that `receipt` names, as they are now.
+    /// Reads the current state of the documents that `receipt` lists.
     fn read_received(transaction: &Transaction<'_>, seals: &Seals, receipt: &Receipt) -> Result<Self> {
         let mut all = Self::read(transaction, seals)?;
         all.documents.retain(|name, _| receipt.hashes.contains_key(name));
@@ -138,7 +138,7 @@ impl Identities {
         }
     }
 
-    /// The receipts of the sending cluster, which has a source for each time that it has added this site.
+    /// Returns the receipts of the sending cluster. It has a separate source ID for each time it added this site.
     fn receipts_of_cluster(&self, transaction: &Transaction<'_>) -> Result<BTreeMap<String, Receipt>> {
         let Some(origin) = &self.origin else { return Ok(BTreeMap::new()) };
         let all = receipts(transaction)?.into_iter();
@@ -156,7 +156,8 @@ impl Identities {
         let stored: Option<Receipt> = transaction.read(&receipt_name(source))?;
         let mut of_cluster = self.receipts_of_cluster(transaction)?;
         let last = stored.clone().unwrap_or_else(|| {
-            // A new source continues from the former ones. That is also how the operator accepts a rollback.
+            // A new source ID continues from the cluster's earlier receipts. Adding the site again is also how the
+            // operator accepts a rollback.
             let former = of_cluster.values().next().cloned().unwrap_or_default();
             Receipt { stamp: if former.is_rolled_back { 0 } else { former.stamp }, is_rolled_back: false, ..former }
         });
@@ -164,14 +165,15 @@ impl Identities {
         if receipt.hashes == last.hashes || !last.is_rolled_back && last.stamp < self.stamp || last.stamp == 0 {
             self.write(transaction, seals, entropy, &last)?;
         } else {
-            // If the site has changed since the source looked, a newer request may have overtaken this one.
+            // If this site has changed since the source read its hash, a newer request may have overtaken this one.
+            // That is not a rollback.
             let had = Self::read_received(transaction, seals, &stored.clone().unwrap_or_default())?.hash();
             if !last.is_rolled_back && self.origin.as_ref().is_none_or(|origin| origin.seen != had) {
                 return Err(Error::Validation(OLDER.to_owned()));
             }
             receipt = Receipt { is_rolled_back: true, cluster: receipt.cluster.or(last.cluster.clone()), ..last };
         }
-        // A former source keeps its receipt: it may be another name of this site, and must not count as new again.
+        // An earlier source ID keeps its receipt. It may be an alias of this site and must not be treated as new again.
         of_cluster.remove(&id_text(source));
         for (other, _) in of_cluster.into_iter().filter(|(_, other)| *other != receipt) {
             transaction.write(format!("{RECEIPT_PREFIX}{other}"), &receipt);
@@ -214,7 +216,7 @@ impl Identities {
 }
 
 impl Directory {
-    /// All identities at one moment.
+    /// Exports a consistent snapshot of all identities.
     ///
     /// # Errors
     ///
@@ -224,7 +226,8 @@ impl Directory {
         self.documents.view(move |transaction| Identities::read(transaction, &seals)).await
     }
 
-    /// All identities, as the cluster `cluster` sends them to a site that has just answered with the hash `seen`.
+    /// Exports all identities for replication from the cluster `cluster` to a site that has just returned the hash
+    /// `seen`.
     ///
     /// # Errors
     ///
@@ -240,7 +243,7 @@ impl Directory {
         self.documents.view(read).await
     }
 
-    /// The identities that `source` has sent, as they are now.
+    /// Returns the current state of the identities that were received from `source`.
     ///
     /// # Errors
     ///
@@ -254,12 +257,12 @@ impl Directory {
         self.documents.view(read).await
     }
 
-    /// Takes identities in place of those that `source` sent before. Without a source, only adds.
+    /// Imports identities, replacing those that `source` sent before. Without a source, the import only adds.
     ///
     /// # Errors
     ///
-    /// [`Error::Validation`] if one of them is different here, or if they are older than the last; no identity is
-    /// changed then.
+    /// [`Error::Validation`] if an identity conflicts with a local one, or if the export is older than the previous
+    /// one. No identity is changed in that case.
     pub async fn receive(&self, source: Option<u128>, identities: Identities) -> Result<()> {
         if identities.documents.contains_key(&KeyOwner::document_name(self.root().credential.access_key.as_str())) {
             return Err(Error::Validation("One of the access keys is the root key of the target".to_owned()));
@@ -272,7 +275,7 @@ impl Directory {
                 None => identities.write(transaction, &seals, entropy.as_ref(), &Receipt::default()).map(|()| false),
             }
         };
-        // This refusal is stored, so it cannot be an error of the transaction.
+        // The rollback flag must be committed, so the error is returned outside the transaction.
         let is_rolled_back = self.documents.change(change).await?;
         if is_rolled_back { Err(Error::Validation(ROLLED_BACK.to_owned())) } else { Ok(()) }
     }
@@ -287,14 +290,14 @@ pub(crate) fn allow_overwriting(transaction: &mut Transaction<'_>, seals: &Seals
                 *sent = hash(&document);
             }
         }
-        // The state that the source has sent last counts as new again. Older ones are still refused.
+        // This lets the source resend its last state. Older states are still rejected.
         receipt.stamp = receipt.stamp.saturating_sub(1);
         transaction.write(format!("{RECEIPT_PREFIX}{source}"), &receipt);
     }
     Ok(())
 }
 
-/// All receipts, each with its source as [`id_text`] writes it.
+/// Returns all receipts, each with its source ID in the format of [`id_text`].
 fn receipts(transaction: &Transaction<'_>) -> Result<Vec<(String, Receipt)>> {
     let mut all = Vec::new();
     transaction.scan(RECEIPT_PREFIX, None, |source, receipt| {
@@ -320,7 +323,7 @@ fn keys_of(document: &mut Value) -> Option<&mut Vec<Value>> {
     document.get_mut("keys")?.as_array_mut()
 }
 
-/// Replaces the member `sealed` of each access key in a document.
+/// Replaces the field `sealed` of each access key in a document with the result of `convert`.
 fn convert_secrets(name: &str, document: &mut Value, convert: impl Fn(&KeyRecord) -> Option<String>) -> Result<()> {
     for key in keys_of(document).into_iter().flatten() {
         let secret = KeyRecord::deserialize(&*key).ok().and_then(|key| convert(&key));

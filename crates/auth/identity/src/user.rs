@@ -1,4 +1,4 @@
-//! Users.
+//! IAM users: creation, lookup, renaming, tagging and deletion.
 
 use std::collections::BTreeMap;
 
@@ -18,19 +18,19 @@ pub(crate) const NAME_LENGTH_MAX: usize = 64;
 /// A user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
-    /// As it was first written.
+    /// The name, in its original letter case.
     pub name: String,
-    /// Begins and ends with a slash.
+    /// The IAM path, which starts and ends with a slash.
     pub path: String,
-    /// Unique for all time, `AIDA...`.
+    /// The unique ID (`AIDA...`), which is never reused.
     pub id: String,
-    /// What policies call it.
+    /// The ARN.
     pub arn: String,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
-    /// Its tags.
+    /// The tags.
     pub tags: BTreeMap<String, String>,
-    /// The ARN of its permissions boundary.
+    /// The ARN of the permissions boundary.
     pub boundary: Option<String>,
 }
 
@@ -42,14 +42,14 @@ impl User {
     }
 }
 
-/// Makes, finds, changes and removes users, the groups that they are in (`group`), and access keys (`access_key`).
+/// Creates, looks up, changes and deletes users, groups (`group`) and access keys (`access_key`).
 #[derive(Clone, Copy)]
 pub struct Users<'a> {
     pub(crate) documents: &'a Documents,
 }
 
 impl Users<'_> {
-    /// Makes a user.
+    /// Creates a user.
     ///
     /// # Errors
     ///
@@ -88,7 +88,7 @@ impl Users<'_> {
             .await
     }
 
-    /// A user.
+    /// Looks up a user by name.
     ///
     /// # Errors
     ///
@@ -97,7 +97,7 @@ impl Users<'_> {
         self.documents.view(move |transaction| Ok(User::of(&account, require(transaction, &account, &name)?))).await
     }
 
-    /// Renames or moves a user, who keeps everything else.
+    /// Changes the name or path of a user. Its ID, keys, groups and policies are preserved.
     ///
     /// # Errors
     ///
@@ -128,7 +128,7 @@ impl Users<'_> {
             .await
     }
 
-    /// Removes a user that has nothing any more.
+    /// Deletes a user, which must have no access keys, policies or group memberships.
     ///
     /// # Errors
     ///
@@ -147,7 +147,7 @@ impl Users<'_> {
             .await
     }
 
-    /// A page of the users of an account, by name.
+    /// Returns one page of an account's users, sorted by name.
     ///
     /// # Errors
     ///
@@ -161,11 +161,11 @@ impl Users<'_> {
             .await
     }
 
-    /// Sets tags of a user, or takes those with the keys `gone` away.
+    /// Removes the user's tags with the keys in `gone`, then sets the tags in `more`.
     ///
     /// # Errors
     ///
-    /// [`crate::Error::NoSuchEntity`], and as tags are checked.
+    /// [`crate::Error::NoSuchEntity`], or a tag validation error.
     pub async fn tag(
         self,
         account: String,
@@ -176,7 +176,7 @@ impl Users<'_> {
         holder::tag::<UserRecord>(self.documents, account, name, more, gone).await
     }
 
-    /// Sets the permissions boundary of a user, or takes it away.
+    /// Sets the permissions boundary of a user, or removes it if `boundary` is `None`.
     ///
     /// # Errors
     ///
@@ -186,7 +186,7 @@ impl Users<'_> {
     }
 }
 
-/// Has everything that names the user name it anew.
+/// Updates the group and access key documents that refer to a renamed user, and deletes the old user record.
 fn rename(
     transaction: &mut Transaction<'_>,
     account: &str,

@@ -1,4 +1,4 @@
-//! Identities on the metadata of a real node: what is found for keys, and when it no longer is.
+//! Tests access key lookups and their invalidation on the metadata of a real node.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -35,7 +35,7 @@ fn account() -> String {
     Account::root().account_id().to_owned()
 }
 
-/// Its date stands still until it is moved, and who waits, waits.
+/// A clock whose wall time is set manually, while sleeps take real time.
 struct StillClock {
     date: ManualClock,
     real: Arc<dyn Clock>,
@@ -55,7 +55,7 @@ impl Clock for StillClock {
     }
 }
 
-/// One node, and directories on it whose date stands still until it is moved.
+/// A single node for directories whose wall time is set manually.
 struct World {
     env: Env,
     clock: Arc<StillClock>,
@@ -144,7 +144,7 @@ async fn keys_and_sessions_end_when_their_time_is_over() {
     world.clock.date.advance(Duration::from_secs(5));
     assert!(matches!(find(temporary.clone(), token.clone()).await, Err(LookUpError::Expired)));
     assert!(find(lasting.clone(), None).await.is_ok());
-    // A token belongs to its key, and a key of this kind needs it.
+    // A token is valid only with its own key, and a temporary key requires its token.
     assert!(matches!(find(temporary, None).await, Err(LookUpError::UnknownKey)));
     assert!(matches!(find(lasting, token).await, Err(LookUpError::BadToken)));
 }
@@ -260,7 +260,7 @@ async fn the_last_use_of_a_key_is_written_down_and_goes_with_it() {
     assert_eq!(there.last_use(&key).await.unwrap(), None);
 }
 
-/// The consensus of a node whose majority can go away; counts what is asked of it then.
+/// A consensus wrapper that can simulate the loss of quorum, and counts the requests made during it.
 struct Fickle {
     inner: Arc<dyn Consensus>,
     is_alone: AtomicBool,
