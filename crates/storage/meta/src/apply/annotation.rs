@@ -1,9 +1,9 @@
-//! Annotations: named payloads that belong to one version of one object, move with it and are deleted with it.
+//! Annotations: named payloads that belong to one object version, move with it and are deleted with it.
 //!
-//! An annotation has the record of an object that was put whole, under a key of its own beside those of the versions,
-//! so that whatever follows manifests follows its segment too. A small body lies in a record of its own, which stays
-//! where it is when the object is renamed. The version's record counts its annotations: without any, nobody looks for
-//! them.
+//! An annotation is stored as the record of a single-part object, under its own tree key next to the versions. Code
+//! that follows manifests therefore finds its segment too. A small body has a separate record, which stays in place
+//! when the object is renamed. The version's record counts its annotations, so that versions without any need no
+//! lookup.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +42,7 @@ pub(super) fn put(draft: &mut Draft<'_>, command: &PutAnnotation) -> Decision<Re
     let annotation_key = keys::annotation(key.name, command.version, &command.name);
     match draft.read::<ObjectRecord>(key.tree(), &annotation_key)? {
         Some(replaced) => {
-            // It would be lost as if it was deleted.
+            // Replacing an annotation destroys it, so object lock applies as it does to a deletion.
             lock::check_removal(draft, &key, &object, Governance::Observed)?;
             retire(draft, &key, annotation_key, &command.name, &replaced)?;
         }
@@ -71,7 +71,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAnnotation) -> Decis
     let annotation_key = keys::annotation(key.name, version, &command.name);
     let shown = key.versioning.map(|_| version);
     let Some(record) = draft.read::<ObjectRecord>(key.tree(), &annotation_key)? else {
-        // Nothing to remember: a second proposal that finds one has its one effect then.
+        // No result is remembered: a replay that finds an annotation deletes it, which is the command's only effect.
         return Ok(Reply::ObjectDeleted(ObjectDeleted { version: shown, ..ObjectDeleted::default() }));
     };
     lock::check_removal(draft, &key, &object, command.governance)?;
@@ -85,8 +85,8 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAnnotation) -> Decis
     Ok(Reply::ObjectDeleted(deleted))
 }
 
-/// Refuses annotations that no version may have, or that their writes did not make. `object_write` is that of the
-/// object which they come with.
+/// Validates the annotations that are written together with an object: their number, names, sizes and manifests. Their
+/// write ids must differ from each other and from `object_write`, the object's write.
 pub(super) fn check_all(
     draft: &Draft<'_>,
     object_write: WriteId,
@@ -116,7 +116,7 @@ fn check(draft: &Draft<'_>, name: &str, annotation: &NewAnnotation) -> Decision<
     record.segments().iter().try_for_each(|segment| manifest::check_segment(draft, segment))
 }
 
-/// Attaches an annotation that was checked to a version. The caller counts it.
+/// Attaches a validated annotation to a version. The caller updates the version's annotation count.
 pub(super) fn enter(
     draft: &mut Draft<'_>,
     (key, version): (&Key<'_>, VersionName),
@@ -134,7 +134,7 @@ pub(super) fn enter(
     attach(draft, (key, version), name, record)
 }
 
-/// Puts the records of an annotation whose segments are adopted or shared.
+/// Writes the records of an annotation whose segments are already adopted or shared.
 pub(super) fn attach(
     draft: &mut Draft<'_>,
     (key, version): (&Key<'_>, VersionName),
@@ -143,7 +143,7 @@ pub(super) fn attach(
 ) -> Decision<ObjectPut> {
     let tree_key = keys::annotation(key.name, version, name);
     let mut modified = draft.date();
-    // The body lies under the date, and only the log's clock is unique.
+    // The body's key contains the timestamp. Only the log clock is unique, so other timestamps may collide.
     while modified != draft.now() && draft.holds(key.tree(), &keys::annotation_body(modified, name))? {
         modified = modified.next();
     }
@@ -189,7 +189,7 @@ pub(super) fn retire_all(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRe
     Ok(())
 }
 
-/// Gives the `count` annotations of a version that was renamed to the version that it is now.
+/// Moves the `count` annotations of a renamed version to its new key and version id.
 pub(super) fn carry(
     draft: &mut Draft<'_>,
     (source, was): (&Key<'_>, VersionName),
@@ -207,7 +207,7 @@ pub(super) fn carry(
     Ok(())
 }
 
-/// The `count` annotations of a version.
+/// Returns the annotations of a version. Fails unless there are exactly `count`.
 fn of(draft: &Draft<'_>, (key, version): (&Key<'_>, VersionName), count: u64) -> Decision<Vec<(String, ObjectRecord)>> {
     if count == 0 {
         return Ok(Vec::new());

@@ -1,8 +1,7 @@
-//! Appending to objects: the bytes that are there stay where they are, and a segment with the new ones comes behind
-//! theirs.
+//! Appending to objects: existing segments stay in place, and the new bytes become one more segment.
 //!
-//! Only in buckets that never had versions, where a version may change. Both commands are a compare-and-swap on the
-//! version that the proposer has read, since entity tag and checksum follow from it.
+//! Appending requires a bucket that never had versioning, because only there may a version change. Both commands are a
+//! compare-and-swap on the version that the proposer read, because the new ETag and checksum are derived from it.
 
 use super::draft::{Decision, Draft, ResultKey};
 use super::object::{Subject, check_precondition, supersede, time_above};
@@ -57,7 +56,7 @@ pub(super) fn append(draft: &mut Draft<'_>, command: &AppendObject) -> Decision<
 
     let lifecycle = lifecycle::of(draft, command.bucket, &record)?;
     let key = Key::of(command.bucket, &record, &command.key, lifecycle.as_ref());
-    // The version before is replaced, and its segments are those of this one.
+    // The previous version is replaced but not retired: the new version keeps its segments.
     let (put, _) = supersede(draft, &key, Some(current), object)?;
     draft.remember(result, RememberedReply::Put(put.clone()))?;
     Ok(Reply::ObjectPut(put))
@@ -68,13 +67,13 @@ fn require_unversioned(draft: &Draft<'_>, bucket: BucketId) -> Decision<BucketRe
     if record.versioning.is_some() { Err(Refusal::Versioned.into()) } else { Ok(record) }
 }
 
-/// The object, which must be the one that the proposer has read.
+/// Returns the current object if it is still the one that the proposer read, and refuses otherwise.
 fn require_base(current: Option<ObjectRecord>, base: &ObjectBase) -> std::result::Result<ObjectRecord, Refusal> {
     let size = current.as_ref().map(|current| current.size);
     current.filter(|current| ObjectBase::of(current) == *base).ok_or(Refusal::BaseChanged { size })
 }
 
-/// Takes the segment of a new part of `current`, or of its body, into the records.
+/// Validates and registers the segment of a new part of `current`, or of its body.
 fn adopt(
     draft: &mut Draft<'_>,
     (bucket, key): (BucketId, &str),
@@ -89,7 +88,7 @@ fn adopt(
     Ok(segment)
 }
 
-/// The object with its new part. One that was put whole becomes the first part, unless it is empty.
+/// Returns the object with the new part appended. A single-part object becomes part 1, unless it is empty.
 fn with_part(
     current: &ObjectRecord,
     command: &AppendObject,

@@ -1,7 +1,7 @@
-//! Puts a version that was received where its id says, among the others of its key.
+//! Inserts a received version among the other versions of its key, in the order of version ids.
 //!
-//! A null version has no id, so its place comes with it. While it is current here and not at the source, its record
-//! keeps that place in `noncurrent_since`. The result therefore does not depend on the order of arrival.
+//! A null version has no id, so it arrives with its position (`place`). While it is current here but not at the source,
+//! its record keeps that position in `noncurrent_since`. The result therefore does not depend on the order of arrival.
 
 use std::collections::BTreeSet;
 
@@ -15,12 +15,13 @@ use crate::record::{Body, BodyRecord, Current, EventObject, UnknownFields, Versi
 /// A version that the command may move.
 pub(super) struct Candidate {
     pub(super) version: PlacedVersion,
-    /// Where it is; `None` if it is new.
+    /// Its present tree key; `None` if it is new.
     pub(super) tree_key: Option<Vec<u8>>,
 }
 
 impl Candidate {
-    /// What is current if this is the newest version after the one called `received` has come or gone.
+    /// Returns the key's current object as events report it, given that this is the newest version after the version
+    /// `received` was added or removed.
     fn as_current(&self, key: &Key<'_>, received: VersionName) -> Current {
         match &self.version.record {
             VersionRecord::Marker(_) => Current::Absent,
@@ -31,9 +32,9 @@ impl Candidate {
     }
 }
 
-/// Puts `new` among the other versions of its key, of which the newest is current unless it is a delete marker. Removes
-/// the records under the `vacated` keys that nothing replaces. A current null version without a place gets
-/// `null_place`. Returns what is current then.
+/// Inserts `new` among the other versions of its key. The newest version becomes current unless it is a delete marker.
+/// Removes the records under the `vacated` keys that are not rewritten. A current null version without a position gets
+/// `null_place`. Returns the key's resulting current object, as events report it.
 pub(super) fn arrange(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -79,7 +80,7 @@ pub(super) fn arrange(
     Ok(current)
 }
 
-/// Puts a version under `tree_key`. Returns all keys that it has written.
+/// Writes a version under `tree_key`. Returns all tree keys that were written.
 fn put(draft: &mut Draft<'_>, key: &Key<'_>, candidate: Candidate, tree_key: Vec<u8>) -> Decision<Vec<Vec<u8>>> {
     let PlacedVersion { record, place } = candidate.version;
     let (null_place, is_current) = (place.filter(|_| record.name() == VersionName::Null), tree_key == key.current());

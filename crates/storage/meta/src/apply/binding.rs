@@ -1,4 +1,5 @@
-//! Bound buckets, whose versions only their source changes (decision 0028), and paired ones (decision 0033).
+//! Bound buckets, which only their replication source may change (decision 0028), and paired buckets, which are
+//! replicated in both directions (decision 0033).
 
 use super::draft::{Decision, Draft};
 use super::snapshot;
@@ -60,14 +61,15 @@ pub(super) fn pair(draft: &mut Draft<'_>, command: &PairBucket) -> Decision<Repl
     Ok(Reply::Done)
 }
 
-/// Only a paired bucket has any.
+/// Drops the tree of receipts, which only a paired bucket has.
 pub(super) fn drop_receipts(draft: &mut Draft<'_>, bucket: BucketId, record: &BucketRecord) {
     if record.site.is_some() {
         draft.drop_tree(TreeId::Receipts(bucket));
     }
 }
 
-/// Refuses any other command that changes the versions of a bound bucket, or prepares to.
+/// Refuses commands other than `ReceiveVersion` that change the versions of a bound bucket, or that set up such
+/// changes.
 pub(super) fn settle(draft: &Draft<'_>, command: &Command) -> Decision<()> {
     let Some(bucket) = draft.bound.get() else { return Ok(()) };
     let changes = match command {

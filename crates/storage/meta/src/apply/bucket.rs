@@ -17,7 +17,7 @@ use crate::record::{
 };
 use crate::view::{BucketId, TreeId, decode};
 
-/// Most bytes of a bucket name. S3 allows fewer; old buckets of some clients have longer names.
+/// Maximum length of a bucket name, in bytes. S3's limit is lower, but some clients have old buckets with longer names.
 const NAME_SIZE_MAX: usize = 255;
 
 pub(super) fn create(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<Reply> {
@@ -26,7 +26,7 @@ pub(super) fn create(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<
     Ok(Reply::BucketCreated(id))
 }
 
-/// Gives a new bucket its name, id and configurations. Returns its record, which the caller puts.
+/// Stores the name and configurations of a new bucket and allocates its id. The caller writes the returned record.
 pub(super) fn enter(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<(BucketId, BucketRecord)> {
     check_name(&command.name, NAME_SIZE_MAX)?;
     let name_key = keys::bucket_name(&command.name);
@@ -77,10 +77,10 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<
     leave(draft, command, &record)
 }
 
-/// Deletes a bucket with all its objects. A walk finds the writes that nothing else names.
+/// Deletes a bucket with all its objects. Garbage collection later retires the writes that are left unreferenced.
 pub(super) fn remove(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<Reply> {
     let record = draft.require_bucket(command.bucket)?;
-    // Manifests that are not gathered would go with their records.
+    // Manifests that are not yet in the write index would be lost with their object records.
     draft.require_source(command.bucket)?;
     if record.lock.is_some() {
         return Err(Refusal::Locked.into());
@@ -89,7 +89,7 @@ pub(super) fn remove(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<
     leave(draft, command, &record)
 }
 
-/// Removes all that belongs to a bucket, but for its snapshots.
+/// Removes everything that belongs to a bucket except its snapshots.
 fn leave(draft: &mut Draft<'_>, command: &DeleteBucket, record: &BucketRecord) -> Decision<Reply> {
     if snapshot::leave_none(draft, command.bucket)? {
         forget(draft, command.bucket, record)?;
@@ -106,7 +106,7 @@ fn leave(draft: &mut Draft<'_>, command: &DeleteBucket, record: &BucketRecord) -
     if draft.view().cursor(uploads)?.next()?.is_none() {
         draft.drop_tree(uploads);
     } else {
-        // There may be any number of parts, and one command must not have effects without bound.
+        // The number of parts is unbounded and the work of one command must not be, so `DrainUploads` removes them.
         draft.put(TreeId::Internal, keys::draining(command.bucket), &DrainingRecord::default());
     }
     Ok(Reply::Done)

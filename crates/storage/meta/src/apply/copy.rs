@@ -1,4 +1,4 @@
-//! Copying the record of an object: its writes get one more name, and are marked as shared for ever.
+//! Copying object records: the writes of the source gain a reference and are permanently marked as shared.
 
 use env::Bug;
 
@@ -28,7 +28,7 @@ pub(super) fn object(draft: &mut Draft<'_>, command: &CopyObject) -> Decision<Re
     let bucket = draft.require_bucket(command.bucket)?;
     let from = draft.require_source(command.from)?;
     let source = require(draft, command.from, (&command.source_key, command.source_version), &command.source)?;
-    // Its keys open only among the relatives of its bucket.
+    // The data keys of an encrypted object can be unwrapped only in buckets of the same origin.
     if source.encryption.is_some() && from.origin.unwrap_or(command.from) != bucket.origin.unwrap_or(command.bucket) {
         return Err(Refusal::Unrelated.into());
     }
@@ -84,7 +84,7 @@ pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply>
     let previous: Option<PartRecord> = draft.read(tree, &key)?;
     let modified = draft.date_above(previous.as_ref().map(|previous| previous.modified));
     if !Bug::PartCopyUnmarked.is_planted() {
-        // Under the key of the source, by which reports of damage go on calling it.
+        // The source's key is recorded, so that damage reports keep identifying the write by that key.
         share(draft, &source, command.from, &keys::object(&command.source_key))?;
     }
     let (segment, unknown) = (segment.clone(), UnknownFields::default());
@@ -98,12 +98,12 @@ pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply>
     Ok(Reply::PartPut { modified })
 }
 
-/// Marks the writes of a record that is, or is about to be, under `key`.
+/// Marks as shared the writes of a record that is, or is about to be, stored under `key`.
 fn share(draft: &mut Draft<'_>, record: &ObjectRecord, bucket: BucketId, key: &[u8]) -> Result<()> {
     record.segments().iter().try_for_each(|segment| manifest::share(draft, segment, TreeId::Objects(bucket), key))
 }
 
-/// The source of a copy, which must be what the proposer has read.
+/// Returns the source of a copy if it is still the one that the proposer read, and refuses otherwise.
 fn require(
     draft: &Draft<'_>,
     bucket: BucketId,
@@ -136,7 +136,8 @@ fn annotations_of(draft: &Draft<'_>, bucket: BucketId, key: &str, object: &Objec
     query::annotations(draft.view(), bucket, version)?.into_iter().map(with_body).collect()
 }
 
-/// Makes `copy`, whose segments were read from the state and are marked as shared, the version above `current`.
+/// Makes `copy` the new version that supersedes `current`. Its segments must have been read from the state and marked
+/// as shared.
 fn put(
     draft: &mut Draft<'_>,
     (bucket, record): (BucketId, &BucketRecord),

@@ -1,5 +1,7 @@
-//! What stays of a bucket that is deleted while it has snapshots: its record under another name ([`crate::deleted`]),
-//! its configurations, and its place among the forks of its origin, whose writes these snapshots may name.
+//! Buckets that are deleted while they have snapshots.
+//!
+//! Such a bucket keeps its record under another name ([`crate::deleted`]) and its configurations. It also stays listed
+//! among the forks of its origin, because its snapshots may reference the origin's writes.
 
 use super::draft::{Decision, Draft};
 use super::snapshot;
@@ -11,10 +13,10 @@ use crate::record::{BucketNameRecord, BucketRecord, SnapshotKind, SnapshotRecord
 use crate::view::{BucketId, TreeId};
 use crate::{deleted, keys, level};
 
-/// How long no snapshot expires after the deletion of its bucket.
+/// Grace period after the deletion of a bucket, during which none of its snapshots expires.
 const GRACE_MILLIS: u64 = 7 * DAY_MILLIS;
 
-/// Renames a bucket and its snapshots, and gives these time.
+/// Renames a deleted bucket and its snapshots, and postpones their expiry until the end of the grace period.
 pub(super) fn keep(draft: &mut Draft<'_>, id: BucketId, record: &BucketRecord) -> Decision<()> {
     if draft.view().level() < level::LASTING_SNAPSHOTS {
         return Err(Refusal::HasSnapshots.into());
@@ -24,7 +26,7 @@ pub(super) fn keep(draft: &mut Draft<'_>, id: BucketId, record: &BucketRecord) -
         let own_name = snapshot::own_name(&bucket.record)?;
         let expires = match record.kind {
             SnapshotKind::Manual | SnapshotKind::Undo => record.expires.map(|expires| expires.max(earliest)),
-            // What would have ended them is gone.
+            // The schedule or bucket that would have deleted these snapshots is gone, so they need an expiry time.
             SnapshotKind::Scheduled | SnapshotKind::ForkBase => record.expires.max(Some(earliest)),
         };
         draft.put(TreeId::Catalog, keys::snapshot(id, own_name), &SnapshotRecord { expires, ..record });
@@ -33,7 +35,7 @@ pub(super) fn keep(draft: &mut Draft<'_>, id: BucketId, record: &BucketRecord) -
     }
     draft.remove(TreeId::Catalog, keys::bucket_name(&record.name));
     draft.put(TreeId::Catalog, keys::bucket_name(&name), &BucketNameRecord { id, unknown: UnknownFields::default() });
-    // The new stamp refuses what its schedule has proposed before.
+    // The new `configured` timestamp invalidates deletions that the bucket's schedule proposed earlier.
     let kept = BucketRecord { name, configured: draft.now(), quota: None, lifecycle: None, ..record.clone() };
     draft.put(TreeId::Catalog, keys::bucket(id), &kept);
     Ok(())

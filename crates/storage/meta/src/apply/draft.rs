@@ -1,4 +1,4 @@
-//! The effect of one command while it is being decided.
+//! The pending edits of one command while it is being applied.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,17 +20,18 @@ use crate::record::{
 use crate::record::{StateRecord, UnknownFields, WriteId};
 use crate::view::{BucketId, Edit, Edits, TreeId, View, read};
 
-/// Results of puts and deletions that are remembered. A proposer may propose a command again until this many others
-/// have been applied: at 5000 a second that is 13 s, above the deadline of any request's commit.
+/// Number of put and delete results that are remembered to deduplicate replays. A proposer may retry a command until
+/// this many others have been applied. At 5000 commands a second that is 13 s, longer than any request's commit
+/// timeout.
 const WRITE_RESULT_COUNT: u64 = 1 << 16;
 
-/// Results of completed uploads that are remembered. Clients repeat a completion after minutes.
+/// Number of results of completed uploads that are remembered. Clients may retry a completion minutes later.
 const UPLOAD_RESULT_COUNT: u64 = 1 << 13;
 
-/// How far the log's clock, and the dates of neighbours, may be ahead of the present and still count as right.
+/// How far the log clock, or the timestamp of a preceding version, may be ahead of the present and still be trusted.
 const DATE_ERROR_MILLIS: u64 = 1000;
 
-/// Why a command comes to nothing.
+/// The reason why a command has no effect.
 pub(super) enum Stop {
     /// The state forbids it.
     Refused(Refusal),
@@ -50,14 +51,14 @@ impl From<Error> for Stop {
     }
 }
 
-/// What deciding a command, or a part of it, comes to.
+/// The result of applying a command, or a part of it.
 pub(super) type Decision<T> = std::result::Result<T, Stop>;
 
-/// Whose result is remembered.
+/// The key under which a command's result is remembered.
 pub(super) enum ResultKey {
-    /// Of a put or a deletion: [`keys::write_result`].
+    /// For a put or a deletion: [`keys::write_result`].
     Write(Vec<u8>),
-    /// Of a completed upload: [`keys::upload_result`].
+    /// For a completed upload: [`keys::upload_result`].
     Upload(Vec<u8>),
 }
 
@@ -69,25 +70,25 @@ pub(super) struct Draft<'a> {
     pub(super) state: StateRecord,
     state_before: StateRecord,
     edits: Edits,
-    /// Entries of the index of what is due: whether each will be there.
+    /// Pending changes to the lifecycle index: `true` inserts the entry, `false` removes it.
     dues: BTreeMap<Vec<u8>, bool>,
-    /// Annotations: what each will be; `None` will not be there.
+    /// Pending changes to annotation records; `None` removes the record.
     annotations: BTreeMap<(TreeId, Vec<u8>), Option<Bytes>>,
-    /// What is added to a bucket with a quota.
+    /// The change in usage of a bucket with a quota.
     pub(super) growth: Option<Growth>,
-    /// What the new version was in another store.
+    /// The attributes that the new version had in another store, if it is a replica.
     pub(super) replica: Option<Replica>,
-    /// The bucket that the command changes and its shadow, if it has one.
+    /// The bucket that the command changes and the start time of its shadow, if it has one.
     pub(super) shadowed: Cell<Option<(BucketId, Hlc)>>,
     /// The bucket that the command changes, if it has consumers of events.
     pub(super) observed: Cell<Option<BucketId>>,
-    /// What they are to be told.
+    /// The events to enqueue for those consumers.
     pub(super) events: Vec<Event>,
     /// The request behind the command.
     pub(super) cause: Option<&'a Cause>,
     /// The bucket that the command changes, if it is bound to a source.
     pub(super) bound: Cell<Option<BucketId>>,
-    /// Writes that this command has marked as shared, which its reads do not see.
+    /// Writes that this command has marked as shared. Kept here because reads do not see pending edits.
     pub(super) shared: BTreeSet<WriteId>,
 }
 
@@ -113,47 +114,50 @@ impl<'a> Draft<'a> {
         })
     }
 
-    /// The state before the command.
+    /// Returns the state before the command.
     pub(super) fn view(&self) -> &'a dyn View {
         self.view
     }
 
-    /// Index of the log entry.
+    /// Returns the index of the log entry.
     pub(super) fn index(&self) -> u64 {
         self.stamp.index
     }
 
-    /// The time of the command: above that of every command before it.
+    /// Returns the command's time on the log clock, which is later than that of every earlier command.
     pub(super) fn now(&self) -> Hlc {
         Hlc::from_millis(self.stamp.time).max(self.state.clock.next())
     }
 
-    /// What has certainly passed: by it things expire and unlock.
+    /// Returns the confirmed time, which has certainly passed. Expiry and the end of locks are decided by it.
     pub(super) fn proven(&self) -> UnixMillis {
         self.stamp.proven.unwrap_or(self.now().millis())
     }
 
-    /// The present: it is shown, and begins periods. It is the log's clock where that is right. Where it is ahead, as
-    /// some clock was once, this is earlier, orders nothing, and differs between commands nearly always, but not for
-    /// certain.
+    /// Returns the timestamp that clients see and from which periods are measured.
+    ///
+    /// This is the log clock, unless a clock that ran fast has pushed that ahead of the present. In that case the
+    /// result is earlier than the log clock, must not be used for ordering, and is almost always unique, but not
+    /// certainly.
     pub(super) fn date(&self) -> Hlc {
         let now = self.now();
         let is_right = now.millis().0 <= self.stamp.time.0.saturating_add(DATE_ERROR_MILLIS);
         if self.stamp.proven.is_none() || is_right { now } else { now.moved_to(self.stamp.time) }
     }
 
-    /// The date of what takes the place of something of the date `previous`: a later one, unless `previous` is of a
-    /// clock that was ahead.
+    /// Returns the timestamp for a record that replaces one with the timestamp `previous`. The result is later than
+    /// `previous`, unless `previous` came from a clock that ran ahead.
     pub(super) fn date_above(&self, previous: Option<Hlc>) -> Hlc {
         let (date, above) = (self.date(), previous.map_or(Hlc::ZERO, Hlc::next_millisecond));
         let is_right = above.millis().0 <= date.millis().0.saturating_add(DATE_ERROR_MILLIS);
         if self.stamp.proven.is_none() || is_right { date.max(above) } else { date }
     }
 
-    /// Where the null version comes to lie that is displaced now and has the date `modified`: above all that are there.
+    /// Returns the position of a null version with the timestamp `modified` that becomes noncurrent now. It sorts as
+    /// newer than all existing noncurrent versions.
     pub(super) fn place_below(&self, modified: Hlc) -> Hlc {
         let below = self.now().previous();
-        // Dates order nothing where they may be behind the log's clock.
+        // From feature level 2 on, timestamps may lag behind the log clock and cannot be used for ordering.
         if self.stamp.proven.is_none() { modified.min(below) } else { below }
     }
 
@@ -161,7 +165,7 @@ impl<'a> Draft<'a> {
         read(self.view, tree, key)
     }
 
-    /// Whether there is a record.
+    /// Returns whether a record exists under `key`.
     pub(super) fn holds(&self, tree: TreeId, key: &[u8]) -> Result<bool> {
         Ok(self.view.get(tree, key)?.is_some())
     }
@@ -174,7 +178,7 @@ impl<'a> Draft<'a> {
         self.edits.push(Edit::Remove { tree, key: key.into() });
     }
 
-    /// Makes `to` with what `from` has before this command, which changes nothing else in either.
+    /// Makes `to` a copy of `from` as it was before this command. The command must not otherwise edit either tree.
     pub(super) fn copy_tree(&mut self, from: TreeId, to: TreeId) {
         self.edits.push(Edit::CopyTree { from, to });
     }
@@ -183,7 +187,7 @@ impl<'a> Draft<'a> {
         self.edits.push(Edit::DropTree { tree });
     }
 
-    /// Whether any edit so far is one of `tree`.
+    /// Returns whether any pending edit changes `tree`.
     pub(super) fn changes(&self, tree: TreeId) -> bool {
         let edited = self.edits.iter().map(|edit| match edit {
             Edit::Put { tree, .. } | Edit::Remove { tree, .. } | Edit::DropTree { tree } => tree,
@@ -192,12 +196,12 @@ impl<'a> Draft<'a> {
         edited.chain(self.annotations.keys().map(|(tree, _)| tree)).any(|edited| *edited == tree)
     }
 
-    /// Enters what will be due. Each entry is as it was left by the last call about it.
+    /// Inserts an entry into the lifecycle index. The last call for an entry takes precedence.
     pub(super) fn enter_due(&mut self, key: Vec<u8>) {
         self.dues.insert(key, true);
     }
 
-    /// Counts what is added to the bucket of `key`, or taken away, if it has a quota.
+    /// Records a change in the usage of `key`'s bucket, if it has a quota.
     pub(super) fn grow(&mut self, key: &Key<'_>, bytes: i64, objects: i64) {
         let Some(quota) = key.quota else { return };
         let bucket = key.bucket;
@@ -207,13 +211,13 @@ impl<'a> Draft<'a> {
         growth.objects += objects;
     }
 
-    /// Removes an entry, if it is there.
+    /// Removes an entry from the lifecycle index, if it exists.
     pub(super) fn leave_due(&mut self, key: Vec<u8>) {
         self.dues.insert(key, false);
     }
 
-    /// Puts the record of an annotation. Each is as it was left by the last call about it: a new version may have one
-    /// of a name that the removed version had too.
+    /// Writes the record of an annotation. The last call for a key takes precedence, because a new version may have an
+    /// annotation with the same name as one of the version that it replaces.
     pub(super) fn put_annotation(&mut self, tree: TreeId, key: Vec<u8>, record: &ObjectRecord) {
         self.annotations.insert((tree, key), Some(record.encode()));
     }
@@ -223,7 +227,7 @@ impl<'a> Draft<'a> {
         self.annotations.insert((tree, key), None);
     }
 
-    /// The edits, with the state record that goes with them. None when the command changed nothing.
+    /// Returns the edits, including the updated state record. The list is empty if the command changed nothing.
     pub(super) fn finish(mut self) -> Edits {
         for (key, is_there) in std::mem::take(&mut self.dues) {
             if is_there {
@@ -247,13 +251,14 @@ impl<'a> Draft<'a> {
         self.edits
     }
 
-    /// The record of a bucket or snapshot that must exist, and whose records may be copied.
+    /// Returns the record of a bucket or snapshot to copy from. Refuses if it does not exist, or if some manifests are
+    /// not yet in the write index.
     pub(super) fn require_source(&self, bucket: BucketId) -> Decision<BucketRecord> {
         let record = query::bucket_by_id(self.view, bucket)?.ok_or(Refusal::NoSuchBucket)?;
         if self.state.ungathered.is_some() { Err(Refusal::Preparing.into()) } else { Ok(record) }
     }
 
-    /// How many keys of the catalog start with `prefix`, up to `limit`.
+    /// Counts the catalog keys that start with `prefix`, up to `limit`.
     pub(super) fn count(&self, prefix: &[u8], limit: u64) -> Result<u64> {
         let mut cursor = self.view.cursor(TreeId::Catalog)?;
         cursor.seek(prefix)?;
@@ -264,7 +269,8 @@ impl<'a> Draft<'a> {
         Ok(count)
     }
 
-    /// The record of a bucket that must exist, and may change.
+    /// Returns the record of a bucket to be changed. Refuses if it does not exist or is a snapshot. Also notes whether
+    /// the bucket is bound, has a shadow or has event consumers, for the checks that follow the command.
     pub(super) fn require_bucket(&self, bucket: BucketId) -> Decision<BucketRecord> {
         match query::bucket_by_id(self.view, bucket)? {
             Some(record) if record.snapshot_of.is_some() => Err(Refusal::IsSnapshot.into()),
@@ -278,20 +284,20 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// The current version of a key, without the body.
+    /// Returns the current version of a key, without its body.
     pub(super) fn current(&self, bucket: BucketId, key: &str) -> Result<Option<ObjectRecord>> {
         self.read(TreeId::Objects(bucket), &keys::object(key))
     }
 
-    /// The reply to an earlier proposal of the same command.
+    /// Returns the reply to an earlier proposal of the same command, if it is remembered.
     pub(super) fn remembered(&self, result: &ResultKey) -> Result<Option<Reply>> {
         let (ResultKey::Write(key) | ResultKey::Upload(key)) = result;
         let record: Option<ResultRecord> = self.read(TreeId::Internal, key)?;
         Ok(record.filter(|_| !Bug::OutcomesForgotten.is_planted()).map(|record| record.reply.into()))
     }
 
-    /// The reply to an earlier proposal of the same command, which has this fingerprint; what had another one is
-    /// refused.
+    /// Returns the reply to an earlier proposal of the same command. Refuses if the remembered result has a different
+    /// fingerprint.
     pub(super) fn remembered_of(&self, result: &ResultKey, fingerprint: u128) -> Decision<Option<Reply>> {
         let (ResultKey::Write(key) | ResultKey::Upload(key)) = result;
         let record: Option<ResultRecord> = self.read(TreeId::Internal, key)?;
@@ -303,12 +309,12 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Remembers a reply in place of the oldest one.
+    /// Remembers a reply, evicting the oldest one from the ring buffer.
     pub(super) fn remember(&mut self, result: ResultKey, reply: RememberedReply) -> Result<()> {
         self.remember_result(result, ResultRecord { reply, fingerprint: None, unknown: UnknownFields::default() })
     }
 
-    /// Remembers a result in place of the oldest one.
+    /// Remembers a result, evicting the oldest one from the ring buffer.
     pub(super) fn remember_result(&mut self, result: ResultKey, record: ResultRecord) -> Result<()> {
         let (ring, count, sequence, key) = match result {
             ResultKey::Write(key) => (0, WRITE_RESULT_COUNT, &mut self.state.write_results, key),

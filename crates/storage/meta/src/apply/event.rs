@@ -1,7 +1,7 @@
-//! Events enter the queues of a bucket's consumers in the same step as the change itself (decision 0026).
+//! Enqueues events for a bucket's consumers atomically with the change itself (decision 0026).
 //!
-//! They are noted where versions are put and removed, so no command can forget them. Only their names depend on the
-//! command. In a bucket without consumers nothing is read, allocated or written for them.
+//! Events are recorded by the code that adds and removes versions, so no command can omit them. Only the event name
+//! depends on the command. For a bucket without consumers nothing is read, allocated or written.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::record::{
 };
 use crate::view::{BucketId, TreeId};
 
-/// An event whose source and rule are yet to be filled in.
+/// Creates an event whose source and rule are filled in later.
 pub(super) fn new(kind: EventKind, key: &str, object: EventObject, current: Current) -> Event {
     let (source, rule) = (EventSource::default(), String::new());
     Event { kind, key: key.to_owned(), object, current, source, rule, is_minio: false }
@@ -27,22 +27,22 @@ fn note(draft: &mut Draft<'_>, event: impl FnOnce() -> Event) {
     }
 }
 
-/// `object` becomes the current version.
+/// Records that `object` becomes the current version.
 pub(super) fn created(draft: &mut Draft<'_>, key: &str, object: &ObjectRecord) {
     note(draft, || new(EventKind::Put, key, EventObject::of(object), Current::New));
 }
 
-/// A delete marker becomes the newest version.
+/// Records that a delete marker becomes the newest version.
 pub(super) fn hidden(draft: &mut Draft<'_>, key: &str, marker: VersionName) {
     note(draft, || new(EventKind::Marker, key, EventObject::named(marker), Current::Absent));
 }
 
-/// A version or delete marker is removed.
+/// Records that a version or delete marker is removed.
 pub(super) fn removed(draft: &mut Draft<'_>, key: &str, version: VersionName, current: impl FnOnce() -> Current) {
     note(draft, || new(EventKind::Delete, key, EventObject::named(version), current()));
 }
 
-/// A replica gets or loses a version, which need not be the newest.
+/// Records that replication adds or removes a version, which need not be the newest.
 pub(super) fn received(draft: &mut Draft<'_>, command: &ReceiveVersion, current: Current) {
     note(draft, || {
         let (kind, object) = match &command.received {
@@ -56,7 +56,7 @@ pub(super) fn received(draft: &mut Draft<'_>, command: &ReceiveVersion, current:
     });
 }
 
-/// A replica gets other details for a version that it has.
+/// Records that replication changes the tags, ACL or lock of an existing version.
 pub(super) fn amended(draft: &mut Draft<'_>, key: &str, old: &ObjectRecord, object: &ObjectRecord) {
     let details = [
         (old.tags != object.tags, of_tags(object)),
@@ -69,7 +69,7 @@ pub(super) fn amended(draft: &mut Draft<'_>, key: &str, old: &ObjectRecord, obje
     }
 }
 
-/// A detail of `object` was set.
+/// Records that the tags, ACL or lock of `object` were set.
 pub(super) fn detail_set(draft: &mut Draft<'_>, key: &str, object: &ObjectRecord, detail: &ObjectDetail) {
     let kind = match detail {
         ObjectDetail::Tags(_) => of_tags(object),
@@ -81,18 +81,18 @@ pub(super) fn detail_set(draft: &mut Draft<'_>, key: &str, object: &ObjectRecord
     note(draft, || new(kind, key, EventObject::of(object), Current::Unchanged));
 }
 
-/// What it is called that `object` has got its tags.
+/// Returns the event kind for a change that left `object` with its present tags.
 pub(super) fn of_tags(object: &ObjectRecord) -> EventKind {
     if object.tags.is_empty() { EventKind::DeleteTags } else { EventKind::PutTags }
 }
 
-/// The annotation `name` of `object` is put or deleted.
+/// Records that the annotation `name` of `object` is put or deleted.
 pub(super) fn annotated(draft: &mut Draft<'_>, kind: EventKind, key: &str, object: &ObjectRecord, name: &str) {
     let object = || EventObject { annotation: Some(name.to_owned()), ..EventObject::of(object) };
     note(draft, || new(kind, key, object(), Current::Unchanged));
 }
 
-/// An upload gets a part.
+/// Records that a part is added to an upload.
 pub(super) fn part_put(draft: &mut Draft<'_>, key: &str, upload: UploadId, number: u16, part: &PartRecord) {
     note(draft, || {
         let (size, etag) = (Some(part.size()), Some(part.etag.clone()));
@@ -101,7 +101,7 @@ pub(super) fn part_put(draft: &mut Draft<'_>, key: &str, upload: UploadId, numbe
     });
 }
 
-/// An upload is dropped.
+/// Records that an upload is aborted.
 pub(super) fn aborted(draft: &mut Draft<'_>, key: &str, upload: UploadId) {
     note(draft, || new(EventKind::Abort, key, of_upload(upload), Current::Unchanged));
 }
@@ -110,10 +110,10 @@ fn of_upload(upload: UploadId) -> EventObject {
     EventObject { upload: Some(upload.to_string()), ..EventObject::default() }
 }
 
-/// Enters the events that `command` has noted.
+/// Enqueues the events that `command` has recorded.
 pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
     let Some(bucket) = draft.observed.get() else { return Ok(()) };
-    // What a shadow copies, clients have seen in the bucket before.
+    // Copies from the migration source cause no events: clients have already seen these objects in the bucket.
     if draft.events.is_empty() || draft.replica.as_ref().is_some_and(|replica| replica.fill.is_some()) {
         return Ok(());
     }
@@ -128,7 +128,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
     Ok(())
 }
 
-/// When, where and by whom the command happens.
+/// Returns the time, bucket and requester of the command, for its events.
 pub(super) fn source(draft: &Draft<'_>, BucketRecord { name, owner, region, .. }: &BucketRecord) -> EventSource {
     let requester = draft.cause.map(|cause| cause.requester.clone());
     EventSource { time: draft.date(), bucket: name.clone(), owner: owner.clone(), region: region.clone(), requester }

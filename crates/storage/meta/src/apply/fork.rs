@@ -1,6 +1,7 @@
-//! Forks: buckets that begin with a copy of another's tree.
+//! Forks: buckets that start as a copy of another bucket's tree.
 //!
-//! A fork counts as copied for as long as it exists, and so does its origin: the catalog lists the forks of each.
+//! A fork and its origin are both treated as copied for as long as the fork exists. The catalog lists the forks of each
+//! origin.
 
 use env::Bug;
 
@@ -31,7 +32,7 @@ pub(super) fn create(draft: &mut Draft<'_>, command: &ForkBucket) -> Decision<Re
     Ok(Reply::BucketCreated(id))
 }
 
-/// Takes a fork that is deleted from those of its origin.
+/// Removes a deleted fork from its origin's list of forks.
 pub(super) fn leave(draft: &mut Draft<'_>, origin: BucketId, fork: BucketId) -> Result<()> {
     draft.remove(TreeId::Catalog, keys::fork(origin, fork));
     let was_last = draft.count(&keys::forks_of(origin), 2)? == 1;
@@ -39,7 +40,7 @@ pub(super) fn leave(draft: &mut Draft<'_>, origin: BucketId, fork: BucketId) -> 
         && draft.count(&keys::snapshots_of(origin), 1)? == 0
         && let Some(record) = draft.read(TreeId::Catalog, &keys::bucket(origin))?
     {
-        // It has no relative left.
+        // The origin has no forks or snapshots left, so no other tree shares its records.
         draft.put(TreeId::Catalog, keys::bucket(origin), &BucketRecord { copied: None, ..record });
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! What the system does for itself: epochs, pins, the placement table, documents, the retire list.
+//! Applies internal commands: intent epochs, pinned writes, the placement table, documents and the retire list.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::record::{
 };
 use crate::view::TreeId;
 
-/// Most bytes of a document's name.
+/// Maximum length of a document name, in bytes.
 const DOCUMENT_NAME_SIZE_MAX: usize = 255;
 
 pub(super) fn pin_write(draft: &mut Draft<'_>, command: &PinWrite) -> Decision<Reply> {
@@ -118,7 +118,7 @@ pub(super) fn set_document(draft: &mut Draft<'_>, command: &SetDocument) -> Deci
 
 pub(super) fn set_documents(draft: &mut Draft<'_>, command: &SetDocuments) -> Decision<Reply> {
     let names: BTreeSet<&str> = command.documents.iter().map(|document| document.name.as_str()).collect();
-    // Each is decided on the state before the command, so none may depend on another.
+    // Each change is checked against the state before the command, so no two may affect the same document.
     if names.len() < command.documents.len() {
         return Err(Refusal::InvalidName.into());
     }

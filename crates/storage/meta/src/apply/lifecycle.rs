@@ -1,10 +1,9 @@
-//! The index of what expires by a bucket's rules, ordered by when.
+//! The lifecycle index: the versions and uploads that expire under a bucket's rules, ordered by due time.
 //!
-//! In a bucket with rules every command that changes a version, or begins, completes or aborts an upload, changes its
-//! entries in the same step; buckets without rules pay for none of it. When the entries are is a function of the rules
-//! and of the record, so they are found again without a search. A rule that keeps a number of versions above another
-//! enters that one only once they are there ([`raise`]); entries that turn out to be early are dropped when they are
-//! met.
+//! In a bucket with rules, every command that changes a version or creates, completes or aborts an upload updates the
+//! index atomically. Buckets without rules have no overhead. An entry's due time is a function of the rules and the
+//! record, so the entry can be found again without a search. If a rule retains a number of newer versions, a version is
+//! indexed only once that many exist ([`raise`]). Entries that turn out to be premature are dropped when they come due.
 
 use std::collections::BTreeSet;
 
@@ -27,23 +26,24 @@ use crate::record::{
 };
 use crate::view::{BucketId, TreeId};
 
-/// Records that a search for the versions above another reads at most.
+/// Maximum number of records that are read when counting the newer versions of a key.
 const SEARCH_MAX: usize = 1000;
 
-/// The site number of the delete markers that rules put into paired buckets. No site has it, so their ids are unused.
+/// The site number in the ids of delete markers that lifecycle rules create in paired buckets. No site has this number,
+/// so the ids cannot collide.
 const EXPIRY_SITE: u16 = u16::MAX;
 
-/// The rules of a bucket, and which of its indexes is theirs.
+/// The lifecycle rules of a bucket, and the generation that identifies their index.
 pub(super) struct Lifecycle {
     bucket: BucketId,
     generation: Hlc,
     rules: LifecycleRules,
 }
 
-/// Where a version lies, unless it is new, and its record.
+/// A version's tree key (`None` if it is new) and its record.
 type Found<'a> = (Option<&'a [u8]>, &'a mut VersionRecord);
 
-/// The rules that a bucket has.
+/// Loads the lifecycle rules of a bucket, if it has any.
 pub(super) fn of(draft: &Draft<'_>, bucket: BucketId, record: &BucketRecord) -> Result<Option<Lifecycle>> {
     let Some(generation) = record.lifecycle else { return Ok(None) };
     let rules = query::lifecycle_rules(draft.view(), bucket)?;
@@ -59,8 +59,8 @@ impl Lifecycle {
         self.rules.expires(&facts(key, object), object.modified)
     }
 
-    /// When a version that is not current expires by each rule, and how many objects that keeps above it. What is
-    /// locked expires no earlier than its lock, and what is held never does.
+    /// Returns, for each matching rule, when a noncurrent version expires and how many newer objects the rule retains.
+    /// A version does not expire before its retention ends, and never while it is under legal hold.
     fn expirations(&self, key: &str, version: &VersionRecord) -> Vec<(UnixMillis, u32)> {
         match version {
             VersionRecord::Object(object) => {
@@ -88,7 +88,7 @@ fn subject(key: &str, name: VersionName) -> Subject {
     Subject::Version(key.to_owned(), name)
 }
 
-/// Enters an object that is current now.
+/// Indexes an object that has become current.
 pub(super) fn enter_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
     if let Some(due) = lifecycle.expires(key.name, object) {
@@ -96,7 +96,7 @@ pub(super) fn enter_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &Objec
     }
 }
 
-/// Takes an object out that is not current any more.
+/// Removes the index entry of an object that is no longer current.
 pub(super) fn leave_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
     if let Some(due) = lifecycle.expires(key.name, object) {
@@ -104,7 +104,7 @@ pub(super) fn leave_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &Objec
     }
 }
 
-/// Enters a version that is not current, for the rules that keep as many above it as `keeps` admits.
+/// Indexes a noncurrent version under the rules whose number of retained newer versions satisfies `keeps`.
 fn enter_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &VersionRecord, keeps: impl Fn(u32) -> bool) {
     let Some(lifecycle) = key.lifecycle else { return };
     for (due, _) in lifecycle.expirations(key.name, version).into_iter().filter(|(_, keep)| keeps(*keep)) {
@@ -112,7 +112,7 @@ fn enter_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &VersionRecord, ke
     }
 }
 
-/// Takes a version out that was not current, or a delete marker wherever it was.
+/// Removes the index entries of a noncurrent version, or of a delete marker in any position.
 pub(super) fn leave_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &VersionRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
     let mut dues: Vec<_> = lifecycle.expirations(key.name, version).into_iter().map(|(due, _)| due).collect();
@@ -124,7 +124,7 @@ pub(super) fn leave_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &Versio
     }
 }
 
-/// Enters a delete marker that is the only version of its key.
+/// Indexes a delete marker that is the only version of its key.
 pub(super) fn enter_sole_marker(draft: &mut Draft<'_>, key: &Key<'_>, marker: &MarkerRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
     if let Some(due) = lifecycle.rules.marker_expires(key.name, marker.modified) {
@@ -132,7 +132,7 @@ pub(super) fn enter_sole_marker(draft: &mut Draft<'_>, key: &Key<'_>, marker: &M
     }
 }
 
-/// A version as it is among the others, from now on.
+/// Indexes a current version that becomes noncurrent now, and returns its updated record.
 pub(super) fn displaced(draft: &mut Draft<'_>, key: &Key<'_>, current: &ObjectRecord) -> Decision<ObjectRecord> {
     let mut other = current.clone();
     if key.lifecycle.is_some() {
@@ -143,8 +143,8 @@ pub(super) fn displaced(draft: &mut Draft<'_>, key: &Key<'_>, current: &ObjectRe
     Ok(other)
 }
 
-/// One more object comes to lie above the versions that are not current: enters those that now have as many above them
-/// as a rule keeps.
+/// Accounts for one more noncurrent object: indexes the older versions that now have as many newer objects as a rule
+/// retains.
 fn raise(draft: &mut Draft<'_>, key: &Key<'_>) -> Decision<()> {
     let Some(lifecycle) = key.lifecycle else { return Ok(()) };
     let keep_max = lifecycle.rules.keep_max();
@@ -160,7 +160,7 @@ fn raise(draft: &mut Draft<'_>, key: &Key<'_>) -> Decision<()> {
     Ok(())
 }
 
-/// A new version comes to lie above a delete marker, if one is newest.
+/// Makes the newest version noncurrent if it is a delete marker, because a new version is being added.
 pub(super) fn cover_marker(draft: &mut Draft<'_>, key: &Key<'_>, replaces_null: bool) -> Decision<()> {
     if key.lifecycle.is_none() {
         return Ok(());
@@ -169,7 +169,7 @@ pub(super) fn cover_marker(draft: &mut Draft<'_>, key: &Key<'_>, replaces_null: 
     let Some((tree_key, VersionRecord::Marker(mut marker))) = newest else { return Ok(()) };
     leave_other(draft, key, &VersionRecord::Marker(marker.clone()));
     if replaces_null && marker.version.is_none() {
-        // It is removed, not covered.
+        // The new null version replaces this marker instead of covering it.
         return Ok(());
     }
     marker.noncurrent_since = Some(draft.date());
@@ -178,7 +178,8 @@ pub(super) fn cover_marker(draft: &mut Draft<'_>, key: &Key<'_>, replaces_null: 
     Ok(())
 }
 
-/// Whether a key has no version among those that are not current, but perhaps a null version that is replaced.
+/// Returns whether a key has no noncurrent versions or delete markers, apart from a null version that is being
+/// replaced. Always false in a bucket without rules.
 pub(super) fn has_no_other(draft: &Draft<'_>, key: &Key<'_>, replaces_null: bool) -> Decision<bool> {
     if key.lifecycle.is_none() {
         return Ok(false);
@@ -187,7 +188,8 @@ pub(super) fn has_no_other(draft: &Draft<'_>, key: &Key<'_>, replaces_null: bool
     Ok(others.iter().all(|(_, other)| replaces_null && other.name() == VersionName::Null))
 }
 
-/// The version at `removed` goes, and nothing becomes current for it: a delete marker may be newest now, or alone.
+/// Updates the index when the version at `removed` is deleted and no object is promoted to current. A delete marker may
+/// then be the newest version, or the only one.
 pub(super) fn uncover_marker(draft: &mut Draft<'_>, key: &Key<'_>, removed: &[u8]) -> Decision<()> {
     let was_current = removed == key.current();
     if key.lifecycle.is_none() || key.versioning.is_none() {
@@ -210,7 +212,7 @@ pub(super) fn uncover_marker(draft: &mut Draft<'_>, key: &Key<'_>, removed: &[u8
     Ok(())
 }
 
-/// Takes out the version that lies under `tree_key`.
+/// Removes the index entries of the version under `tree_key`.
 pub(super) fn leave(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: &[u8], version: &VersionRecord) {
     match version {
         VersionRecord::Object(object) if tree_key == key.current() => leave_current(draft, key, object),
@@ -218,8 +220,8 @@ pub(super) fn leave(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: &[u8], versi
     }
 }
 
-/// A version that is new, or lies under `tree_key`, is the newest now that another site's has come or gone. Returns
-/// whether its record has changed even if it stays there.
+/// Indexes a version as the newest of its key, after replication added or removed a version. The version is new or is
+/// stored under `tree_key`. Returns whether its record must be rewritten even if it does not move.
 pub(super) fn top(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Found<'_>) -> bool {
     if key.lifecycle.is_none() {
         return false;
@@ -231,14 +233,14 @@ pub(super) fn top(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Fou
             false
         }
         VersionRecord::Marker(marker) => {
-            // Whether it is alone is looked at when it is due.
+            // Whether the marker is the only version is checked when the entry comes due.
             enter_sole_marker(draft, key, marker);
             marker.noncurrent_since.take().is_some()
         }
     }
 }
 
-/// As [`top`], for one that has a newer version above it.
+/// Does the same as [`top`] for a version that is not the newest.
 pub(super) fn sink(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Found<'_>) -> Decision<bool> {
     if key.lifecycle.is_none() {
         return Ok(false);
@@ -257,7 +259,7 @@ pub(super) fn sink(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Fo
     Ok(is_redated)
 }
 
-/// A detail of an object changed.
+/// Reindexes an object whose tags, lock or other attributes changed.
 pub(super) fn change(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -274,7 +276,7 @@ pub(super) fn change(
     }
 }
 
-/// Enters an upload.
+/// Indexes an upload.
 pub(super) fn enter_upload(draft: &mut Draft<'_>, lifecycle: Option<&Lifecycle>, key: &str, id: UploadId) {
     let Some(lifecycle) = lifecycle else { return };
     if let Some(due) = lifecycle.rules.aborts(key, id.initiated) {
@@ -282,7 +284,7 @@ pub(super) fn enter_upload(draft: &mut Draft<'_>, lifecycle: Option<&Lifecycle>,
     }
 }
 
-/// Takes an upload out.
+/// Removes the index entry of an upload.
 pub(super) fn leave_upload(draft: &mut Draft<'_>, lifecycle: Option<&Lifecycle>, key: &str, id: UploadId) {
     let Some(lifecycle) = lifecycle else { return };
     if let Some(due) = lifecycle.rules.aborts(key, id.initiated) {
@@ -290,7 +292,8 @@ pub(super) fn leave_upload(draft: &mut Draft<'_>, lifecycle: Option<&Lifecycle>,
     }
 }
 
-/// Enters a version that was there before the rules. `newer` is when the one above it was written, if there is one.
+/// Indexes a noncurrent version or delete marker that predates the rules. `newer` is the time at which the next newer
+/// version was written, if there is one.
 pub(super) fn enter_old(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -321,7 +324,7 @@ pub(super) fn enter_old(
     enter_other(draft, key, &version, |_| true);
 }
 
-/// Expires what an entry of the index is about, if the rules still say so and its lock lets it; and removes the entry.
+/// Removes an index entry and expires its version or upload, if the rules still require it and no lock prevents it.
 pub(super) fn expire(draft: &mut Draft<'_>, command: &Expire) -> Decision<Reply> {
     let Expire { bucket: id, generation, due_millis, subject } = command;
     let (due, now) = (UnixMillis(*due_millis), draft.proven());
@@ -383,7 +386,7 @@ fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, n
     Ok(())
 }
 
-/// The object stays below a delete marker, where versions are kept.
+/// Expires a current object: deletes it in an unversioned bucket, and otherwise covers it with a delete marker.
 fn expire_current(draft: &mut Draft<'_>, key: &Key<'_>, object: ObjectRecord) -> Decision<()> {
     match (key.versioning, key.site) {
         (None, _) => delete_only_version(draft, key, Some(object), &Precondition::default()).map(drop),
@@ -392,7 +395,8 @@ fn expire_current(draft: &mut Draft<'_>, key: &Key<'_>, object: ObjectRecord) ->
     }
 }
 
-/// In a paired bucket the marker lies right above what expires, and so below newer versions that have not arrived.
+/// Expires a current object in a paired bucket. The delete marker is placed directly after the object, so it does not
+/// hide newer versions that have not been replicated yet.
 fn hide_only(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<()> {
     let below = query::newest_versions(draft.view(), key.bucket, key.name, 1)?.pop();
     let above_others = below.and_then(|(at, _)| keys::parse_version(&at)).map(|(_, place)| place.committed.next());
@@ -408,13 +412,13 @@ fn hide_only(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Dec
     Ok(())
 }
 
-/// A marker of the other side of a pair may look alone because what it hides has not arrived. Its removal would travel
-/// back, and bring that to light.
+/// Returns whether a delete marker without other versions is safe to remove. In a paired bucket, a marker from the
+/// other site may hide versions that have not arrived yet. Its removal would be replicated back and expose them.
 fn hides_nothing_elsewhere(key: &Key<'_>, marker: &MarkerRecord) -> bool {
     key.site.is_none_or(|own| marker.version.is_some_and(|id| id.site == own || id.site == EXPIRY_SITE))
 }
 
-/// Whether a version that is not current expires by a rule now: it is due, and enough others lie above it.
+/// Returns whether a noncurrent version has expired: a rule is due, and enough newer objects exist.
 fn is_over(
     draft: &Draft<'_>,
     key: &Key<'_>,

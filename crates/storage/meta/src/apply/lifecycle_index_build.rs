@@ -1,4 +1,4 @@
-//! Building and removing the index of a bucket's rules in bounded steps.
+//! Builds and removes a bucket's lifecycle index in bounded steps.
 
 use bytes::Bytes;
 
@@ -24,7 +24,7 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetLifecycle) -> Decision<Rep
     Ok(Reply::Done)
 }
 
-/// Replaces the rules of a bucket. Returns its record, which the caller puts.
+/// Replaces the lifecycle rules of a bucket. The caller writes the returned record.
 pub(super) fn replace(
     draft: &mut Draft<'_>,
     bucket: BucketId,
@@ -49,20 +49,20 @@ pub(super) fn replace(
     Ok(BucketRecord { configured: draft.now(), lifecycle: generation, ..record })
 }
 
-/// Has the index of a bucket built anew, whose objects are others now. Returns its record, which the caller puts.
+/// Schedules a rebuild of the index after the bucket's objects were replaced. The caller writes the returned record.
 pub(super) fn renew(draft: &mut Draft<'_>, bucket: BucketId, record: BucketRecord) -> BucketRecord {
     drain(draft, bucket, &record);
     BucketRecord { lifecycle: record.lifecycle.map(|_| begin(draft, bucket)), ..record }
 }
 
-/// Begins an index, and returns its generation.
+/// Starts building an index, and returns its generation.
 fn begin(draft: &mut Draft<'_>, bucket: BucketId) -> Hlc {
     let generation = draft.now();
     put_state(draft, bucket, generation, LifecycleIndex::Building(Bytes::from(keys::objects_start())));
     generation
 }
 
-/// Has the index of a bucket's rules be removed, if it has any.
+/// Schedules the removal of a bucket's lifecycle index, if it has one.
 pub(super) fn drain(draft: &mut Draft<'_>, bucket: BucketId, record: &BucketRecord) {
     if let Some(generation) = record.lifecycle {
         put_state(draft, bucket, generation, LifecycleIndex::Draining);
@@ -73,7 +73,7 @@ fn put_state(draft: &mut Draft<'_>, bucket: BucketId, generation: Hlc, index: Li
     draft.put(TreeId::Internal, keys::lifecycle(bucket, generation), &LifecycleIndexRecord::new(index));
 }
 
-/// Enters, or removes, some more.
+/// Performs one step of building or removing an index.
 pub(super) fn step(draft: &mut Draft<'_>, command: &StepLifecycle) -> Decision<Reply> {
     let StepLifecycle { bucket, generation, limit } = *command;
     let limit = limit.max(1) as usize;
@@ -114,7 +114,7 @@ fn remove_some(draft: &mut Draft<'_>, bucket: BucketId, generation: Hlc, limit: 
     Ok(Reply::Drained { finished })
 }
 
-/// One step through what a bucket held before its rules.
+/// One step of the scan over the versions and uploads that predate a bucket's rules.
 struct Walk<'a> {
     bucket: BucketId,
     record: &'a BucketRecord,
@@ -123,7 +123,7 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    /// Enters what follows the tree key `done`; returns the last key that it entered, `None` at the end.
+    /// Indexes the records after the tree key `done`. Returns the key to resume after, or `None` at the end.
     fn run(&self, draft: &mut Draft<'_>, done: &[u8]) -> Decision<Option<Vec<u8>>> {
         if keys::is_upload(done) {
             return self.enter_uploads(draft, done);
@@ -167,7 +167,7 @@ impl Walk<'_> {
     ) -> Decision<()> {
         let above = keys::parse_version(last).filter(|(above, _)| above == name).map(|(_, above)| above.committed);
         let current = draft.current(self.bucket, name)?;
-        // What the step before came to may be gone.
+        // The version at which the previous step stopped may have been deleted since.
         let is_newest = current.is_none() && self.is_first(draft, name, found.0)?;
         let newer = above.or(current.map(|current| current.modified)).filter(|_| !is_newest);
         lifecycle::enter_old(draft, &self.key(name), found, newer, newer.is_none() && !follows);

@@ -1,8 +1,7 @@
-//! Object lock: what keeps versions from being removed.
+//! Object lock: retention periods and legal holds, which protect versions from removal.
 //!
-//! Whatever removes a version asks [`check_removal`] first, so that no command, and no combination of them, removes one
-//! that is locked. The time that counts has certainly passed
-//! ([`Draft::proven`]).
+//! All code that removes a version calls [`check_removal`] first, so no command or sequence of commands can remove a
+//! locked version. Retention is compared with confirmed time ([`Draft::proven`]).
 
 use super::draft::{Decision, Draft};
 use super::version::Key;
@@ -12,8 +11,7 @@ use crate::outcome::{Refusal, Reply};
 use crate::record::{BucketRecord, Governance, ObjectRecord, Retention, VersionLock, Versioning};
 use crate::view::TreeId;
 
-/// Refuses to remove a version while its lock keeps it. Locks that a fork has inherited bind only if it has object
-/// lock itself.
+/// Refuses to remove a locked version. Locks that a fork has inherited apply only if the fork has object lock itself.
 pub(super) fn check_removal(
     draft: &Draft<'_>,
     key: &Key<'_>,
@@ -24,7 +22,7 @@ pub(super) fn check_removal(
     if kept { Err(Refusal::Locked) } else { Ok(()) }
 }
 
-/// The lock of a new version: what it asks for, and the bucket's default for what it does not.
+/// Returns the lock of a new version: the requested one, with the bucket's default retention if none was requested.
 pub(super) fn of_new_version(
     draft: &Draft<'_>,
     bucket: &BucketRecord,
@@ -37,7 +35,7 @@ pub(super) fn of_new_version(
     Ok(VersionLock { retention: requested.retention.or(default), ..requested })
 }
 
-/// Refuses a change of a lock in a bucket whose versions cannot be locked.
+/// Refuses to change a lock in a bucket without object lock.
 pub(super) fn require(bucket: &BucketRecord) -> std::result::Result<(), Refusal> {
     if bucket.lock.is_some() { Ok(()) } else { Err(Refusal::NoObjectLock) }
 }

@@ -1,14 +1,18 @@
-//! Manifests: which ones a commit may name, and what follows from naming or dropping a segment.
+//! Manifests: validation at commit, and the bookkeeping for adding and dropping references to a segment.
 //!
-//! Three things hold of every segment that an object, a part or the retire list names: the index by write has it, every
-//! stripe of it that misses shards has an entry in the repair index (I7; retired segments have none), and its write is
-//! not pinned.
+//! Three invariants hold for every segment that an object, a part or the retire list references:
 //!
-//! **When shards are deleted.** Any number of records may name a write, and nothing counts them. Whoever takes a name
-//! away ([`drop_name`]) retires the write if it is not marked as shared and was first named after the tree was last
-//! copied: nobody else has it then. Otherwise it stays, until a walk over all names finds it without one (`unnamed`).
-//! A write gets its first name once, and every other one by a copy of a tree or a record that names it, so that one
-//! without a name never gets another.
+//! * The write index has an entry for it.
+//! * Each of its stripes with missing shards is in the repair index (I7). Retired segments have no entries there.
+//! * Its write is not pinned.
+//!
+//! **When shards are deleted.** Any number of records may reference a write, and there are no reference counts. (The
+//! identifiers call a reference a "name".) Dropping a reference ([`drop_name`]) retires the write if it is not marked
+//! as shared and was first referenced after the tree was last copied, because no other reference can exist then.
+//! Otherwise the write stays until the garbage collection scan finds it unreferenced (`unnamed`).
+//!
+//! A write gets its first reference once. Every further reference comes from copying a tree or a record that already
+//! has one. An unreferenced write can therefore never be referenced again.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +29,8 @@ use crate::record::{
 };
 use crate::view::TreeId;
 
-/// Refuses a write whose shards may have been collected already (`docs/design.md`, *What is deleted, and when*).
+/// Refuses a write whose shards may already have been garbage collected (`docs/design.md`, *What is deleted, and
+/// when*).
 pub(super) fn check_intent_epoch(draft: &Draft<'_>, write_id: WriteId, epoch: IntentEpoch) -> Decision<()> {
     let minimum = draft.state.intent_epoch_min;
     let passed = epoch < minimum && !Bug::IntentEpochIgnored.is_planted();
@@ -36,7 +41,8 @@ pub(super) fn check_intent_epoch(draft: &Draft<'_>, write_id: WriteId, epoch: In
     Ok(())
 }
 
-/// Refuses a segment that contradicts itself, that a group does not accept, or that is not durable enough.
+/// Refuses a segment that is inconsistent, misses the write quorum, was written at an epoch that its placement group
+/// does not accept, or reuses a write id.
 pub(super) fn check_segment(draft: &Draft<'_>, segment: &Segment) -> Decision<()> {
     check_shape(segment).map_err(Refusal::InvalidManifest)?;
     let quorum = segment.write_quorum();
@@ -82,7 +88,7 @@ fn check_shape(segment: &Segment) -> std::result::Result<(), InvalidManifest> {
     if valid { Ok(()) } else { Err(InvalidManifest::Exception) }
 }
 
-/// The segment as it is committed at `now`: stripes that miss shards have done so since then.
+/// Returns the segment as committed at `now`: its missing shards are recorded as missing since `now`.
 pub(super) fn stamped(segment: &Segment, now: Hlc) -> Segment {
     let mut segment = segment.clone();
     for exception in segment.exceptions.values_mut() {
@@ -91,12 +97,13 @@ pub(super) fn stamped(segment: &Segment, now: Hlc) -> Segment {
     segment
 }
 
-/// Whether the state keeps manifests in the index by write.
+/// Returns whether the feature level stores manifests in the write index.
 fn owns_manifests(draft: &Draft<'_>) -> bool {
     level::OWN_MANIFESTS <= draft.view().level()
 }
 
-/// Records that the record under `key` of `tree` names this new, checked and stamped segment.
+/// Registers the first reference to a new, validated and stamped segment, from the record under `key` of `tree`. Adds
+/// its incomplete stripes to the repair index and unpins the write.
 pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
     let mut record = WriteRecord::named_by(tree, key.to_vec());
     if owns_manifests(draft) {
@@ -116,16 +123,16 @@ pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
     Ok(())
 }
 
-/// Records that the record under `key` of `tree` names this segment from now on, which another one did.
+/// Records that the reference to this segment has moved to the record under `key` of `tree`.
 pub(super) fn move_name(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
     let mut record = WriteRecord::named_by(tree, key.to_vec());
     if owns_manifests(draft) {
         let before = require_write(draft, segment.write_id)?;
         if before.is_shared || draft.shared.contains(&segment.write_id) {
-            // One command may move several of its names, and the index has a place for one.
+            // One command may move several references to a shared write, and the index entry can record only one.
             return Ok(());
         }
-        // From before that level, the record that moves has it.
+        // For a write from before that feature level, only the moving record has the manifest.
         record.manifest = Some(before.manifest.unwrap_or_else(|| segment.clone()));
         record.first_named = before.first_named;
     }
@@ -133,8 +140,8 @@ pub(super) fn move_name(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, 
     Ok(())
 }
 
-/// Marks the write of a segment that the record under `key` of `tree` is about to name as well. A command does so
-/// before it moves or drops any name: what the copy replaces may have the same write.
+/// Marks a segment's write as shared, because the record under `key` of `tree` is about to reference it too. A command
+/// must call this before it moves or drops any reference: the version that the copy replaces may have the same write.
 pub(super) fn share(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
     let before = require_write(draft, segment.write_id)?;
     if before.manifest.is_none() {
@@ -152,8 +159,8 @@ fn require_write(draft: &Draft<'_>, write_id: WriteId) -> Result<WriteRecord> {
     record.ok_or(Error::Inconsistent("the index by write lacks a write that is named"))
 }
 
-/// Takes a name of this segment away: its record goes, in a tree that was last copied at `copied`. Retires the write
-/// unless a copy may name it.
+/// Drops a reference to this segment from a tree that was last copied at `copied`. Retires the write, unless a copy may
+/// still reference it. In that case a garbage collection scan is requested instead.
 pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option<Hlc>) -> Result<()> {
     if !owns_manifests(draft) {
         retire(draft, segment);
@@ -171,7 +178,7 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
     Ok(())
 }
 
-/// Moves a segment that nothing names any more to the retire list.
+/// Moves an unreferenced segment to the retire list.
 pub(super) fn retire(draft: &mut Draft<'_>, segment: &Segment) {
     for (&stripe, exception) in &segment.exceptions {
         remove_repair(draft, segment, stripe, exception);
@@ -183,7 +190,7 @@ pub(super) fn retire(draft: &mut Draft<'_>, segment: &Segment) {
     draft.put(TreeId::Internal, key, &record);
 }
 
-/// Enters a stripe in the repair index, if it misses any shard.
+/// Adds a stripe to the repair index, if any of its shards is missing.
 pub(super) fn add_repair(draft: &mut Draft<'_>, segment: &Segment, stripe: u32, exception: &StripeException) {
     if !exception.missing.is_empty() {
         let record = RepairRecord { missing: exception.missing.clone(), unknown: UnknownFields::default() };
@@ -191,14 +198,14 @@ pub(super) fn add_repair(draft: &mut Draft<'_>, segment: &Segment, stripe: u32, 
     }
 }
 
-/// Takes a stripe out of the repair index, if it is there.
+/// Removes a stripe from the repair index, if it is there.
 pub(super) fn remove_repair(draft: &mut Draft<'_>, segment: &Segment, stripe: u32, exception: &StripeException) {
     if !exception.missing.is_empty() {
         draft.remove(TreeId::Internal, repair_key(segment, stripe, exception));
     }
 }
 
-/// Where the repair index holds a stripe: a function of the manifest, so that no second index is needed.
+/// Returns a stripe's key in the repair index. The key is a function of the manifest, so no reverse index is needed.
 pub(super) fn repair_key(segment: &Segment, stripe: u32, exception: &StripeException) -> Vec<u8> {
     let missing_count = i16::try_from(exception.missing.len()).expect("indices of shards are below 256");
     let spare_shards = i16::from(segment.parity) - missing_count;

@@ -1,15 +1,17 @@
-//! The state machine: what each command does.
+//! The state machine: applies each command.
 //!
 //! Pure and deterministic: the same view, command and stamp give the same outcome and the same edits, byte for byte.
-//! `bucket`, `object`, `append`, `rename`, `annotation`, `upload`, `repair` and `internal` decide one family of
-//! commands each; `manifest` holds what commits have in common: which manifests are admitted, and what follows from
-//! naming or dropping a segment; `version` holds where the versions of a key are; `lock` what keeps them from being
-//! removed; `lifecycle` what expires them when their time has come; `quota` how many there may be. `snapshot`,
-//! `restore` and `fork` copy trees, `copy` single records, and `unnamed` retires what nothing names any more when the
-//! copies are gone. `replica` writes what comes from another store, `shadow` notes what still is only there.
-//! `event` and `restore_events` enter changes into the queues that `queue` begins and trims.
-//! `binding` gives a bucket to a site or a backup, or pairs it with one of a site; `receive` writes their versions,
-//! and `arrange` puts these among the others.
+//!
+//! * `bucket`, `object`, `append`, `rename`, `annotation`, `upload`, `repair` and `internal` apply one family of
+//!   commands each.
+//! * `manifest` validates manifests and tracks references to segments. `version` orders the versions of a key.
+//! * `lock` enforces object lock, `lifecycle` expires versions, and `quota` enforces quotas.
+//! * `snapshot`, `restore` and `fork` copy trees, and `copy` copies single records. `unnamed` retires the writes that
+//!   are unreferenced once the copies are deleted.
+//! * `replica` writes versions from another store. `shadow` tracks which keys are still only in a migration source.
+//! * `event` and `restore_events` add events to the queues that `queue` creates and trims.
+//! * `binding` binds a bucket to a site or a backup, or pairs it with a bucket of another site. `receive` writes the
+//!   replicated versions, and `arrange` inserts them among the existing ones.
 
 mod annotation;
 mod append;
@@ -53,16 +55,16 @@ use crate::error::Result;
 use crate::outcome::{Outcome, Refusal};
 use crate::view::{Edits, View};
 
-/// Most bytes of an object key.
+/// Maximum length of an object key, in bytes.
 const KEY_SIZE_MAX: usize = 1024;
 
-/// Decides `command` in the state `view` and returns its answer and its effect. A refused command has no edits.
+/// Applies `command` to the state `view` and returns its outcome and its edits. A refused command has no edits.
 ///
-/// The caller applies the edits before it applies the next command, also within one log entry.
+/// The caller applies the edits before it applies the next command, even within one log entry.
 ///
 /// # Errors
 ///
-/// [`crate::Error`] when the state cannot be read. The command has then not been decided: the caller must stop.
+/// [`crate::Error`] when the state cannot be read. The command has then not been applied, and the caller must stop.
 pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Outcome, Edits)> {
     let mut draft = Draft::new(view, stamp)?;
     let command = match command {
@@ -141,8 +143,9 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
     }
 }
 
-/// Why a command has to wait that would expire or unlock something at level 1, where the log's clock decides, before
-/// its time: only `proven` has certainly passed. `None` lets it pass. `time` is the present.
+/// Checks whether a command would expire or unlock something too early at feature level 1, where the log clock decides.
+/// `time` is the present, and `proven` is the confirmed time. Returns the refusal if the command must wait, and `None`
+/// if it may be proposed.
 ///
 /// # Errors
 ///
@@ -152,8 +155,8 @@ pub fn early(view: &dyn View, command: &Command, time: UnixMillis, proven: UnixM
     let (Ok(_), by_clock) = at(None)? else { return Ok(None) };
     match at(Some(proven))? {
         (Err(refusal), _) => Ok(Some(refusal)),
-        // It may expire something by a rule whose time has not come. What it writes may differ in dates only: then it
-        // waits, too.
+        // The command may expire something under a rule that is not yet due. It also waits if the edits differ only in
+        // their timestamps.
         (Ok(_), by_proven) if matches!(command, Command::Expire(_)) && by_clock != by_proven => {
             Ok(Some(Refusal::NotDue))
         }
@@ -161,7 +164,7 @@ pub fn early(view: &dyn View, command: &Command, time: UnixMillis, proven: UnixM
     }
 }
 
-/// Refuses names that no key can hold.
+/// Refuses a name that is empty or longer than `size_max` bytes.
 fn check_name(name: &str, size_max: usize) -> std::result::Result<(), Refusal> {
     let valid = !name.is_empty() && name.len() <= size_max;
     if valid { Ok(()) } else { Err(Refusal::InvalidName) }

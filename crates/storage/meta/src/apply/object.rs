@@ -63,7 +63,8 @@ pub(super) fn put(
     Ok(Reply::ObjectPut(reply))
 }
 
-/// A plain object, or annotation, is inline or one segment, that of its write, and has no parts.
+/// Checks that a single-part object or an annotation has no parts, and that its body is inline or is one segment of
+/// `write`, with the recorded size.
 pub(super) fn check_body(object: &ObjectRecord, write: WriteId) -> std::result::Result<(), InvalidManifest> {
     let size = match &object.body {
         Body::Inline(bytes) => bytes.len() as u64,
@@ -77,7 +78,8 @@ pub(super) fn check_body(object: &ObjectRecord, write: WriteId) -> std::result::
     if valid { Ok(()) } else { Err(InvalidManifest::Size) }
 }
 
-/// Makes `object` the current version above `current`, as of now.
+/// Makes `object` the current version in place of `current`, with a new timestamp. Retires any version that this
+/// removes.
 pub(super) fn replace(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -95,8 +97,8 @@ pub(super) fn replace(
     Ok(put)
 }
 
-/// Makes `object` the current version above `current`. An inline body moves to a record of its own. Returns the version
-/// that this removes, if any, with which the caller removes what belongs to it ([`version::retire`]).
+/// Makes `object` the current version in place of `current`. An inline body moves to a separate record. Returns the
+/// version that this removes, if any. The caller must release its segments and annotations ([`version::retire`]).
 pub(super) fn supersede(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -104,7 +106,7 @@ pub(super) fn supersede(
     mut object: ObjectRecord,
 ) -> Decision<(ObjectPut, Option<ObjectRecord>)> {
     object.version = new_id(draft, key);
-    // A received null version that is renamed or appended to leaves its place.
+    // A replicated null version loses its recorded position when it is renamed or appended to.
     object.noncurrent_since.take_if(|_| level::SITES <= draft.view().level());
     draft.grow(key, signed(object.size), i64::from(current.is_none()));
     let Replaced { object: removed, was_noted } = version::displace_current(draft, key, current)?;
@@ -113,7 +115,7 @@ pub(super) fn supersede(
     }
     match (&object.body, &removed) {
         (Body::Inline(bytes), _) if !bytes.is_empty() => {
-            // In place of the body of `removed`, if any: both are the null version.
+            // This overwrites the body of `removed`, if any: both are the null version and have the same body key.
             let body = BodyRecord { bytes: bytes.clone(), unknown: UnknownFields::default() };
             draft.put(key.tree(), keys::body(key.name, object.version), &body);
             object.body = Body::Apart;
@@ -129,7 +131,7 @@ pub(super) fn supersede(
     Ok((ObjectPut { modified, etag, checksum, size, version }, removed))
 }
 
-/// When a version is committed above `current`; of a replica, when it was in its own store.
+/// Returns the timestamp of a version that supersedes `current`. A replica keeps its timestamp from the other store.
 pub(super) fn time_above(draft: &Draft<'_>, current: Option<&ObjectRecord>) -> Hlc {
     match &draft.replica {
         Some(replica) => draft.now().moved_to(UnixMillis(replica.modified_millis)),
@@ -137,7 +139,7 @@ pub(super) fn time_above(draft: &Draft<'_>, current: Option<&ObjectRecord>) -> H
     }
 }
 
-/// The id of a new version; `None` if it is the null version.
+/// Returns the id of a new version; `None` for the null version.
 pub(super) fn new_id(draft: &Draft<'_>, key: &Key<'_>) -> Option<VersionId> {
     (key.versioning == Some(Versioning::Enabled)).then(|| VersionId::at_site(draft.now(), key.site))
 }
@@ -158,14 +160,14 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteObject) -> Decision<
         Some(_) => hide(draft, &key, current, &command.precondition)?,
     };
     if deleted == ObjectDeleted::default() {
-        // Nothing to remember: a second proposal that finds an object has its one effect then.
+        // No result is remembered: a replay that finds an object deletes it, which is the command's only effect.
         return Ok(Reply::ObjectDeleted(deleted));
     }
     draft.remember(result, RememberedReply::Deleted(deleted.clone()))?;
     Ok(Reply::ObjectDeleted(deleted))
 }
 
-/// Deletes the only version that a key has in a bucket which is not versioned.
+/// Deletes the only version of a key in an unversioned bucket.
 pub(super) fn delete_only_version(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -178,7 +180,7 @@ pub(super) fn delete_only_version(
     Ok(ObjectDeleted { existed: true, ..ObjectDeleted::default() })
 }
 
-/// Puts a delete marker above the versions of a key.
+/// Adds a delete marker as the newest version of a key.
 pub(super) fn hide(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -251,7 +253,7 @@ pub(super) fn set_detail(draft: &mut Draft<'_>, command: &SetObjectDetail) -> De
             object.lock.hold = Some(*hold);
         }
         ObjectDetail::Envelope { from, to } => {
-            // Of another object, which is there by now, the keys would be lost.
+            // If another object has replaced this one meanwhile, overwriting its envelope would lose its data keys.
             let encryption = object.encryption.as_mut().filter(|encryption| encryption.envelope == *from);
             encryption.ok_or(Refusal::PreconditionFailed)?.envelope = Bytes::copy_from_slice(to);
         }
@@ -265,7 +267,7 @@ pub(super) fn set_detail(draft: &mut Draft<'_>, command: &SetObjectDetail) -> De
     Ok(Reply::Done)
 }
 
-/// The object that is this version of a key, or its current one, and where it is.
+/// Returns the tree key and object of the given version of a key, or of its current version.
 pub(super) fn require_version(
     draft: &Draft<'_>,
     bucket: BucketId,
@@ -283,9 +285,9 @@ pub(super) fn require_version(
     }
 }
 
-/// What a precondition is about.
+/// The attributes of a version that a precondition tests.
 pub(super) struct Subject<'a> {
-    /// `None` of a delete marker.
+    /// `None` for a delete marker.
     etag: Option<&'a Etag>,
     modified: Hlc,
     size: u64,
@@ -304,7 +306,7 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// Compares a precondition with a version. A required version that does not exist is `NoSuchKey`.
+/// Evaluates a precondition. Refuses with `NoSuchKey` if it requires a version and there is none.
 pub(super) fn check_precondition(
     precondition: &Precondition,
     subject: Option<Subject<'_>>,

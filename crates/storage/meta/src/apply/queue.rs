@@ -1,4 +1,4 @@
-//! Beginning, trimming and ending queues of events. A queue has a head for as long as it has, or may get, events.
+//! Creates, trims and removes event queues. A queue has a head record for as long as it has, or may receive, events.
 
 use std::collections::BTreeSet;
 

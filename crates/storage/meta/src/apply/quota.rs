@@ -1,9 +1,9 @@
-//! Quotas of buckets.
+//! Bucket quotas.
 //!
-//! A bucket with a quota has a count of what it holds, which every command changes in the same step: sums over a tree
-//! with many recent changes would be too slow to ask for with each commit. It begins with such a sum when a quota is
-//! set. Whatever puts something into a bucket beyond its quota is refused. What adds nothing is not, also above it, nor
-//! is a deletion by which an older version shows again.
+//! A bucket with a quota has a usage counter that every command updates atomically. Summing a tree with many recent
+//! changes would be too slow for each commit, so that is done only once, when the quota is set. A write that would
+//! exceed the quota is refused. Commands that add nothing are accepted even above the quota, and so is a deletion that
+//! makes an older version current again.
 
 use super::draft::{Decision, Draft};
 use crate::command::{Command, SetBucketQuota};
@@ -14,7 +14,7 @@ use crate::query;
 use crate::record::{BucketRecord, Quota, UnknownFields, UsageRecord};
 use crate::view::{BucketId, TreeId};
 
-/// What a command adds to a bucket with a quota, or takes away.
+/// The change that a command makes to the usage of a bucket with a quota.
 pub(super) struct Growth {
     pub(super) bucket: BucketId,
     pub(super) quota: Quota,
@@ -22,7 +22,7 @@ pub(super) struct Growth {
     pub(super) objects: i64,
 }
 
-/// A size as it is added or taken away.
+/// Converts a size to a signed number, for use as a difference.
 pub(super) fn signed(size: u64) -> i64 {
     i64::try_from(size).expect("sizes have fewer than 63 bits")
 }
@@ -74,7 +74,7 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetBucketQuota) -> Decision<R
     Ok(Reply::Done)
 }
 
-/// Begins the count of `bucket` with what `source` holds.
+/// Initializes the usage counter of `bucket` from the contents of `source`.
 pub(super) fn count_as(draft: &mut Draft<'_>, bucket: BucketId, source: BucketId) -> Decision<()> {
     let held = query::bucket_usage(draft.view(), source)?;
     let usage = UsageRecord { bytes: held.bytes, objects: held.objects, unknown: UnknownFields::default() };

@@ -1,4 +1,4 @@
-//! Versions that a bound or paired bucket receives: each keeps its id, and comes to lie where that says.
+//! Applies replicated versions to a bound or paired bucket. Each version keeps its id, which determines its position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ use crate::record::{
 };
 use crate::view::TreeId;
 
-/// Places end here, in the year 6429: the log's clock follows them, and must never run out.
+/// The highest accepted position, in the year 6429. The log clock advances to received positions and must not overflow.
 const PLACE_MAX: Hlc = Hlc::from_bits(1 << 63);
 
 pub(super) fn receive(draft: &mut Draft<'_>, command: &ReceiveVersion) -> Decision<Reply> {
@@ -39,7 +39,7 @@ pub(super) fn swap(draft: &mut Draft<'_>, SwapVersion { expected, version }: &Sw
     })
 }
 
-/// Writes the version, if the bucket has the command's binding and `admit` has no objection.
+/// Writes the version, if the bucket has the command's binding (fencing token) and `admit` accepts the command.
 fn write(
     draft: &mut Draft<'_>,
     command: &ReceiveVersion,
@@ -92,7 +92,7 @@ fn write(
     Ok(Reply::ObjectDeleted(ObjectDeleted::default()))
 }
 
-/// Checks where the version is to lie, and moves the log's clock there: later versions must lie above it.
+/// Validates the version's position and advances the log clock to it, so that later versions sort as newer.
 fn take_place(draft: &mut Draft<'_>, key: &Key<'_>, command: &ReceiveVersion) -> Decision<Option<VersionId>> {
     let is_marker = matches!(command.received, Received::Marker(_));
     let place = command.name.id().or(command.place.map(VersionId::at));
@@ -116,7 +116,8 @@ fn take_place(draft: &mut Draft<'_>, key: &Key<'_>, command: &ReceiveVersion) ->
     Ok(Some(place))
 }
 
-/// A null version that is above all at its source must not hide what the other side of a pair has written since.
+/// Returns a position for a null version that is the newest at its source, if this side of the pair has written a
+/// version since. The null version must not hide that newer version.
 fn below_newer(draft: &Draft<'_>, key: &Key<'_>, command: &ReceiveVersion) -> Decision<Option<VersionId>> {
     let (Some(_), Received::Object(null)) = (key.site, &command.received) else { return Ok(None) };
     let current = draft.current(key.bucket, key.name)?.map(VersionRecord::Object);
@@ -127,14 +128,15 @@ fn below_newer(draft: &Draft<'_>, key: &Key<'_>, command: &ReceiveVersion) -> De
     Ok(newer.map(|(id, _)| VersionId::at(date.min(id.committed.previous()))))
 }
 
-/// The source has decided about legal holds and governance. Compliance binds it too.
+/// Refuses to remove a version under compliance retention, which binds the source too. Legal holds and governance
+/// retention are ignored, because the source has already enforced them.
 fn check_removal(draft: &Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<()> {
     let mut object = object.clone();
     object.lock.hold = None;
     Ok(lock::check_removal(draft, key, &object, Governance::Bypassed)?)
 }
 
-/// `old` with what can change about it, and without the annotations that it does not keep.
+/// Returns `old` with the received tags, ACL and lock, and deletes the annotations that `new` does not keep.
 fn amend(draft: &mut Draft<'_>, key: &Key<'_>, mut old: ObjectRecord, new: &ReceivedObject) -> Decision<ObjectRecord> {
     let ObjectRecord { modified, size, etag, tags, acl, lock, .. } = new.record.clone();
     if (old.modified.millis(), old.size, &old.etag) != (modified.millis(), size, &etag) {
@@ -153,7 +155,7 @@ fn amend(draft: &mut Draft<'_>, key: &Key<'_>, mut old: ObjectRecord, new: &Rece
     if key.has_lock {
         lock::set_retention(draft, &mut old.lock, lock.retention, Governance::Bypassed)?;
     }
-    // Each side of a pair has access control lists of its own.
+    // ACLs are not replicated between paired buckets: each side keeps its own.
     let acl = if key.site.is_some() { old.acl.take() } else { acl };
     Ok(ObjectRecord { tags, acl, lock, annotations: new.annotations.len() as u64, ..old })
 }
@@ -186,7 +188,7 @@ fn new_version(
     Ok(Some(VersionRecord::Object(ObjectRecord { version, annotations: annotations.len() as u64, ..record.clone() })))
 }
 
-/// Whether the body is as large as the record says, with a segment for each part.
+/// Returns whether the body has the size that the record states, with one segment per part.
 fn has_its_size(object: &ObjectRecord) -> bool {
     let stored = |size| object.encryption.as_ref().map_or(size, |encryption| encryption.encrypted_size(size));
     let segments = object.segments().iter().map(|segment| segment.size);

@@ -1,4 +1,4 @@
-//! Keeping manifests and repair index in step with what the disks have.
+//! Updates manifests and the repair index when shards are reported missing or repaired.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use crate::outcome::{Refusal, Reply};
 use crate::record::{Body, Hlc, ObjectRecord, PartRecord, Segment, StripeException, WriteId, WriteRecord};
 use crate::view::TreeId;
 
-/// A record that names a segment.
+/// A record that references a segment.
 #[expect(clippy::large_enum_variant, reason = "one is held at once")]
 enum Holder {
-    /// Of an annotation, too.
+    /// An object or an annotation.
     Object(ObjectRecord),
     Part(PartRecord),
 }
@@ -53,7 +53,7 @@ pub(super) fn repair_done(draft: &mut Draft<'_>, command: &RepairDone) -> Decisi
     })
 }
 
-/// Which shards a change of a stripe concerns.
+/// The shard indices that a change to a stripe affects.
 trait Shards {
     fn all_below(&self, count: usize) -> bool;
 }
@@ -71,7 +71,7 @@ impl Shards for RepairedStripe {
     }
 }
 
-/// Changes the exceptions of some stripes of a write, and the repair index with them.
+/// Changes the exceptions of some stripes of a write, and updates the repair index.
 fn change_exceptions<S: Shards>(
     draft: &mut Draft<'_>,
     write_id: WriteId,
@@ -80,7 +80,7 @@ fn change_exceptions<S: Shards>(
 ) -> Decision<Reply> {
     let write_key = keys::write(write_id);
     let write: Option<WriteRecord> = draft.read(TreeId::Internal, &write_key)?;
-    // Of what is retired the shards are about to be deleted: nothing is worth repairing.
+    // The shards of a retired write are about to be deleted, so they are not repaired.
     let mut write = write.filter(|write| !write.is_retired()).ok_or(Refusal::NoSuchWrite)?;
     if let Some(manifest) = write.manifest.as_mut().filter(|_| !Bug::RepairInRecord.is_planted()) {
         if change_segment(draft, manifest, stripes, change)? {
@@ -100,7 +100,7 @@ fn change_exceptions<S: Shards>(
     Ok(Reply::Done)
 }
 
-/// Changes the exceptions of a manifest, and the repair index with them. Returns whether anything is different.
+/// Changes the exceptions of a manifest, and updates the repair index. Returns whether anything changed.
 fn change_segment<S: Shards>(
     draft: &mut Draft<'_>,
     segment: &mut Segment,
@@ -128,7 +128,7 @@ fn change_segment<S: Shards>(
     Ok(changed)
 }
 
-/// The record that alone has the manifest of a write from before [`OWN_MANIFESTS`](crate::level::OWN_MANIFESTS).
+/// Reads the record that holds the only manifest of a write from before [`OWN_MANIFESTS`](crate::level::OWN_MANIFESTS).
 fn read_holder(draft: &Draft<'_>, write: &WriteRecord) -> Decision<Holder> {
     let holder = match write.tree {
         TreeId::Objects(_) => draft.read(write.tree, &write.key)?.map(Holder::Object),

@@ -10,7 +10,8 @@ use crate::outcome::Reply;
 use crate::record::{BucketLock, BucketRecord, Versioning};
 
 pub(super) fn put(draft: &mut Draft<'_>, PutReplica { write, replica }: &PutReplica) -> Decision<Reply> {
-    // Before the fill is looked at: a replay would find its own mark, and its proposer would discard the shards.
+    // This check precedes that of the fill. Otherwise a replay would be refused by its own shadow mark, and the
+    // proposer would discard committed shards.
     if let Some(reply) = draft.remembered(&result_key(write))? {
         return Ok(reply);
     }
@@ -25,7 +26,8 @@ pub(super) fn put(draft: &mut Draft<'_>, PutReplica { write, replica }: &PutRepl
     }
 }
 
-/// A bucket as a replica meets it: the other store has decided which versions stay, and for how long.
+/// Returns the bucket's record as it applies to a replica: without default retention, and with suspended versioning
+/// treated as enabled. The other store has already decided which versions are kept, and for how long.
 pub(super) fn without_defaults(bucket: BucketRecord) -> BucketRecord {
     let versioning = bucket.versioning.map(|_| Versioning::Enabled);
     BucketRecord { versioning, lock: bucket.lock.map(|_| BucketLock::default()), ..bucket }

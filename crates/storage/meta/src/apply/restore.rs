@@ -1,4 +1,5 @@
-//! Restoring a bucket: the tree of a snapshot takes the place of its own, which becomes a snapshot. No name is lost.
+//! Restores a bucket: a snapshot's tree replaces the bucket's, which is kept as an undo snapshot. No write loses its
+//! last reference.
 
 use env::Bug;
 
@@ -17,7 +18,7 @@ pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decisio
         return Err(Refusal::Unrelated.into());
     }
     if record.lock.is_some() {
-        // Versions that were locked since would leave the bucket.
+        // A restore would remove versions that were locked after the snapshot was taken.
         return Err(Refusal::Locked.into());
     }
     let undo = snapshot::enter(draft, &TakeSnapshot::undo(bucket, command.undo.clone()), &record, bucket)?;

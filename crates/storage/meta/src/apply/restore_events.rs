@@ -1,5 +1,7 @@
-//! The events of a restored bucket. A restore takes constant time, so it only keeps both trees. Later commands compare
-//! these and enter the events at the restore's place in the queues, which readers do not pass meanwhile.
+//! Events for a restored bucket.
+//!
+//! A restore takes constant time, so it only keeps copies of the old and the new tree. Later commands diff the copies
+//! and insert the events at the restore's position in the queues. Readers do not advance past that position until then.
 
 use super::draft::Draft;
 use super::{event, queue};
@@ -11,9 +13,9 @@ use crate::record::{
 };
 use crate::view::{BucketId, Difference, TreeId, decode};
 
-/// To be called before the tree of `bucket` is replaced by that of `from`.
+/// Records a pending restore. Must be called before the tree of `bucket` is replaced by that of `from`.
 pub(super) fn begin(draft: &mut Draft<'_>, bucket: BucketId, record: &BucketRecord, from: BucketId) -> Result<()> {
-    // Not the snapshots themselves, which may be deleted at once.
+    // The trees are copied because the snapshots themselves may be deleted at any time.
     let sides = [bucket, from].map(|side| {
         let copy = BucketId(draft.state.next_bucket);
         draft.state.next_bucket += 1;
@@ -59,7 +61,7 @@ pub(super) fn expand(draft: &mut Draft<'_>, time: Hlc, limit: u16) -> Result<()>
     Ok(())
 }
 
-/// The event that leads from one current object of a key to another.
+/// Returns the event, if any, that describes the change of a key's current object from `before` to `after`.
 fn compare(key: &str, before: Option<ObjectRecord>, after: Option<ObjectRecord>) -> Option<Event> {
     let Some(after) = after else {
         return Some(event::new(EventKind::Delete, key, EventObject::named(before?.version.into()), Current::Absent));

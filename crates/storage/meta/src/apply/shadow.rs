@@ -1,7 +1,7 @@
-//! Shadows: which keys of a bucket still are as an old store has them (decision 0022).
+//! Shadow buckets: tracks which keys are still served from the migration source (decision 0022).
 //!
-//! Every write and deletion of a client marks its key in the same step, and a copy from the old store is refused by
-//! that mark. So no order of the two loses the client's.
+//! Every client write or deletion marks its key atomically, and the mark makes any later copy from the migration source
+//! fail. The client's change therefore survives in either order.
 
 use env::Bug;
 
@@ -34,7 +34,7 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetShadow) -> Decision<Reply>
         draft.remove(TreeId::Catalog, keys::configuration(bucket, SHADOW_SOURCE));
         draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { shadow: None, ..record });
     } else if record.shadow.is_none() {
-        // Of a key that both have, nobody could tell which is newer.
+        // The bucket must be empty: for a key that exists in both stores, the newer version could not be determined.
         if draft.view().cursor(TreeId::Objects(bucket))?.next()?.is_some() {
             return Err(Refusal::BucketNotEmpty.into());
         }
@@ -61,7 +61,8 @@ pub(super) fn drain(draft: &mut Draft<'_>, command: &DrainShadow) -> Decision<Re
     Ok(Reply::Drained { finished: false })
 }
 
-/// Notes that a version of a key is copied, or refuses the copy.
+/// Marks a version as copied from the migration source. Refuses the copy if the shadow has ended, a client has written
+/// the key, or this version or a later one is already copied.
 pub(super) fn mark_copied(draft: &mut Draft<'_>, (bucket, key): (BucketId, &str), fill: &Fill) -> Decision<()> {
     let tree_key = keys::shadow_mark(bucket, fill.shadow, key);
     let mark: ShadowMark = draft.read(TreeId::Internal, &tree_key)?.unwrap_or_default();
@@ -75,7 +76,7 @@ pub(super) fn mark_copied(draft: &mut Draft<'_>, (bucket, key): (BucketId, &str)
     Ok(())
 }
 
-/// Marks the keys that `command` has written, and refuses what takes a bucket with a shadow for complete.
+/// Marks the keys that `command` has written. Refuses commands that need the complete contents of a shadow bucket.
 pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) -> Decision<()> {
     for bucket in needed_complete(command) {
         if query::bucket_by_id(draft.view(), bucket)?.is_some_and(|record| record.shadow.is_some()) {
@@ -88,7 +89,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
             return Ok(());
         }
         if *reply == Reply::ObjectDeleted(ObjectDeleted::default()) {
-            // It found nothing here, but hides what the old store has: a replay must not delete again.
+            // The deletion found nothing here, but it hides the source's object. A replay must not delete again.
             let result = ResultKey::Write(keys::write_result(write));
             draft.remember(result, RememberedReply::Deleted(ObjectDeleted::default()))?;
         }
@@ -97,7 +98,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
         let tree_key = keys::shadow_mark(bucket, shadow, key);
         let mark: ShadowMark = draft.read(TreeId::Internal, &tree_key)?.unwrap_or_default();
         if deletion(command).is_some() && draft.events.is_empty() && !mark.is_settled() {
-            // The old store may have had an object, which clients saw here.
+            // The migration source may have had an object under this key, which clients saw in this bucket.
             event::removed(draft, key, VersionName::Null, || Current::Absent);
         }
         if mark.written.is_none() {

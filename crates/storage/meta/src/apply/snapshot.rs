@@ -1,4 +1,4 @@
-//! Snapshots: a bucket as it was, as a bucket of its own whose tree is a copy.
+//! Snapshots. A snapshot is a read-only bucket whose tree is a point-in-time copy of another bucket's.
 
 use env::{Bug, UnixMillis};
 
@@ -14,9 +14,9 @@ use crate::outcome::{Refusal, Reply};
 use crate::record::{BucketRecord, Hlc, SnapshotKind, SnapshotRecord, UnknownFields};
 use crate::view::{BucketId, TreeId};
 
-/// Most bytes of the name that a snapshot has among those of its bucket.
+/// Maximum length of a snapshot's own name (without the bucket name), in bytes.
 const NAME_SIZE_MAX: usize = 255;
-/// Snapshots beyond the limits that restores may take: a bucket that is full of locked ones can still be restored.
+/// Number of undo snapshots allowed beyond the limits, so that a bucket full of locked snapshots can still be restored.
 const UNDO_RESERVE: u64 = 100;
 
 pub(super) fn take(draft: &mut Draft<'_>, command: &TakeSnapshot) -> Decision<Reply> {
@@ -27,7 +27,7 @@ pub(super) fn take(draft: &mut Draft<'_>, command: &TakeSnapshot) -> Decision<Re
     Ok(Reply::BucketCreated(id))
 }
 
-/// Makes a snapshot of `bucket` with the objects of `source`. The caller notes in both that they were copied.
+/// Creates a snapshot of `bucket` with the objects of `source`. The caller updates `copied` in both bucket records.
 pub(super) fn enter(
     draft: &mut Draft<'_>,
     command: &TakeSnapshot,
@@ -41,7 +41,7 @@ pub(super) fn enter(
         return Err(Refusal::InvalidName.into());
     }
     let name_key = keys::snapshot(command.bucket, &command.name);
-    // A bucket from before there were snapshots may have the name, and would hide this one.
+    // A bucket that predates the snapshot feature may have the same full name, and would hide the snapshot.
     if draft.holds(TreeId::Catalog, &name_key)? || draft.holds(TreeId::Catalog, &keys::bucket_name(&name))? {
         return Err(Refusal::SnapshotExists.into());
     }
@@ -113,13 +113,14 @@ pub(super) fn drop(draft: &mut Draft<'_>, command: &DropSnapshot) -> Decision<Re
     if was_last && bucket.is_deleted() {
         bucket::forget(draft, id, &bucket)?;
     } else if (was_last || Bug::AloneAfterCopy.is_planted()) && (!has_forks || Bug::RelativesForgotten.is_planted()) {
-        // It has no relative left: whatever it drops from now on is nobody's, unless it is marked as shared.
+        // No snapshot or fork is left, so from now on only writes marked as shared can have other references.
         draft.put(TreeId::Catalog, keys::bucket(id), &BucketRecord { copied: None, ..bucket });
     }
     Ok(Reply::Done)
 }
 
-/// Whether a bucket that is deleted leaves no snapshots. Removes the one that a fork began with if it is the only one.
+/// Returns whether a bucket that is being deleted leaves no snapshots. Removes a fork's base snapshot if it is the only
+/// one.
 pub(super) fn leave_none(draft: &mut Draft<'_>, bucket: BucketId) -> Decision<bool> {
     let key = keys::snapshot(bucket, FORK_BASE);
     match (draft.count(&keys::snapshots_of(bucket), 2)?, draft.read::<SnapshotRecord>(TreeId::Catalog, &key)?) {
@@ -129,7 +130,7 @@ pub(super) fn leave_none(draft: &mut Draft<'_>, bucket: BucketId) -> Decision<bo
     }
 }
 
-/// The one way in which a snapshot ends.
+/// Deletes a snapshot unless it is locked, and requests a garbage collection scan. All snapshot deletions end here.
 fn remove(draft: &mut Draft<'_>, key: Vec<u8>, record: &SnapshotRecord) -> Decision<()> {
     if record.is_locked(draft.proven()) {
         return Err(Refusal::SnapshotLocked.into());
@@ -143,7 +144,7 @@ fn remove(draft: &mut Draft<'_>, key: Vec<u8>, record: &SnapshotRecord) -> Decis
     Ok(())
 }
 
-/// The bucket of a snapshot that must exist, its key in the catalog, and the record there.
+/// Returns the id of a snapshot's bucket, the snapshot's catalog key, and its record. Refuses if it does not exist.
 fn require(draft: &Draft<'_>, snapshot: BucketId) -> Decision<(BucketId, Vec<u8>, SnapshotRecord)> {
     let record: BucketRecord = draft.read(TreeId::Catalog, &keys::bucket(snapshot))?.ok_or(Refusal::NoSuchBucket)?;
     let bucket = record.snapshot_of.ok_or(Refusal::NoSuchBucket)?;
@@ -152,14 +153,14 @@ fn require(draft: &Draft<'_>, snapshot: BucketId) -> Decision<(BucketId, Vec<u8>
     Ok((bucket, key, record))
 }
 
-/// What a snapshot is called among those of its bucket.
+/// Returns a snapshot's name without the bucket name and separator.
 pub(super) fn own_name(snapshot: &BucketRecord) -> Result<&str> {
     let (_, name) =
         snapshot.name.rsplit_once(SNAPSHOT_SEPARATOR).ok_or(Error::Inconsistent("a snapshot has no name"))?;
     Ok(name)
 }
 
-/// The end of a period that begins now.
+/// Returns the end of a period of `millis` that starts now.
 pub(super) fn after(draft: &Draft<'_>, millis: u64) -> UnixMillis {
     UnixMillis(draft.date().millis().0.saturating_add(millis))
 }

@@ -1,8 +1,8 @@
-//! Writes that nothing names any more although no command saw the last name go, as a copy of the tree had another.
+//! Garbage collection: retires writes that lost their last reference while a copy of the tree might have held another.
 //!
-//! A walk over all names of one state ([`query::NameWalk`](crate::query::NameWalk)) finds them. What it found stays
-//! true whenever and however often it is proposed: names are only made from names. So all that is checked here is
-//! whether the walk was one.
+//! A mark-and-sweep scan over all references in one state ([`query::NameWalk`](crate::query::NameWalk)) finds these
+//! writes. References are only created from existing references, so the result stays valid however late or often it is
+//! proposed. The checks here are only sanity checks against a faulty scan.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ pub(super) fn retire(draft: &mut Draft<'_>, command: &RetireUnnamed) -> Decision
     Ok(Reply::Done)
 }
 
-/// Whether the record that named a write last still does.
+/// Returns whether the record that last referenced a write still does.
 fn names(draft: &Draft<'_>, write: &WriteRecord, write_id: WriteId) -> Result<bool> {
     let Some(value) = draft.view().get(write.tree, &write.key)? else { return Ok(false) };
     let names = match write.tree {

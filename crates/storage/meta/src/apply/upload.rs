@@ -19,7 +19,7 @@ use crate::record::{
 };
 use crate::view::{BucketId, TreeId};
 
-/// The only site so far.
+/// The site number in all upload ids.
 const SITE: u16 = 0;
 
 pub(super) fn create(draft: &mut Draft<'_>, command: &CreateUpload) -> Decision<Reply> {
@@ -92,8 +92,8 @@ pub(super) fn complete(draft: &mut Draft<'_>, command: &CompleteUpload) -> Decis
     Ok(Reply::ObjectPut(reply))
 }
 
-/// A part is encrypted exactly when its upload, or the object it is appended to, is, and takes as much space as it
-/// must.
+/// Checks that a part is encrypted if and only if its upload, or the object it is appended to, is encrypted, and that
+/// an encrypted part has the expected stored size.
 pub(super) fn check_size(
     encryption: Option<&EncryptionRecord>,
     part: &PartRecord,
@@ -103,7 +103,7 @@ pub(super) fn check_size(
     if plain || encrypted_size == Some(part.segment.size) { Ok(()) } else { Err(InvalidManifest::Size) }
 }
 
-/// Takes the listed parts out of `stored`, once they are found to be as listed.
+/// Validates the listed parts against `stored`, and moves them out of it.
 fn take_listed(
     command: &CompleteUpload,
     stored: &mut BTreeMap<u16, PartRecord>,
@@ -132,7 +132,7 @@ fn take_listed(
     Ok(listed)
 }
 
-/// The object that consists of the listed parts: their segments are linked, not copied.
+/// Builds the object from the listed parts. Their segments are referenced, not copied.
 fn assemble(command: &CompleteUpload, upload: UploadRecord, listed: BTreeMap<u16, PartRecord>) -> ObjectRecord {
     let mut parts = Vec::with_capacity(listed.len());
     let mut segments = Vec::with_capacity(listed.len());
@@ -162,7 +162,7 @@ pub(super) fn abort(draft: &mut Draft<'_>, command: &AbortUpload) -> Decision<Re
     Ok(Reply::Done)
 }
 
-/// Drops an upload that exists, with its parts.
+/// Removes an existing upload and its parts.
 pub(super) fn drop_upload(
     draft: &mut Draft<'_>,
     lifecycle: Option<&Lifecycle>,
@@ -180,7 +180,7 @@ pub(super) fn drop_upload(
     Ok(())
 }
 
-/// An upload that must exist, and can have a part of this number.
+/// Returns an upload's record. Refuses if the upload does not exist or the part number is out of range.
 pub(super) fn require_part(
     draft: &Draft<'_>,
     bucket: BucketId,
@@ -192,7 +192,7 @@ pub(super) fn require_part(
     if (1..=PART_NUMBER_MAX).contains(&number) { Ok(upload) } else { Err(Refusal::InvalidPartNumber(number).into()) }
 }
 
-/// An upload that must exist, and its bucket.
+/// Returns the records of a bucket and its upload. Refuses if either does not exist.
 fn require_upload(
     draft: &Draft<'_>,
     bucket: BucketId,

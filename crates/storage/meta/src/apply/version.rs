@@ -1,8 +1,8 @@
-//! The versions of a key: where they are, and how they move.
+//! The layout of a key's versions in the tree, and the moves between current and noncurrent.
 //!
-//! The newest version is current and lies under [`keys::object`], unless it is a delete marker. All others, and every
-//! delete marker, lie under [`keys::version`], newest first. The null version is one of them or current;
-//! [`keys::null_version`] says where it is while it is not current. Only versioned buckets have more than current ones.
+//! The newest version is current and is stored under [`keys::object`], unless it is a delete marker. Noncurrent
+//! versions and all delete markers are stored under [`keys::version`], newest first. The null version can be in either
+//! place. While it is not current, [`keys::null_version`] points to it. Unversioned buckets have only current versions.
 
 use super::draft::{Decision, Draft};
 use super::lifecycle::{self, Lifecycle};
@@ -23,9 +23,9 @@ pub(super) struct Key<'a> {
     pub(super) bucket: BucketId,
     pub(super) versioning: Option<Versioning>,
     pub(super) name: &'a str,
-    /// The rules that its versions are under.
+    /// The lifecycle rules of its bucket.
     pub(super) lifecycle: Option<&'a Lifecycle>,
-    /// How much its bucket may hold.
+    /// The quota of its bucket.
     pub(super) quota: Option<Quota>,
     /// When its tree was last copied.
     pub(super) copied: Option<Hlc>,
@@ -36,35 +36,35 @@ pub(super) struct Key<'a> {
 }
 
 impl<'a> Key<'a> {
-    /// A key of the bucket with this record and these rules.
+    /// Creates a key in the bucket with this record and these lifecycle rules.
     pub(super) fn of(bucket: BucketId, record: &BucketRecord, name: &'a str, lifecycle: Option<&'a Lifecycle>) -> Self {
         let BucketRecord { versioning, quota, copied, site, .. } = *record;
         Self { bucket, versioning, name, lifecycle, quota, copied, has_lock: record.lock.is_some(), site }
     }
 
-    /// The tree with all its versions.
+    /// Returns the tree that holds its versions.
     pub(super) fn tree(&self) -> TreeId {
         TreeId::Objects(self.bucket)
     }
 
-    /// The tree key of its current version.
+    /// Returns the tree key of its current version.
     pub(super) fn current(&self) -> Vec<u8> {
         keys::object(self.name)
     }
 }
 
-/// What a new newest version replaces.
+/// The null version that a new version replaces, if any.
 #[derive(Default)]
 pub(super) struct Replaced {
-    /// The object of the null version, when that is removed because the new version is the null version.
+    /// The object of the old null version, which is removed because the new version is the null version.
     pub(super) object: Option<ObjectRecord>,
-    /// Whether it was noted where the null version is.
+    /// Whether the old null version was noncurrent, and so has a pointer record.
     pub(super) was_noted: bool,
 }
 
-/// Lets a new version take the place of `current`: moves that to the others, and removes the null version wherever it
-/// is when the new one is the null version. The caller replaces or removes the record of the current version, and the
-/// note where the null version is.
+/// Makes room for a new version: makes `current` noncurrent and, if the new version is the null version, removes the
+/// old null version wherever it is. The caller replaces or removes the record of the current version and the pointer to
+/// the null version.
 pub(super) fn displace_current(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -98,12 +98,12 @@ pub(super) fn displace_current(
     Ok(replaced)
 }
 
-/// Puts the current version among the others.
+/// Writes the current version among the noncurrent ones.
 fn displace(draft: &mut Draft<'_>, key: &Key<'_>, current: &ObjectRecord) -> Decision<()> {
     let place = match current.version {
         Some(id) => id,
         None => {
-            // Where its time says, which may be ahead of the clock; but below what displaces it now.
+            // The position follows the timestamp, which may be ahead of the clock, but is older than the new version.
             let place = VersionId::at(draft.place_below(current.modified));
             note_null_version(draft, key, place);
             place
@@ -116,7 +116,7 @@ fn displace(draft: &mut Draft<'_>, key: &Key<'_>, current: &ObjectRecord) -> Dec
     Ok(())
 }
 
-/// Removes the null version, which is not current, and leaves the note of where it was.
+/// Removes a noncurrent null version, but not the pointer to it.
 fn remove_null_version(draft: &mut Draft<'_>, key: &Key<'_>) -> Decision<Replaced> {
     let Some((tree_key, record)) = query::locate_null_version(draft.view(), key.bucket, key.name)? else {
         return Ok(Replaced::default());
@@ -126,13 +126,13 @@ fn remove_null_version(draft: &mut Draft<'_>, key: &Key<'_>) -> Decision<Replace
     Ok(Replaced { object: record.object(), was_noted: true })
 }
 
-/// Notes where the null version is, which is not current.
+/// Writes the pointer to a null version that is not current.
 pub(super) fn note_null_version(draft: &mut Draft<'_>, key: &Key<'_>, place: VersionId) {
     let record = NullVersionRecord { place, unknown: UnknownFields::default() };
     draft.put(key.tree(), keys::null_version(key.name), &record);
 }
 
-/// Puts a delete marker as the newest version; `is_sole` if there will be no other.
+/// Adds a delete marker as the newest version. `is_sole` means that the key will have no other version.
 pub(super) fn put_marker(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -151,8 +151,8 @@ pub(super) fn put_marker(
     event::hidden(draft, key.name, id.into());
 }
 
-/// Takes a version out of its place, which is the current one or another, and removes its object if it has one. Then
-/// the newest version left is current, unless it is a delete marker.
+/// Permanently removes a current or noncurrent version, and releases its data. The newest remaining version becomes
+/// current, unless it is a delete marker.
 pub(super) fn remove(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -193,7 +193,8 @@ pub(super) fn remove(
     Ok(())
 }
 
-/// The object that will be current once the version `record` at `tree_key` is gone, and is not yet; and where it is.
+/// Returns the tree key and record of the noncurrent object that becomes current once `record` at `tree_key` is
+/// removed.
 fn successor(
     draft: &Draft<'_>,
     key: &Key<'_>,
@@ -202,7 +203,7 @@ fn successor(
 ) -> Decision<Option<(Vec<u8>, ObjectRecord)>> {
     let newest = |limit| query::newest_versions(draft.view(), key.bucket, key.name, limit);
     let below = if tree_key == key.current() {
-        // Without versioning there never was another.
+        // An unversioned bucket has no noncurrent versions.
         if key.versioning.is_some() { newest(1)?.pop() } else { None }
     } else {
         // Only a delete marker can be newest without being current.
@@ -213,7 +214,7 @@ fn successor(
     Ok(below.and_then(|(tree_key, version)| Some((tree_key, version.object()?))))
 }
 
-/// Makes the newest of the other versions current.
+/// Makes the newest noncurrent version current.
 fn promote(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: Vec<u8>, mut object: ObjectRecord) -> Result<()> {
     if object.version.is_none() {
         draft.remove(key.tree(), keys::null_version(key.name));
@@ -228,9 +229,9 @@ fn promote(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: Vec<u8>, mut object: 
     Ok(())
 }
 
-/// Takes the current version, whose object goes elsewhere, out of its place. In a versioned bucket the caller puts a
-/// delete marker there, before which the null version, if it is another one, is removed like that of
-/// [`displace_current`].
+/// Removes the current version from its key without releasing its segments, because the object moves to another key. In
+/// a versioned bucket the caller then adds a delete marker. If that marker will be the null version, a noncurrent null
+/// version is removed, as in [`displace_current`].
 pub(super) fn take_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<Replaced> {
     lock::check_removal(draft, key, object, Governance::Observed)?;
     lifecycle::leave_current(draft, key, object);
@@ -249,12 +250,12 @@ pub(super) fn take_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &Object
     Ok(replaced)
 }
 
-/// Records that the record under `tree_key` names the segments of `object` from now on.
+/// Moves the references to the segments of `object` to the record under `tree_key`.
 pub(super) fn own(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord, tree_key: &[u8]) -> Result<()> {
     object.segments().iter().try_for_each(|segment| manifest::move_name(draft, segment, key.tree(), tree_key))
 }
 
-/// Drops the segments of an object that is removed, and deletes its annotations.
+/// Drops a removed object's references to its segments, and deletes its annotations.
 pub(super) fn retire(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<()> {
     for segment in object.segments() {
         manifest::drop_name(draft, segment, key.copied)?;
@@ -262,7 +263,7 @@ pub(super) fn retire(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord
     annotation::retire_all(draft, key, object)
 }
 
-/// Removes the body of an object that is removed, if it has a record of its own.
+/// Removes the separate body record of a removed object, if it has one.
 pub(super) fn remove_body(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) {
     if object.body == Body::Apart {
         draft.remove(key.tree(), keys::body(key.name, object.version));
