@@ -8,28 +8,28 @@ use super::{Precondition, PutObject};
 use crate::record::{Governance, Hlc, IntentEpoch, ObjectRecord, VersionName, WriteId};
 use crate::view::BucketId;
 
-/// Most annotations of one version.
+/// Maximum number of annotations on one version.
 pub const ANNOTATION_COUNT_MAX: u64 = 1000;
 
-/// Most bytes of an annotation's name.
+/// Maximum length of an annotation name, in bytes.
 pub const ANNOTATION_NAME_SIZE_MAX: usize = 512;
 
-/// Most bytes of an annotation, before it is encrypted; it has at least one.
+/// Maximum plaintext size of an annotation, in bytes. The minimum is 1.
 pub const ANNOTATION_SIZE_MAX: u64 = 1 << 20;
 
-/// An annotation to be.
+/// An annotation to be written.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NewAnnotation {
-    /// Its body and what is known of that, as the record of an object that was put whole has it. What apply assigns to
-    /// objects it assigns to this.
+    /// The body and its attributes, as the record of a single-part object. Apply assigns the same fields as for an
+    /// object.
     pub record: ObjectRecord,
     /// The write that its shards, if it has any, belong to.
     pub write_id: WriteId,
-    /// The epoch that the write began in and its shards carry.
+    /// The intent epoch in which the write started. Its shards carry this epoch.
     pub intent_epoch: IntentEpoch,
 }
 
-/// Attaches an annotation to a version, in place of one with the same name.
+/// Attaches an annotation to a version, replacing any with the same name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PutAnnotation {
     /// The bucket.
@@ -38,17 +38,18 @@ pub struct PutAnnotation {
     pub key: String,
     /// Its version.
     pub version: VersionName,
-    /// When that version was committed; another one is refused, since the annotation is encrypted as its object is.
+    /// The commit timestamp of that version. The command is refused if it differs, because the annotation is encrypted
+    /// in the same way as its object.
     pub base: Hlc,
     /// Name of the annotation.
     pub name: String,
-    /// The annotation. Proposed again, the result of its write is returned.
+    /// The annotation. Its write id deduplicates replays of this command.
     pub annotation: NewAnnotation,
-    /// What must hold of the object.
+    /// The precondition on the object.
     pub precondition: Precondition,
 }
 
-/// Removes an annotation of a version. One that does not exist is removed successfully.
+/// Removes an annotation from a version. Succeeds if the annotation does not exist.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeleteAnnotation {
     /// The bucket.
@@ -59,16 +60,16 @@ pub struct DeleteAnnotation {
     pub version: Option<VersionName>,
     /// Name of the annotation.
     pub name: String,
-    /// What must hold of the object.
+    /// The precondition on the object.
     pub precondition: Precondition,
-    /// Whether a retention of the object in governance mode keeps its annotations too. The front door has asked who may
-    /// bypass it.
+    /// Whether to bypass the object's governance-mode retention, which also protects its annotations. The S3 frontend
+    /// has checked the permission.
     pub governance: Governance,
-    /// Identity of the deletion, for replays.
+    /// The idempotency key, which deduplicates replays of this command.
     pub write_id: WriteId,
 }
 
-/// Makes an object current together with annotations: a copy.
+/// Writes an object and its annotations atomically. Used for copies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PutAnnotated {
     /// The object.

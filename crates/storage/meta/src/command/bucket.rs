@@ -11,15 +11,15 @@ use crate::view::BucketId;
 /// Creates a bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CreateBucket {
-    /// Its name, checked by the front door.
+    /// The name, which the S3 frontend has validated.
     pub name: String,
-    /// Who will own it.
+    /// The owner.
     pub owner: String,
     /// Location constraint; `None` is the default region.
     pub region: Option<String>,
-    /// Whether its versions can be locked; they are kept then.
+    /// Whether to enable object lock, which also enables versioning.
     pub has_lock: bool,
-    /// What it is configured with from the beginning, as [`SetBucketConfiguration`] would.
+    /// The initial configurations, set as by [`SetBucketConfiguration`].
     pub configurations: BTreeMap<ConfigurationKind, Vec<u8>>,
 }
 
@@ -30,8 +30,8 @@ pub struct DeleteBucket {
     pub bucket: BucketId,
 }
 
-/// Most bytes of a bucket's configuration of one kind. The largest that S3 takes, lifecycle and replication rules, have
-/// a thousand rules and 2 MB.
+/// Maximum size of one bucket configuration, in bytes. The largest that S3 accepts, lifecycle and replication
+/// configurations, have a thousand rules and 2 MB.
 pub const CONFIGURATION_SIZE_MAX: usize = 2 << 20;
 
 /// Sets or removes one configuration of a bucket.
@@ -39,46 +39,47 @@ pub const CONFIGURATION_SIZE_MAX: usize = 2 << 20;
 pub struct SetBucketConfiguration {
     /// The bucket.
     pub bucket: BucketId,
-    /// Which one.
+    /// The kind of configuration.
     pub kind: ConfigurationKind,
-    /// What it says, at most [`CONFIGURATION_SIZE_MAX`] bytes; the format is its owner's. `None` removes it.
+    /// The content, of at most [`CONFIGURATION_SIZE_MAX`] bytes and opaque to this crate. `None` removes it.
     pub value: Option<Vec<u8>>,
 }
 
-/// Changes one configuration of a bucket that depends on what it was, or on others: refused with
-/// [`Refusal::VersionChanged`](crate::Refusal::VersionChanged) when any was set since.
+/// Changes one configuration of a bucket by compare-and-swap. Refused with
+/// [`Refusal::VersionChanged`](crate::Refusal::VersionChanged) if any configuration of the bucket changed since it was
+/// read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChangeBucketConfiguration {
-    /// What it becomes.
+    /// The change.
     pub change: SetBucketConfiguration,
-    /// The stamp of the bucket's configurations that the change was made from.
+    /// The bucket's `configured` timestamp when the proposer read the configurations.
     pub configured: Hlc,
 }
 
-/// Has a bucket keep the versions of its objects, or not any more.
+/// Enables or suspends versioning.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetBucketVersioning {
     /// The bucket.
     pub bucket: BucketId,
-    /// What it does from now on.
+    /// The new versioning state.
     pub versioning: Versioning,
 }
 
-/// Has the versions of a bucket be locked, which they can be from then on, and sets the default for new ones.
+/// Enables object lock on a bucket and sets the default retention of new versions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetBucketLock {
     /// The bucket, whose versioning must be enabled.
     pub bucket: BucketId,
-    /// The default.
+    /// The object lock configuration.
     pub lock: BucketLock,
 }
 
-/// Bounds what a bucket may hold from now on, or not any more.
+/// Sets or removes the quota of a bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetBucketQuota {
     /// The bucket.
     pub bucket: BucketId,
-    /// How much; `None` is without bounds.
+    /// The quota; `None` means unlimited.
     pub quota: Option<Quota>,
 }
 
@@ -94,33 +95,33 @@ pub struct SetLifecycle {
 /// Lifecycle rules in both of their forms.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Lifecycle {
-    /// As a GET answers them; the format is the front door's.
+    /// The document that a GET returns, in a format that the S3 frontend defines.
     pub document: Vec<u8>,
-    /// Those that are enabled, as they are followed.
+    /// The enabled rules, compiled for evaluation.
     pub rules: LifecycleRules,
 }
 
-/// Enters some more of what a bucket held before its rules into their index, or removes some of an index whose rules
-/// are gone; repeated until nothing is left.
+/// Performs one step of building a lifecycle index over existing records, or of removing an obsolete index. Repeated
+/// until the work is finished.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StepLifecycle {
     /// The bucket, which may be deleted.
     pub bucket: BucketId,
-    /// When its rules were set.
+    /// The generation of the index: the time at which the rules were set.
     pub generation: Hlc,
-    /// Most records to look at in this step; at least 1.
+    /// Maximum number of records to process in this step; 0 is treated as 1.
     pub limit: u32,
 }
 
-/// Expires what an entry of the index of lifecycle rules is about, if it is still due, and removes the entry.
+/// Removes an entry from the lifecycle index, and expires its version or upload if that is still due.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Expire {
     /// The bucket.
     pub bucket: BucketId,
-    /// When its rules were set.
+    /// The generation of the index: the time at which the rules were set.
     pub generation: Hlc,
     /// When it is due, in milliseconds since 1970.
     pub due_millis: u64,
-    /// What.
+    /// The version or upload.
     pub subject: Subject,
 }

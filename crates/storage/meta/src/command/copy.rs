@@ -1,6 +1,7 @@
-//! Commands that copy the record of an object, and none of its shards.
+//! Commands that copy the record of an object without copying its shards.
 //!
-//! They carry no manifest: apply reads the source itself, so that a name is only ever made from a name.
+//! They carry no manifest. Apply reads the source itself, so a reference is only ever created from an existing
+//! reference.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use super::{ObjectBase, Precondition};
 use crate::record::{LegalHold, Retention, UploadId, VersionName, WriteId};
 use crate::view::BucketId;
 
-/// Puts an object with the bytes of another, without its annotations.
+/// Writes an object that shares the data of another. Annotations are not copied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CopyObject {
     /// The bucket or snapshot of the source.
@@ -19,21 +20,21 @@ pub struct CopyObject {
     pub source_key: String,
     /// The version of the source; `None` is the current one.
     pub source_version: Option<VersionName>,
-    /// What the source must still be.
+    /// The expected source version. The command is refused if it has changed.
     pub source: ObjectBase,
     /// The bucket of the copy.
     pub bucket: BucketId,
     /// The key of the copy.
     pub key: String,
-    /// What the copy has of its own.
+    /// The attributes that the copy does not take from the source.
     pub details: CopyDetails,
-    /// What must hold of the version that it replaces.
+    /// The precondition on the version that the copy replaces.
     pub precondition: Precondition,
-    /// Identity of the copying, for replays.
+    /// The idempotency key, which deduplicates replays of this command.
     pub write_id: WriteId,
 }
 
-/// The fields of an [`ObjectRecord`](crate::record::ObjectRecord) that do not follow from its bytes.
+/// The fields of an [`ObjectRecord`](crate::record::ObjectRecord) that do not depend on its data.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CopyDetails {
     /// System headers.
@@ -52,25 +53,26 @@ pub struct CopyDetails {
     pub hold: Option<LegalHold>,
 }
 
-/// Makes a key what it is in a relative, as a PUT or a DELETE would: with metadata, tags and annotations, but without
-/// access control list and lock.
+/// Makes a key match its state in a related bucket, as a PUT or a DELETE would. Metadata, tags and annotations are
+/// copied. The ACL and the lock are not.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CopyKey {
-    /// The relative.
+    /// The related bucket or snapshot to copy from.
     pub from: BucketId,
     /// The bucket that changes.
     pub bucket: BucketId,
     /// The key, in both.
     pub key: String,
-    /// The current object that it must still have in the relative.
+    /// The expected current object in `from`; `None` if it must have none.
     pub source: Option<ObjectBase>,
-    /// The current object that it must still have in the bucket.
+    /// The expected current object in `bucket`; `None` if it must have none.
     pub target: Option<ObjectBase>,
-    /// Identity of the copying, for replays.
+    /// The idempotency key, which deduplicates replays of this command.
     pub write_id: WriteId,
 }
 
-/// Puts a part with the bytes, entity tag and checksum of an object of one segment. Neither side is encrypted.
+/// Adds a part that shares the data, ETag and checksum of a single-segment object. Neither the object nor the upload
+/// may be encrypted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CopyPart {
     /// The bucket or snapshot of the source.
@@ -79,7 +81,7 @@ pub struct CopyPart {
     pub source_key: String,
     /// The version of the source; `None` is the current one.
     pub source_version: Option<VersionName>,
-    /// What the source must still be.
+    /// The expected source version. The command is refused if it has changed.
     pub source: ObjectBase,
     /// The bucket of the upload.
     pub bucket: BucketId,

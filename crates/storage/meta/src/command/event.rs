@@ -10,63 +10,63 @@ use super::{
 use crate::record::{Hlc, NotificationRule, Position, Queue, Requester};
 use crate::view::BucketId;
 
-/// Most events that one command removes, and most keys that it compares.
+/// Maximum number of events that one command removes, and of keys that it compares.
 pub const EVENT_STEP_MAX: usize = 1000;
 
-/// Changes who gets events, or what is in a queue.
+/// Changes the consumers of events, or the contents of a queue.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum QueueCommand {
-    /// Replaces the notification rules of a bucket. Events that wait stay.
+    /// Replaces the notification rules of a bucket. Events that are already queued are kept.
     SetRules {
         /// The bucket.
         bucket: BucketId,
-        /// What a GET answers.
+        /// The document that a GET returns.
         document: Vec<u8>,
-        /// What that means.
+        /// The rules compiled from the document.
         rules: Vec<NotificationRule>,
     },
-    /// Begins the feed of a bucket, or notes that it is still read.
+    /// Opens the change feed of a bucket, or renews it to show that it is still being read.
     OpenFeed(BucketId),
-    /// Ends a feed.
+    /// Closes a change feed.
     CloseFeed {
-        /// Its bucket, which may be gone.
+        /// The bucket, which may be deleted.
         bucket: BucketId,
-        /// As the proposer has found it. A feed that was renewed since stays.
+        /// The renewal time that the proposer read. A feed that was renewed since then stays open.
         renewed: Hlc,
     },
-    /// Removes the oldest events of a queue, [`EVENT_STEP_MAX`] at most, and its error.
+    /// Removes up to [`EVENT_STEP_MAX`] of the oldest events of a queue, and clears its error.
     Trim {
         /// The queue.
         queue: Queue,
         /// The last one to remove.
         through: Position,
     },
-    /// Notes why a target takes no events, for all nodes to tell.
+    /// Records a target's delivery error, so that every node can report it.
     SetError {
-        /// `NAME:kind`.
+        /// The target, as `NAME:kind`.
         target: String,
-        /// Without secrets.
+        /// The error message, which must not contain secrets.
         error: String,
     },
-    /// Enters further events of a restore.
+    /// Enqueues the next events of a pending restore.
     ExpandRestore {
-        /// When it was applied.
+        /// The time at which the restore was applied.
         time: Hlc,
-        /// How many of the keys that differ.
+        /// Maximum number of differing keys to process.
         limit: u16,
     },
 }
 
-/// What events tell of the request behind a command.
+/// The details of the originating request that events report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cause {
-    /// Who has sent it.
+    /// The sender of the request.
     pub requester: Requester,
-    /// Where the bytes come from, if it has any.
+    /// The source of the data, if the request has any.
     pub transfer: Transfer,
 }
 
-/// Tells apart requests that end in the same command.
+/// Distinguishes requests that result in the same command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Transfer {
     /// The body of the request.
@@ -77,7 +77,7 @@ pub enum Transfer {
     Copy,
 }
 
-/// A command that changes objects, with its cause. [`Command::caused_by`] makes one.
+/// A command that changes objects, together with its cause. Created by [`Command::caused_by`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "(Cause, ObjectCommand)", into = "(Cause, ObjectCommand)")]
 pub struct Caused {
@@ -88,7 +88,7 @@ pub struct Caused {
 /// Declares the commands that can have a cause. New ones are appended.
 macro_rules! object_commands {
     ($($variant:ident($content:ty),)*) => {
-        /// How such a command is encoded: not as a [`Command`], which bytes could nest without end.
+        /// The encoded form of such a command. Encoding it as a [`Command`] would let input nest without limit.
         #[derive(Serialize, Deserialize)]
         enum ObjectCommand { $($variant($content),)* }
 
@@ -135,7 +135,8 @@ object_commands! {
 }
 
 impl Command {
-    /// The same command, whose events tell `cause`. Without one it has the same events, with no requester.
+    /// Attaches `cause` to the command, for its events. Without a cause, the command has the same events with no
+    /// requester.
     #[must_use]
     pub fn caused_by(self, cause: Option<&Cause>) -> Self {
         match cause {
@@ -146,7 +147,7 @@ impl Command {
         }
     }
 
-    /// The command without its cause, to change its fields.
+    /// Returns a mutable reference to the command without its cause.
     pub fn uncaused_mut(&mut self) -> &mut Self {
         match self {
             Self::Caused(caused) => &mut caused.command,

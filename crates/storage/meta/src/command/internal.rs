@@ -1,4 +1,4 @@
-//! Commands about what the store keeps for itself: writes, placement, documents, repair.
+//! Internal commands: pinned writes, placement, documents and repair.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,25 +8,25 @@ use serde::{Deserialize, Serialize};
 use crate::level::Level;
 use crate::record::{GroupFence, IntentEpoch, RetiredId, WriteId};
 
-/// Keeps the shards of a long write from being collected before its commit.
+/// Protects the shards of a long-running write from garbage collection until its commit.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PinWrite {
     /// The write.
     pub write_id: WriteId,
-    /// The epoch that its shards carry.
+    /// The intent epoch that its shards carry.
     pub intent_epoch: IntentEpoch,
     /// The process that is writing.
     pub holder: u128,
 }
 
-/// Gives a write up. The commit of a pinned write unpins it by itself.
+/// Unpins an abandoned write. Committing a pinned write unpins it automatically.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UnpinWrite {
     /// The write.
     pub write_id: WriteId,
 }
 
-/// Begins the next intent epoch and refuses commits of the one before the current.
+/// Starts the next intent epoch. Afterwards only the new epoch and `from` may commit, apart from pinned writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AdvanceIntentEpoch {
     /// The epoch that the proposer believes current; any other makes the command a no-op.
@@ -38,48 +38,48 @@ pub struct AdvanceIntentEpoch {
 pub struct SetTable {
     /// Version of the document that the new table was planned from; 0 for none.
     pub based_on: u64,
-    /// The encoded table; its format is its owner's.
+    /// The encoded table, which is opaque to this crate.
     pub table: Vec<u8>,
     /// The groups whose fences change; all of them the first time.
     pub fences: Vec<GroupFence>,
 }
 
-/// Sets or removes a named document. Removing it forgets its version: one that is set again begins at 1.
+/// Sets or removes a named document. Removal discards its version, so a recreated document starts at version 1.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetDocument {
     /// Its name.
     pub name: String,
-    /// What must be there now.
+    /// The expected present state of the document.
     pub expected: DocumentState,
     /// The new value; `None` removes the document.
     pub value: Option<Vec<u8>>,
 }
 
-/// Sets or removes several documents, all of them or none. No name may occur twice. Nodes do not act on what it sets
+/// Sets or removes several documents atomically. No name may occur twice. Nodes do not react to these changes
 /// ([`Command::sets_document`](super::Command::sets_document)).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetDocuments {
-    /// What to do with each.
+    /// The changes.
     pub documents: Vec<SetDocument>,
 }
 
-/// What a document must be for a change to happen.
+/// The precondition for changing a document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DocumentState {
-    /// Anything.
+    /// No precondition.
     Any,
-    /// Not there.
+    /// The document must not exist.
     Absent,
-    /// There, with this version.
+    /// The document must exist with this version.
     Version(u64),
 }
 
-/// Reports shards of a write as absent.
+/// Reports shards of a write as missing.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReportMissing {
     /// The write.
     pub write_id: WriteId,
-    /// Absent shards by stripe number.
+    /// The missing shards, by stripe number.
     pub stripes: BTreeMap<u32, BTreeSet<u8>>,
 }
 
@@ -88,29 +88,29 @@ pub struct ReportMissing {
 pub struct RepairDone {
     /// The write.
     pub write_id: WriteId,
-    /// What was repaired, by stripe number.
+    /// The repaired shards, by stripe number.
     pub stripes: BTreeMap<u32, RepairedStripe>,
 }
 
-/// What a repair made of one stripe.
+/// The result of repairing one stripe.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RepairedStripe {
-    /// Shards that now lie on the disk that their slot names.
+    /// Shards that are now stored on their slot's disk.
     pub at_slot: BTreeSet<u8>,
-    /// Shards that now lie on another disk.
+    /// Shards that are now stored on another disk.
     pub elsewhere: BTreeMap<u8, DiskId>,
 }
 
-/// Forgets retired segments whose shards have been deleted, or will be found as orphans.
+/// Removes segments from the retire list once their shards are deleted, or are left to be collected as orphans.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FreeRetired {
     /// The segments.
     pub retired: Vec<RetiredId>,
 }
 
-/// Raises the level of the data, if it is lower. What follows is decided at the new one, in the same batch too.
+/// Raises the feature level, if it is lower. All later commands are applied at the new level, even in the same batch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RaiseLevel {
-    /// The new level.
+    /// The new feature level.
     pub to: Level,
 }

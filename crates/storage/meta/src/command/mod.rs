@@ -1,6 +1,7 @@
-//! Commands: everything that changes metadata, as it travels through the log.
+//! Commands: all changes to the metadata, in the form in which the log carries them.
 //!
-//! Nothing here is decided by the proposer: conditions, times and ids are settled when the command is applied.
+//! The proposer decides nothing. Conditions are evaluated, and timestamps and ids assigned, when the command is
+//! applied.
 
 mod annotation;
 mod bucket;
@@ -49,118 +50,118 @@ pub use self::upload::{AbortUpload, CompleteUpload, CompletedPart, CreateUpload,
 /// One change of the metadata.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Answers [`Reply::BucketCreated`](crate::Reply::BucketCreated).
+    /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated).
     CreateBucket(CreateBucket),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     DeleteBucket(DeleteBucket),
-    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut).
+    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut).
     PutObject(Box<PutObject>),
-    /// Answers [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
+    /// Returns [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
     DeleteObject(DeleteObject),
-    /// Answers [`Reply::UploadCreated`](crate::Reply::UploadCreated).
+    /// Returns [`Reply::UploadCreated`](crate::Reply::UploadCreated).
     CreateUpload(Box<CreateUpload>),
-    /// Answers [`Reply::PartPut`](crate::Reply::PartPut).
+    /// Returns [`Reply::PartPut`](crate::Reply::PartPut).
     PutPart(Box<PutPart>),
-    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut).
+    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut).
     CompleteUpload(Box<CompleteUpload>),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     AbortUpload(AbortUpload),
-    /// Answers [`Reply::Drained`](crate::Reply::Drained).
+    /// Returns [`Reply::Drained`](crate::Reply::Drained).
     DrainUploads(DrainUploads),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     PinWrite(PinWrite),
-    /// Answers [`Reply::Done`](crate::Reply::Done), also when the write is not pinned.
+    /// Returns [`Reply::Done`](crate::Reply::Done), also when the write is not pinned.
     UnpinWrite(UnpinWrite),
-    /// Answers [`Reply::IntentEpoch`](crate::Reply::IntentEpoch).
+    /// Returns [`Reply::IntentEpoch`](crate::Reply::IntentEpoch).
     AdvanceIntentEpoch(AdvanceIntentEpoch),
-    /// Answers [`Reply::Version`](crate::Reply::Version).
+    /// Returns [`Reply::Version`](crate::Reply::Version).
     SetTable(SetTable),
-    /// Answers [`Reply::Version`](crate::Reply::Version).
+    /// Returns [`Reply::Version`](crate::Reply::Version).
     SetDocument(SetDocument),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     ReportMissing(ReportMissing),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     RepairDone(RepairDone),
-    /// Answers [`Reply::Done`](crate::Reply::Done), also for ids that are gone already.
+    /// Returns [`Reply::Done`](crate::Reply::Done), also for ids that are gone already.
     FreeRetired(FreeRetired),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetBucketConfiguration(SetBucketConfiguration),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetBucketVersioning(SetBucketVersioning),
-    /// Answers [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
+    /// Returns [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
     DeleteVersion(DeleteVersion),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetObjectDetail(SetObjectDetail),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetDocuments(SetDocuments),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetBucketLock(SetBucketLock),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetLifecycle(Box<SetLifecycle>),
-    /// Answers [`Reply::Drained`](crate::Reply::Drained).
+    /// Returns [`Reply::Drained`](crate::Reply::Drained).
     StepLifecycle(StepLifecycle),
-    /// Answers [`Reply::Done`](crate::Reply::Done), also when nothing is left to expire.
+    /// Returns [`Reply::Done`](crate::Reply::Done), also when nothing is left to expire.
     Expire(Expire),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetBucketQuota(SetBucketQuota),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     StripeBody(Box<StripeBody>),
-    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut).
+    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut).
     AppendObject(Box<AppendObject>),
-    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut).
+    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut).
     RenameObject(Box<RenameObject>),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     ChangeBucketConfiguration(ChangeBucketConfiguration),
-    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut): about the annotation, but for the version, which is the
-    /// object's.
+    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut). Its version is the object's, and its other fields
+    /// describe the annotation.
     PutAnnotation(Box<PutAnnotation>),
-    /// Answers [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), with the version of the object.
+    /// Returns [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), with the version of the object.
     DeleteAnnotation(DeleteAnnotation),
-    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut).
+    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut).
     PutAnnotated(Box<PutAnnotated>),
-    /// Answers [`Reply::Done`](crate::Reply::Done), also when the level is as high already.
+    /// Returns [`Reply::Done`](crate::Reply::Done), also if the feature level is already that high.
     RaiseLevel(RaiseLevel),
-    /// Answers [`Reply::BucketCreated`](crate::Reply::BucketCreated).
+    /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated).
     TakeSnapshot(TakeSnapshot),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     DropSnapshot(DropSnapshot),
-    /// Answers [`Reply::Drained`](crate::Reply::Drained): finished once all manifests are in the index.
+    /// Returns [`Reply::Drained`](crate::Reply::Drained), which is finished once all manifests are in the write index.
     GatherManifests(GatherManifests),
-    /// Answers [`Reply::Done`](crate::Reply::Done), also for writes that are retired or gone already.
+    /// Returns [`Reply::Done`](crate::Reply::Done), also for writes that are retired or gone already.
     RetireUnnamed(RetireUnnamed),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     EndWalk(EndWalk),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetSnapshot(SetSnapshot),
-    /// Answers [`Reply::BucketCreated`](crate::Reply::BucketCreated) with the snapshot of the state before.
+    /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated) with the id of the undo snapshot.
     RestoreBucket(Box<RestoreBucket>),
-    /// Answers [`Reply::BucketCreated`](crate::Reply::BucketCreated).
+    /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated).
     ForkBucket(ForkBucket),
-    /// Deletes a bucket with all its objects. Answers [`Reply::Done`](crate::Reply::Done).
+    /// Deletes a bucket with all its objects. Returns [`Reply::Done`](crate::Reply::Done).
     RemoveBucket(DeleteBucket),
-    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut).
+    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut).
     CopyObject(Box<CopyObject>),
-    /// Answers [`Reply::ObjectPut`](crate::Reply::ObjectPut) or [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
+    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut) or [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
     CopyKey(Box<CopyKey>),
-    /// Answers [`Reply::PartPut`](crate::Reply::PartPut).
+    /// Returns [`Reply::PartPut`](crate::Reply::PartPut).
     CopyPart(Box<CopyPart>),
-    /// Answers as the command within it does.
+    /// Returns the reply of the wrapped command.
     PutReplica(Box<PutReplica>),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     SetShadow(Box<SetShadow>),
-    /// Answers [`Reply::Drained`](crate::Reply::Drained).
+    /// Returns [`Reply::Drained`](crate::Reply::Drained).
     DrainShadow(DrainShadow),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     Queue(QueueCommand),
-    /// Answers as the command within it does.
+    /// Returns the reply of the wrapped command.
     Caused(Box<Caused>),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     BindBucket(BindBucket),
-    /// Answers an empty [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), which can be remembered.
+    /// Returns an empty [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), which can be remembered.
     ReceiveVersion(Box<ReceiveVersion>),
-    /// Answers [`Reply::Done`](crate::Reply::Done).
+    /// Returns [`Reply::Done`](crate::Reply::Done).
     PairBucket(PairBucket),
-    /// Answers as [`Command::ReceiveVersion`] does.
+    /// Returns the same reply as [`Command::ReceiveVersion`].
     SwapVersion(Box<SwapVersion>),
 }
 
@@ -186,10 +187,11 @@ impl Command {
         }
     }
 
-    /// The level from which on there is this command: a program that does not reach it cannot read it.
+    /// Returns the feature level that introduced this command. A release that does not support that level cannot decode
+    /// it.
     pub fn level(&self) -> Level {
         match self {
-            // Whoever reads it must be able to go on at the new level.
+            // A node that decodes this command must be able to continue at the new level.
             Self::RaiseLevel(command) => command.to.max(2),
             Self::Queue(_) | Self::Caused(_) => level::EVENTS,
             Self::BindBucket(_) | Self::ReceiveVersion(_) => level::SITES,
@@ -244,14 +246,14 @@ impl Command {
         }
     }
 
-    /// Whether it changes a document or the placement table, on which nodes act.
+    /// Returns whether the command changes a document or the placement table in a way that nodes must react to.
     pub fn sets_document(&self) -> bool {
         matches!(self, Self::SetTable(_) | Self::SetDocument(_))
     }
 
-    /// Whether proposing it twice has the effect and the answer of proposing it once: its write or upload is
-    /// remembered, or what it does is done only once. Others must not be proposed again while it is unknown what became
-    /// of them.
+    /// Returns whether the command is idempotent: proposing it twice has the same effect and reply as proposing it
+    /// once. Either its result is remembered, or its effect can happen only once. Other commands must not be retried
+    /// while their outcome is unknown.
     pub fn is_replayable(&self) -> bool {
         match self {
             Self::PutObject(_)
@@ -284,7 +286,7 @@ impl Command {
             | Self::EndWalk(_) => true,
             Self::Queue(command) => !matches!(command, QueueCommand::SetRules { .. } | QueueCommand::SetError { .. }),
             Self::Caused(caused) => caused.command.is_replayable(),
-            // A part, or a body, that was replaced and freed since must not come back: nothing remembers it.
+            // A replay must not restore a part or body that was replaced and freed since, and no result is remembered.
             Self::PutPart(_)
             | Self::CopyPart(_)
             | Self::StripeBody(_)
@@ -295,7 +297,7 @@ impl Command {
             | Self::SetTable(_)
             | Self::SetDocument(_)
             | Self::SetDocuments(_)
-            // They would undo what somebody else has set meanwhile.
+            // A replay would undo changes that others have made in the meantime.
             | Self::SetBucketConfiguration(_)
             | Self::ChangeBucketConfiguration(_)
             | Self::SetBucketVersioning(_)
@@ -307,7 +309,7 @@ impl Command {
             | Self::PairBucket(_)
             | Self::SetBucketQuota(_)
             | Self::SetSnapshot(_)
-            // Another snapshot or bucket may have the name meanwhile.
+            // Another snapshot or bucket may have taken the name in the meantime.
             | Self::TakeSnapshot(_)
             | Self::RestoreBucket(_)
             | Self::ForkBucket(_)
@@ -317,14 +319,14 @@ impl Command {
     }
 }
 
-/// When a command is applied. The same on every replica.
+/// The log position and times with which a command is applied. Identical on every replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogStamp {
     /// Index of the log entry that carries the command; several commands may share it.
     pub index: u64,
-    /// The present, as far as the proposer knows. The log's clock, which orders versions, never goes back.
+    /// The proposer's wall-clock time. The log clock, which orders versions, never goes backwards even if this does.
     pub time: UnixMillis,
-    /// What has certainly passed, in entries of level 2 and above: whatever expires or unlocks waits for it. In older
-    /// ones the log's clock stands for it, and for the present too.
+    /// The confirmed time, which has certainly passed. Expiry and the end of locks wait for it. Present in entries from
+    /// feature level 2 on. In older entries the log clock serves as both the confirmed time and the present.
     pub proven: Option<UnixMillis>,
 }

@@ -18,25 +18,25 @@ pub struct PutObject {
     pub key: String,
     /// The object; its `modified` and its exceptions' `since` are assigned by apply.
     pub object: ObjectRecord,
-    /// What must hold of the current version.
+    /// The precondition on the current version.
     pub precondition: Precondition,
-    /// Identity of the write; a striped body has it in its segment too. Proposed again, the first result is returned.
+    /// The write id, which a striped body also has in its segment. A replay with the same id returns the first result.
     pub write_id: WriteId,
-    /// The epoch that the write began in and its shards carry.
+    /// The intent epoch in which the write started. Its shards carry this epoch.
     pub intent_epoch: IntentEpoch,
 }
 
-/// Deletes `key`: in a versioned bucket puts a delete marker above its versions, otherwise removes the only one.
+/// Deletes `key`: adds a delete marker in a versioned bucket, and otherwise removes the only version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeleteObject {
     /// The bucket.
     pub bucket: BucketId,
     /// The key.
     pub key: String,
-    /// What must hold of the newest version, also when that is a delete marker: such has no tag and no bytes. A key
-    /// without any version is deleted successfully whatever this says, and then without a marker if it says anything.
+    /// The precondition on the newest version. That may be a delete marker, which has no ETag and size 0. Deleting a
+    /// key without any version always succeeds, but creates no delete marker if a precondition is given.
     pub precondition: Precondition,
-    /// Identity of the deletion, for replays.
+    /// The idempotency key, which deduplicates replays of this command.
     pub write_id: WriteId,
 }
 
@@ -54,12 +54,12 @@ pub struct Precondition {
 }
 
 impl Precondition {
-    /// `If-None-Match: *`: the key must not exist.
+    /// Returns `If-None-Match: *`: the key must not exist.
     pub fn absent() -> Self {
         Self { if_none_match: Some(EtagCondition::Any), ..Self::default() }
     }
 
-    /// `If-Match` with one tag: the key must exist with this tag.
+    /// Returns `If-Match` with one ETag: the key must exist with this ETag.
     pub fn matches(etag: Etag) -> Self {
         Self { if_match: Some(EtagCondition::OneOf(vec![etag])), ..Self::default() }
     }
@@ -70,11 +70,11 @@ impl Precondition {
 pub enum EtagCondition {
     /// `*`: any current version.
     Any,
-    /// One of these tags.
+    /// One of these ETags.
     OneOf(Vec<Etag>),
 }
 
-/// Removes one version of `key` for good, object or delete marker. When it was the newest, the one before is.
+/// Permanently removes one version or delete marker of `key`. If it was the newest, its predecessor becomes the newest.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeleteVersion {
     /// The bucket.
@@ -83,15 +83,15 @@ pub struct DeleteVersion {
     pub key: String,
     /// The version.
     pub version: VersionName,
-    /// What must hold of that version. One that does not exist is deleted successfully whatever this says.
+    /// The precondition on that version. Deleting a version that does not exist always succeeds.
     pub precondition: Precondition,
-    /// Whether a retention in governance mode keeps the version. The front door has asked who may bypass it.
+    /// Whether to bypass governance-mode retention. The S3 frontend has checked the permission.
     pub governance: Governance,
-    /// Identity of the deletion, for replays.
+    /// The idempotency key, which deduplicates replays of this command.
     pub write_id: WriteId,
 }
 
-/// Changes what may change about an object without a new version of it.
+/// Changes a mutable attribute of an object without creating a new version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetObjectDetail {
     /// The bucket.
@@ -100,41 +100,41 @@ pub struct SetObjectDetail {
     pub key: String,
     /// The version that is changed; `None` is the current one.
     pub version: Option<VersionName>,
-    /// What it becomes.
+    /// The attribute and its new value.
     pub detail: ObjectDetail,
 }
 
-/// A detail of an object, as it is to be.
+/// A mutable attribute of an object, with its new value.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ObjectDetail {
     /// Its tags; empty removes them.
     Tags(BTreeMap<String, String>),
-    /// Its access control list; `None` makes it the bucket's owner's alone.
+    /// The ACL; `None` means that the object belongs to the bucket owner alone.
     Acl(Option<String>),
-    /// Until when it is kept.
+    /// The retention.
     Retention {
         /// The new retention; `None` removes it.
         retention: Option<Retention>,
-        /// Whether one in governance mode keeps itself. The front door has asked who may bypass it.
+        /// Whether to bypass an existing governance-mode retention. The S3 frontend has checked the permission.
         governance: Governance,
     },
     /// Its legal hold.
     LegalHold(LegalHold),
-    /// The keys that it is encrypted with, wrapped in another way.
+    /// The object's data keys, rewrapped.
     Envelope {
-        /// What must be there now.
+        /// The expected present envelope.
         from: Vec<u8>,
-        /// What is there from now on.
+        /// The new envelope.
         to: Vec<u8>,
     },
 }
 
-/// The version that a change was made from: it must still be the current one.
+/// Identifies the version on which a change is based, for a compare-and-swap. That version must still be current.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ObjectBase {
-    /// When it was committed.
+    /// The commit timestamp.
     pub modified: Hlc,
-    /// Its entity tag.
+    /// The ETag.
     pub etag: Etag,
     /// Its size.
     pub size: u64,
@@ -147,76 +147,76 @@ impl ObjectBase {
     }
 }
 
-/// Names a segment with the bytes of `key` in place of the body that its record has beside it: other bytes can be
-/// appended to it then. Nothing that clients see of the object changes.
+/// Replaces the small body of `key`, which is stored in the metadata, with a segment of the same bytes, so that the
+/// object can be appended to. The change is invisible to clients.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StripeBody {
-    /// The bucket, which never had versions.
+    /// The bucket, which must never have had versioning.
     pub bucket: BucketId,
     /// The key.
     pub key: String,
-    /// The object.
+    /// The expected current version.
     pub base: ObjectBase,
-    /// Its bytes, as a part whose number does not matter; its `modified` and its exceptions' `since` are assigned by
-    /// apply.
+    /// The body, as a part. Its `modified` is ignored, and its exceptions' `since` are assigned by apply.
     pub body: PartRecord,
-    /// The epoch that the write began in and its shards carry.
+    /// The intent epoch in which the write started. Its shards carry this epoch.
     pub intent_epoch: IntentEpoch,
 }
 
-/// Appends a part to the current version of `key`, whose body is not beside its record.
+/// Appends a part to the current version of `key`, whose body must be striped or empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AppendObject {
-    /// The bucket, which never had versions.
+    /// The bucket, which must never have had versioning.
     pub bucket: BucketId,
     /// The key.
     pub key: String,
-    /// What it is appended to.
+    /// The expected current version.
     pub base: ObjectBase,
-    /// The part: of an object that was put whole the second, which is the first of an empty one. Proposed again, the
-    /// result of its write is returned.
+    /// The new part. It becomes part 2 of a single-part object, or part 1 of an empty one. Its write id deduplicates
+    /// replays of this command.
     pub part: PartRecord,
     /// Its number: one above that of the last part.
     pub number: u16,
-    /// Entity tag of the whole object.
+    /// The ETag of the whole object.
     pub etag: Etag,
     /// Checksum of the whole object.
     pub checksum: Option<Checksum>,
-    /// What must hold of the current version.
+    /// The precondition on the current version.
     pub precondition: Precondition,
-    /// The epoch that the write began in and its shards carry.
+    /// The intent epoch in which the write started. Its shards carry this epoch.
     pub intent_epoch: IntentEpoch,
 }
 
-/// Gives the current version of a key to another key of the bucket, which replaces what that has as a PUT would.
+/// Moves the current version of a key to another key of the bucket, where it replaces the current version as a PUT
+/// would.
 ///
-/// A version that its key keeps when others come above it cannot be in two places: in a bucket with versioning it
-/// leaves its key, where a delete marker stays behind, and is a new version of the other.
+/// A version cannot belong to two keys. In a versioned bucket it is therefore removed from the source key, which gets a
+/// delete marker, and becomes a new version of the target key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RenameObject {
     /// The bucket.
     pub bucket: BucketId,
-    /// The key that it has.
+    /// The source key.
     pub source: String,
-    /// What must hold of it.
+    /// The condition on the source object.
     pub source_condition: RenameCondition,
-    /// The key that it gets.
+    /// The target key.
     pub target: String,
-    /// What must hold of the current version there.
+    /// The condition on the current version of the target key.
     pub target_condition: RenameCondition,
-    /// Identity of the renaming, for replays; clients can choose it.
+    /// The idempotency key, which deduplicates replays of this command. Clients can choose it.
     pub write_id: WriteId,
-    /// Digest of all of the above: another renaming under the same identity is refused.
+    /// A digest of the fields above. A different rename with the same idempotency key is refused.
     pub fingerprint: u128,
 }
 
 /// Conditions on an object that is renamed, or on what it replaces. Empty by default.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RenameCondition {
-    /// On its entity tag.
+    /// The conditions on its ETag.
     pub tags: Precondition,
-    /// It was modified after this second since 1970. Without effect beside an `If-None-Match`.
+    /// `If-Modified-Since`, in seconds since 1970. Ignored if `If-None-Match` is given.
     pub modified_since_seconds: Option<u64>,
-    /// It was not. Without effect beside an `If-Match`.
+    /// `If-Unmodified-Since`, in seconds since 1970. Ignored if `If-Match` is given.
     pub unmodified_since_seconds: Option<u64>,
 }

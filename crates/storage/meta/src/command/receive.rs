@@ -8,93 +8,94 @@ use super::NewAnnotation;
 use crate::record::{Binding, Hlc, IntentEpoch, ObjectRecord, VersionName, WriteId};
 use crate::view::BucketId;
 
-/// Binds a bucket to a source, or makes it an ordinary one. Only [`ReceiveVersion`] changes the versions of a bound
+/// Binds a bucket to a replication source, or unbinds it. Only [`ReceiveVersion`] changes the versions of a bound
 /// bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BindBucket {
-    /// The bucket, which has neither lifecycle rules nor a shadow.
+    /// The bucket, which must have neither lifecycle rules nor a shadow.
     pub bucket: BucketId,
-    /// The binding that it must have.
+    /// The expected present binding.
     pub expected: Option<Binding>,
-    /// The one that it gets.
+    /// The new binding; `None` makes it an ordinary bucket.
     pub binding: Option<Binding>,
-    /// The name of a snapshot that keeps what it holds. Without one, only an empty bucket gets a new source.
+    /// The name of an undo snapshot to take of the present contents. Without one, only an empty bucket can get a new
+    /// source.
     pub undo: Option<String>,
 }
 
-/// Makes one version of a bound bucket what it is at the source. Versions may arrive in any order.
+/// Makes one version of a bound bucket match the source. Versions may arrive in any order.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReceiveVersion {
     /// The bucket.
     pub bucket: BucketId,
-    /// The binding that it must have.
+    /// The fencing token, which must equal the bucket's binding.
     pub binding: Binding,
     /// The key.
     pub key: String,
     /// The version.
     pub name: VersionName,
-    /// Where a null version lies among the ids; `None` is above all, where only an object can be.
+    /// The position of a null version among the version ids. `None` means newest, and is not valid for a delete marker.
     pub place: Option<Hlc>,
-    /// What it becomes.
+    /// The state of the version at the source.
     pub received: Received,
-    /// Identity of the command, for replays.
+    /// The idempotency key, which deduplicates replays of this command.
     pub write_id: WriteId,
 }
 
-/// Pairs a bucket with one of another site, or begins its next round. Clients go on writing to it.
+/// Pairs a bucket with a bucket of another site, or starts its next round. Clients can still write to it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PairBucket {
-    /// The bucket, which has no shadow.
+    /// The bucket, which must not have a shadow.
     pub bucket: BucketId,
-    /// The binding that it must have.
+    /// The expected present binding.
     pub expected: Option<Binding>,
-    /// The one that it gets. Its receipts are dropped unless the round differs in its lowest 16 bits only.
+    /// The new binding. The bucket's receipts are dropped unless only the lowest 16 bits of the round change.
     pub binding: Binding,
-    /// The number in the version ids that it issues: neither 0 nor 65535.
+    /// The site number for the version ids that the bucket issues: neither 0 nor 65535.
     pub site: u16,
-    /// What it has from now on, at least.
+    /// The minimum versioning and object lock state that the bucket has from now on.
     pub versioning: PairVersioning,
 }
 
-/// What kind of versions both buckets of a pair have.
+/// The versioning state of both buckets of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PairVersioning {
     /// Only null versions. A bucket that has had versioning is refused.
     Never,
     /// Versioning is enabled.
     Enabled,
-    /// With object lock.
+    /// Versioning and object lock are enabled.
     Locked,
 }
 
-/// A compare-and-swap of one version of a paired bucket. It leaves a receipt, and is refused if there is one.
+/// A compare-and-swap of one version of a paired bucket. It stores a receipt, and is refused if the version has one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SwapVersion {
-    /// Its [fingerprint](crate::query::version_fingerprint); `None` if it must not be there.
+    /// The expected [fingerprint](crate::query::version_fingerprint) of the version; `None` if it must not exist.
     pub expected: Option<u128>,
-    /// What it becomes.
+    /// The new state of the version.
     pub version: ReceiveVersion,
 }
 
-/// What a version is at the source.
+/// The state of a version at the source.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Received {
-    /// It is not there.
+    /// The version does not exist.
     Nothing,
-    /// A delete marker of this date.
+    /// A delete marker with this timestamp.
     Marker(Hlc),
     /// An object.
     Object(Box<ReceivedObject>),
 }
 
-/// An object with its date and entity tag.
+/// A replicated object, with its original timestamp and ETag.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReceivedObject {
-    /// With [`Body::Apart`](crate::record::Body::Apart) the version is here already, and only takes tags, lock and
-    /// access control list.
+    /// The record. A body of [`Body::Apart`](crate::record::Body::Apart) means that the version already exists here,
+    /// and only its tags, lock and ACL are taken from this record.
     pub record: ObjectRecord,
-    /// For each segment, the epoch that its write began in.
+    /// For each segment, the intent epoch in which its write started.
     pub intent_epochs: Vec<IntentEpoch>,
-    /// All its annotations; `None` for those that it has here already.
+    /// All annotations of the version; `None` for those that already exist here.
     pub annotations: BTreeMap<String, Option<NewAnnotation>>,
 }

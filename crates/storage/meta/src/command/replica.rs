@@ -1,4 +1,4 @@
-//! Commands about what comes from other stores: replicas of versions, and buckets that shadow an old one.
+//! Commands for data from other stores: replicas of versions, and buckets that shadow a migration source.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,52 +6,53 @@ use super::{Command, CompleteUpload, DeleteObject, PutObject};
 use crate::record::{Etag, HistoryPosition, Hlc};
 use crate::view::BucketId;
 
-/// Writes a version that was first written in another store. It keeps its date and entity tag, gets no default
-/// retention, and replaces no version in a bucket that has versions.
+/// Writes a version that was first written in another store. It keeps its timestamp and ETag and gets no default
+/// retention. In a versioned bucket it never replaces a version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PutReplica {
-    /// What is written.
+    /// The write.
     pub write: ReplicaWrite,
-    /// What it was in the other store.
+    /// The attributes that the version had in the other store.
     pub replica: Replica,
 }
 
-/// The commands that make a version.
+/// The commands that create a version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ReplicaWrite {
-    /// An object that is put whole.
+    /// A single-part object.
     Put(Box<PutObject>),
-    /// An object of parts.
+    /// A multipart object.
     Complete(Box<CompleteUpload>),
     /// A delete marker.
     Delete(DeleteObject),
 }
 
-/// What a version was in the store that it comes from.
+/// The attributes that a version had in the store that it comes from.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Replica {
     /// When it was written, in milliseconds since 1970.
     pub modified_millis: u64,
-    /// Its entity tag; `None` takes the one that is computed here.
+    /// Its ETag; `None` uses the one that is computed here.
     pub etag: Option<Etag>,
-    /// Set if a shadow copies it, and no client writes it.
+    /// Set if a shadow copies the version from its migration source; `None` if a client writes it.
     pub fill: Option<Fill>,
 }
 
-/// The copy of one version from the old store of a shadow. Refused with
-/// [`Refusal::Superseded`](crate::Refusal::Superseded) once the key was written here, or is copied as far.
+/// The copy of one version from a shadow's migration source. Refused with
+/// [`Refusal::Superseded`](crate::Refusal::Superseded) if a client has written the key here, or if this version or a
+/// later one is already copied.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Fill {
-    /// When the shadow began.
+    /// The start time of the shadow.
     pub shadow: Hlc,
-    /// Where the version is among those of its key.
+    /// The position of the version in its key's history.
     pub position: HistoryPosition,
-    /// Whether it is the newest of them.
+    /// Whether it is the newest version of the key.
     pub is_last: bool,
 }
 
 impl ReplicaWrite {
-    /// The command that writes it, as a replica or as a new version.
+    /// Returns the command for this write: a replica if `replica` is given, and otherwise a new version.
     pub fn command(self, replica: Option<Replica>) -> Command {
         match (self, replica) {
             (write, Some(replica)) => Command::PutReplica(Box::new(PutReplica { write, replica })),
@@ -61,7 +62,7 @@ impl ReplicaWrite {
         }
     }
 
-    /// Bucket and key that it writes.
+    /// Returns the bucket and key that it writes.
     pub(crate) fn target(&self) -> (BucketId, &str) {
         match self {
             Self::Put(put) => (put.bucket, &put.key),
@@ -71,18 +72,18 @@ impl ReplicaWrite {
     }
 }
 
-/// Begins, changes or ends the shadow of a bucket. The formats of its two documents are their owner's.
+/// Starts, changes or ends the shadow of a bucket. Its two documents are opaque to this crate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetShadow {
     /// The bucket.
     pub bucket: BucketId,
-    /// The shadow that it must have. `None` begins one, in an empty bucket.
+    /// The start time of the shadow that the bucket must have. `None` starts a shadow, which requires an empty bucket.
     pub shadow: Option<Hlc>,
-    /// Where the old store is; `None` leaves that as it is.
+    /// The location of the migration source; `None` leaves it unchanged.
     pub source: Option<Vec<u8>>,
-    /// How far the copy is; `None` leaves that as it is.
+    /// The progress of the migration; `None` leaves it unchanged.
     pub progress: Option<Vec<u8>>,
-    /// Whether the shadow ends. Its source is removed, its progress stays.
+    /// Whether to end the shadow. The source document is then removed, and the progress document is kept.
     pub ends: bool,
 }
 
@@ -91,8 +92,8 @@ pub struct SetShadow {
 pub struct DrainShadow {
     /// The bucket, which may be deleted.
     pub bucket: BucketId,
-    /// When the shadow began.
+    /// The start time of the shadow.
     pub shadow: Hlc,
-    /// Most records to remove in this step; at least 1.
+    /// Maximum number of records to remove in this step; 0 is treated as 1.
     pub limit: u32,
 }

@@ -1,4 +1,4 @@
-//! Commands about snapshots, restores and forks of buckets, and about what nothing names any more because of them.
+//! Commands for snapshots, restores and forks of buckets, and for the garbage collection that they make necessary.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,96 +6,96 @@ use super::{CreateBucket, Lifecycle};
 use crate::record::{Hlc, SnapshotKind, WriteId};
 use crate::view::BucketId;
 
-/// Most snapshots of a bucket.
+/// Maximum number of snapshots of one bucket.
 pub const SNAPSHOT_COUNT_MAX: u64 = 2000;
-/// Most snapshots of all buckets together: each flush hashes their roots, and a node that catches up is sent them.
+/// Maximum number of snapshots of all buckets. Each flush hashes their roots, and a node that catches up receives them.
 pub const SNAPSHOT_TOTAL_MAX: u64 = 10_000;
-/// The name of the snapshot that a fork begins with.
+/// The name of a fork's base snapshot.
 pub const FORK_BASE: &str = "forked";
-/// How long the snapshot stays that is taken before a restore or a merge: a week.
+/// The lifetime of the undo snapshot that is taken before a restore or a merge: one week.
 const UNDO_MILLIS: u64 = 7 * 24 * 3_600_000;
 
-/// Between the name of a bucket and that of its snapshot in the name by which clients know this.
+/// Separates the bucket name from the snapshot name in the name by which clients address a snapshot.
 pub const SNAPSHOT_SEPARATOR: &str = "--at-";
 
-/// Keeps the objects of a bucket as they are, in a bucket of their own that never changes.
+/// Captures the present objects of a bucket in a new read-only bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TakeSnapshot {
     /// The bucket.
     pub bucket: BucketId,
-    /// What the snapshot is called among those of the bucket. The proposer has checked it.
+    /// The snapshot's name, unique within the bucket. The proposer has validated it.
     pub name: String,
     /// Why it is taken.
     pub kind: SnapshotKind,
-    /// In how many milliseconds it expires; `None` is never.
+    /// The time until it expires, in milliseconds; `None` means never.
     pub expiry_millis: Option<u64>,
-    /// For how many milliseconds nobody can delete it.
+    /// The time for which it cannot be deleted, in milliseconds.
     pub lock_millis: Option<u64>,
 }
 
 impl TakeSnapshot {
-    /// One that stays until somebody deletes it.
+    /// Returns the command for a snapshot that stays until a user deletes it.
     pub fn manual(bucket: BucketId, name: String) -> Self {
         Self { bucket, name, kind: SnapshotKind::Manual, expiry_millis: None, lock_millis: None }
     }
 
-    /// One with which a restore or a merge can be undone for a week.
+    /// Returns the command for a snapshot with which a restore or a merge can be undone for a week.
     pub fn undo(bucket: BucketId, name: String) -> Self {
         Self { bucket, name, kind: SnapshotKind::Undo, expiry_millis: Some(UNDO_MILLIS), lock_millis: None }
     }
 }
 
-/// Removes a snapshot. What nothing names then is deleted once a walk over all names has found it.
+/// Deletes a snapshot. Writes that become unreferenced are deleted after a garbage collection scan finds them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DropSnapshot {
-    /// The snapshot, as the bucket that it is.
+    /// The bucket id of the snapshot.
     pub snapshot: BucketId,
-    /// Why. No reason overrides a lock.
+    /// The reason. A locked snapshot is not deleted for any reason.
     pub reason: DropReason,
 }
 
 /// Why a snapshot is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DropReason {
-    /// Somebody asks for it.
+    /// A user requested it.
     Requested,
-    /// Its time is over.
+    /// The snapshot has expired.
     Expired,
-    /// The schedule that took it keeps it no longer.
+    /// The schedule that took the snapshot no longer retains it.
     Unscheduled {
-        /// The stamp of the bucket's configurations when the schedule was read.
+        /// The bucket's `configured` timestamp when the schedule was read.
         configured: Hlc,
     },
 }
 
-/// Changes how long a snapshot stays.
+/// Changes the lock or the expiry of a snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetSnapshot {
-    /// The snapshot, as the bucket that it is.
+    /// The bucket id of the snapshot.
     pub snapshot: BucketId,
-    /// What changes.
+    /// The new lock or expiry.
     pub term: SnapshotTerm,
 }
 
-/// How long a snapshot stays, in milliseconds from now.
+/// A lock or expiry period of a snapshot, in milliseconds from now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotTerm {
-    /// At least so long. A lock is never shortened.
+    /// Locks the snapshot for this period. A lock cannot be shortened.
     Lock(u64),
-    /// So long, or for ever. A schedule that took it no longer deletes it.
+    /// Expires the snapshot after this period, or never. A scheduled snapshot becomes a manual one.
     Expiry(Option<u64>),
 }
 
-/// Gives a bucket the objects of one of its snapshots, and keeps those that it has as another.
+/// Replaces the objects of a bucket with those of one of its snapshots, and keeps the old ones in an undo snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RestoreBucket {
     /// The bucket.
     pub bucket: BucketId,
     /// The snapshot.
     pub from: BucketId,
-    /// The name of the new snapshot. As it is taken afterwards, a restore that is asked for twice happens once.
+    /// The name of the undo snapshot. A repeated request finds the name in use, so the restore happens only once.
     pub undo: String,
-    /// Lifecycle rules in place of the bucket's, and the stamp of the configurations that they were made from.
+    /// Lifecycle rules that replace the bucket's, and the `configured` timestamp on which they are based.
     pub lifecycle: Option<(Lifecycle, Hlc)>,
 }
 
@@ -108,25 +108,25 @@ pub struct ForkBucket {
     pub fork: CreateBucket,
 }
 
-/// Takes the manifests of some more writes into the index by write.
+/// Copies the next batch of manifests from their records into the write index.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GatherManifests {
-    /// How many entries of the index are looked at.
+    /// Maximum number of index entries to examine.
     pub limit: u32,
 }
 
-/// Retires writes that a walk over all names has found without one.
+/// Retires writes that a garbage collection scan found unreferenced.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RetireUnnamed {
-    /// The log's clock in the state that was walked over.
+    /// The log clock of the scanned state.
     pub seen: Hlc,
     /// The writes.
     pub writes: Vec<WriteId>,
 }
 
-/// Says that all writes without a name in a state have been retired.
+/// Ends a garbage collection scan: all writes that were unreferenced in the scanned state have been retired.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EndWalk {
-    /// The log's clock in that state.
+    /// The log clock of the scanned state.
     pub seen: Hlc,
 }

@@ -6,23 +6,23 @@ use super::Precondition;
 use crate::record::{Checksum, Etag, IntentEpoch, PartRecord, UploadId, UploadRecord};
 use crate::view::BucketId;
 
-/// Begins a multipart upload.
+/// Creates a multipart upload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CreateUpload {
     /// The bucket.
     pub bucket: BucketId,
-    /// Key of the object to be.
+    /// Key of the future object.
     pub key: String,
-    /// What is known of the object to be.
+    /// The attributes of the future object.
     pub upload: UploadRecord,
 }
 
-/// Adds a part to an upload, in place of an earlier one with the same number.
+/// Adds a part to an upload, replacing any with the same number.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PutPart {
     /// The bucket.
     pub bucket: BucketId,
-    /// Key of the object to be.
+    /// Key of the future object.
     pub key: String,
     /// The upload.
     pub upload: UploadId,
@@ -30,26 +30,26 @@ pub struct PutPart {
     pub number: u16,
     /// The part; its `modified` and its exceptions' `since` are assigned by apply.
     pub part: PartRecord,
-    /// The epoch that the write began in and its shards carry.
+    /// The intent epoch in which the write started. Its shards carry this epoch.
     pub intent_epoch: IntentEpoch,
 }
 
-/// Makes an object of the listed parts of an upload. The others are dropped.
+/// Creates an object from the listed parts of an upload. Unlisted parts are dropped.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CompleteUpload {
     /// The bucket.
     pub bucket: BucketId,
-    /// Key of the object to be.
+    /// Key of the future object.
     pub key: String,
     /// The upload.
     pub upload: UploadId,
-    /// The parts of the object in ascending order of number. Each must still be what it says.
+    /// The parts of the object in ascending order of number. Each must match the stored part.
     pub parts: Vec<CompletedPart>,
-    /// Entity tag of the object, computed from the parts' tags.
+    /// The ETag of the object, computed from the ETags of the parts.
     pub etag: Etag,
     /// Checksum of the object, computed from the parts' checksums.
     pub checksum: Option<Checksum>,
-    /// What must hold of the current version.
+    /// The precondition on the current version.
     pub precondition: Precondition,
 }
 
@@ -58,7 +58,7 @@ pub struct CompleteUpload {
 pub struct CompletedPart {
     /// Part number.
     pub number: u16,
-    /// Its entity tag.
+    /// The ETag.
     pub etag: Etag,
     /// Its checksum; compared only when given. Give it when `CompleteUpload::checksum` was computed from it.
     pub checksum: Option<Checksum>,
@@ -69,7 +69,7 @@ pub struct CompletedPart {
 pub struct AbortUpload {
     /// The bucket.
     pub bucket: BucketId,
-    /// Key of the object that was to be.
+    /// The key of the upload.
     pub key: String,
     /// The upload.
     pub upload: UploadId,
@@ -80,6 +80,6 @@ pub struct AbortUpload {
 pub struct DrainUploads {
     /// The deleted bucket, from [`crate::query::draining_buckets`].
     pub bucket: BucketId,
-    /// Most records to remove in this step; at least 1.
+    /// Maximum number of records to remove in this step; 0 is treated as 1.
     pub limit: u32,
 }

@@ -1,4 +1,4 @@
-//! [`Binding`]: whose versions a bucket takes, and the receipts for them.
+//! [`Binding`], the fencing token of a bucket that receives replicated versions, and the receipts for those versions.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -7,17 +7,17 @@ use super::{Record, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
 
-/// Says who may send versions to a bucket.
+/// A fencing token: identifies the source and replication round that may send versions to a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Binding {
-    /// A random number that the source keeps.
+    /// A random id that the source chose and stores.
     pub source: u128,
-    /// Changes with each state that the source begins to send, and shuts out the writes of the one before.
+    /// The replication round. It changes with each state that the source starts to send, and fences earlier rounds.
     pub round: u64,
 }
 
 impl Binding {
-    /// Of a paired bucket: what all rounds of one pass have in common.
+    /// Returns the part of the token that all rounds of one pass share, in a paired bucket.
     pub(crate) fn pass(self) -> (u128, u64) {
         (self.source, self.round >> 16)
     }
@@ -34,10 +34,10 @@ impl Value for Binding {
     }
 }
 
-/// That a version was written in the pass under way: its key says it all.
+/// Marks a version as written by the current replication pass. The tree key holds all the information.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ReceiptRecord {
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 

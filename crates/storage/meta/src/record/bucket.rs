@@ -17,47 +17,49 @@ pub struct BucketRecord {
     pub name: String,
     /// When it was created; assigned by apply.
     pub created: Hlc,
-    /// Who owns it.
+    /// The owner.
     pub owner: String,
     /// The location constraint that it was created with; `None` is the default region.
     pub region: Option<String>,
-    /// When a configuration of it was last set or removed, zero if never; assigned by apply. What was decoded from its
-    /// configurations is good as long as this is the same.
+    /// When any of its configurations was last set or removed, or zero if never; assigned by apply. Cached
+    /// configurations stay valid while this is unchanged.
     pub configured: Hlc,
-    /// Whether its objects have versions; `None` if they never had.
+    /// The versioning state; `None` if versioning was never configured.
     pub versioning: Option<Versioning>,
     /// Object lock; `None` if its versions cannot be locked.
     pub lock: Option<BucketLock>,
-    /// How much it may hold; `None` is without bounds.
+    /// The quota; `None` means unlimited.
     pub quota: Option<Quota>,
-    /// When its lifecycle rules were set, which names their index; `None` if it has none that are enabled.
+    /// When its lifecycle rules were set, which is the generation of their index; `None` if no rule is enabled.
     pub lifecycle: Option<Hlc>,
-    /// Since when it shadows a bucket of another store, which names its marks; `None` if it does not.
+    /// When it started to shadow a bucket in a migration source; `None` if it has no shadow. The keys of its shadow
+    /// marks contain this time.
     pub shadow: Option<Hlc>,
     /// Whether it has notification rules or a change feed.
     pub has_consumers: bool,
-    /// When its objects were last copied into or from a tree that may still be there.
+    /// When its objects were last copied to or from a tree that may still exist.
     pub copied: Option<Hlc>,
-    /// The bucket that this is a snapshot of: then it never changes.
+    /// The bucket that this is a snapshot of, if it is one. A snapshot never changes.
     pub snapshot_of: Option<BucketId>,
-    /// The bucket that it descends from by snapshots and forks, which may be gone; `None` if it was created empty.
-    /// Buckets of one origin are *relatives*.
+    /// The bucket from which it descends through snapshots and forks, which may be deleted; `None` if it was created
+    /// empty. Buckets with the same origin are *relatives*.
     pub origin: Option<BucketId>,
-    /// Whose versions it takes; `None` for an ordinary bucket.
+    /// The source from which it accepts replicated versions; `None` for an ordinary bucket.
     pub binding: Option<Binding>,
-    /// Set if it is *paired*: it has a binding, and clients write to it too. Their version ids get this number.
+    /// Set if the bucket is *paired*: it has a binding, and clients write to it too. The ids of the versions that
+    /// clients write contain this site number.
     pub site: Option<u16>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
 impl BucketRecord {
-    /// Whether it is deleted, and stays only for its snapshots.
+    /// Returns whether the bucket is deleted and is kept only for its snapshots.
     pub fn is_deleted(&self) -> bool {
         crate::deleted::former_name(&self.name).is_some()
     }
 
-    /// Whether it is a replica whose objects only its source changes.
+    /// Returns whether the bucket is a replica that only its source may change.
     pub fn is_read_only(&self) -> bool {
         self.binding.is_some() && self.site.is_none()
     }
@@ -149,12 +151,12 @@ impl Record for BucketRecord {
     }
 }
 
-/// What a write to a bucket does with the version before it. A bucket that has been given one of these never loses it.
+/// The versioning state of a bucket. Once it is set, the bucket cannot become unversioned again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Versioning {
-    /// Keeps it.
+    /// A write creates a version with a new id and keeps all earlier versions.
     Enabled,
-    /// Keeps it unless it is the null version, and makes the null version.
+    /// A write creates or replaces the null version and keeps all other versions.
     Suspended,
 }
 
@@ -175,13 +177,13 @@ impl Value for Versioning {
     }
 }
 
-/// Which configuration of a bucket: 1 to 255, as `docs/formats/metadata-keys.md` lists them. Their meaning and their
-/// formats are their owners'.
+/// The kind of a bucket configuration: 1 to 255, as listed in `docs/formats/metadata-keys.md`. The crate that owns a
+/// kind defines its meaning and format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ConfigurationKind(pub NonZeroU8);
 
 impl ConfigurationKind {
-    /// The kind with this number; `None` for 0, which is the bucket's own record.
+    /// Returns the kind with this number; `None` for 0, which is the bucket's own record.
     pub const fn new(number: u8) -> Option<Self> {
         match NonZeroU8::new(number) {
             Some(number) => Some(Self(number)),
@@ -190,18 +192,18 @@ impl ConfigurationKind {
     }
 }
 
-/// The lifecycle rules of a bucket as a GET answers them.
+/// The lifecycle configuration of a bucket, as a GET returns it.
 pub const LIFECYCLE_DOCUMENT: ConfigurationKind = ConfigurationKind::new(21).expect("not zero");
 
-/// The lifecycle rules of a bucket as they are followed.
+/// The compiled lifecycle rules of a bucket, which apply evaluates.
 pub(crate) const LIFECYCLE_RULES: ConfigurationKind = ConfigurationKind::new(22).expect("not zero");
 
 /// One configuration of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ConfigurationRecord {
-    /// What it says; the format is its owner's.
+    /// The content, in a format that the owner of the kind defines.
     pub(crate) value: Bytes,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 
@@ -222,12 +224,12 @@ impl Record for ConfigurationRecord {
     }
 }
 
-/// What a bucket's name stands for.
+/// Maps a bucket name to its id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BucketNameRecord {
     /// The bucket of this name.
     pub(crate) id: BucketId,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 

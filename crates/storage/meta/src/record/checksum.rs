@@ -1,4 +1,4 @@
-//! The checksums that S3 clients ask for, beside the MD5 of the entity tag.
+//! The additional checksums that S3 clients can request, besides the MD5 in the ETag.
 
 use bytes::Bytes;
 
@@ -31,7 +31,7 @@ pub enum ChecksumAlgorithm {
 }
 
 impl ChecksumAlgorithm {
-    /// Every algorithm, in the order of the numbers that records have for them.
+    /// All algorithms, in the order of their stored numbers.
     pub const ALL: [Self; 10] = [
         Self::Crc32,
         Self::Crc32c,
@@ -45,7 +45,7 @@ impl ChecksumAlgorithm {
         Self::Xxhash128,
     ];
 
-    /// Length of the algorithm's value, in bytes.
+    /// Returns the length of the algorithm's value, in bytes.
     pub const fn value_size(self) -> usize {
         match self {
             Self::Crc32 | Self::Crc32c => 4,
@@ -58,7 +58,7 @@ impl ChecksumAlgorithm {
     }
 }
 
-/// What a checksum covers.
+/// The data that a checksum covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ChecksumKind {
     /// The bytes themselves.
@@ -67,7 +67,7 @@ pub enum ChecksumKind {
     Composite,
 }
 
-/// A checksum. Only `new` makes one, so its value has the algorithm's length.
+/// A checksum. `new` is the only constructor, so the value always has the algorithm's length.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checksum {
     algorithm: ChecksumAlgorithm,
@@ -81,17 +81,17 @@ impl Checksum {
         (value.len() == algorithm.value_size()).then_some(Self { algorithm, kind, value })
     }
 
-    /// How it was computed.
+    /// Returns the algorithm.
     pub const fn algorithm(&self) -> ChecksumAlgorithm {
         self.algorithm
     }
 
-    /// Over what it was computed.
+    /// Returns whether it is a full-object or a composite checksum.
     pub const fn kind(&self) -> ChecksumKind {
         self.kind
     }
 
-    /// Its bytes, big-endian, as S3 encodes them in base64.
+    /// Returns the value in big-endian order, which is the form that S3 encodes in base64.
     pub fn value(&self) -> &[u8] {
         &self.value
     }

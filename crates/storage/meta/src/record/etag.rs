@@ -1,11 +1,11 @@
-//! Entity tags.
+//! ETags.
 
 use std::fmt;
 
 use crate::codec::{Input, Value, write_prefixed, write_varint};
 use crate::error::CodecError;
 
-/// An entity tag without its quotes. Two tags are equal exactly when their texts are.
+/// An ETag without its quotes. Two ETags are equal if and only if their texts are equal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Etag {
     /// MD5 of the body.
@@ -17,26 +17,27 @@ pub enum Etag {
         /// Number of parts.
         part_count: u16,
     },
-    /// Anything else, up to 255 bytes. Made by [`Etag::parse`] only, so that it never hides one of the other forms.
+    /// Any other text of up to 255 bytes. Only [`Etag::parse`] creates this variant, so it never holds a text that has
+    /// one of the other forms.
     Opaque(OpaqueEtag),
 }
 
-/// The text of an entity tag that is no MD5.
+/// The text of an ETag that is not in an MD5 form.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OpaqueEtag(String);
 
 impl OpaqueEtag {
-    /// The text.
+    /// Returns the text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
 impl Etag {
-    /// Most bytes of an opaque tag.
+    /// Maximum length of an opaque ETag, in bytes.
     pub const SIZE_MAX: usize = 255;
 
-    /// Reads a tag from its text without quotes; `None` when it is empty or too long.
+    /// Parses an ETag without quotes. Returns `None` if the text is empty or too long.
     pub fn parse(text: &str) -> Option<Self> {
         if let Some(md5) = parse_md5(text) {
             return Some(Self::Md5(md5));
@@ -61,7 +62,7 @@ fn parse_md5(text: &str) -> Option<[u8; 16]> {
     Some(md5)
 }
 
-/// Lower case only: an upper-case digest is another text, and therefore another tag.
+/// Parses a lower-case hex digit. An upper-case digest is a different text, and therefore a different ETag.
 fn hex_digit(digit: u8) -> Option<u8> {
     match digit {
         b'0'..=b'9' => Some(digit - b'0'),
@@ -88,7 +89,7 @@ impl fmt::Display for Etag {
     }
 }
 
-/// All digits at once: a listing shows a thousand tags.
+/// Writes all digits in one call, because a listing formats up to a thousand ETags.
 fn write_hex(formatter: &mut fmt::Formatter<'_>, bytes: &[u8; 16]) -> fmt::Result {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = [0; 32];

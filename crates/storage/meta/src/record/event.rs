@@ -1,4 +1,4 @@
-//! [`Event`]: one change of a bucket, with all that its consumers are told. It outlives object and bucket.
+//! [`Event`]: one change to a bucket, with everything that consumers receive. An event outlives its object and bucket.
 
 use std::collections::BTreeMap;
 
@@ -12,15 +12,15 @@ use crate::error::CodecError;
 /// Declares [`EventKind`]. The numbers are stored.
 macro_rules! event_kinds {
     ($($number:literal $variant:ident $name:literal,)*) => {
-        /// What has happened.
+        /// The type of an event.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum EventKind { $(#[doc = concat!("`s3:", $name, "`.")] $variant = $number,)* }
 
         impl EventKind {
-            /// All of them, by number.
+            /// All kinds, in the order of their numbers.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
-            /// Its name in Amazon S3, without `s3:`.
+            /// Returns the event name in Amazon S3, without `s3:`.
             pub fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* }
             }
@@ -50,7 +50,8 @@ event_kinds! {
 }
 
 impl EventKind {
-    /// Its name in MinIO, which counts changes of tags and locks as creations, and expirations as removals.
+    /// Returns the event name in MinIO, which reports changes of tags and locks as creations, and expirations as
+    /// removals.
     pub fn minio_name(self) -> &'static str {
         match self {
             Self::Expire => Self::Delete.name(),
@@ -63,43 +64,43 @@ impl EventKind {
         }
     }
 
-    /// Its bit in a set of kinds.
+    /// Returns the bit that represents this kind in a bit set.
     pub fn bit(self) -> u64 {
         1 << self as u8
     }
 }
 
-/// One change.
+/// One change to a bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// What has happened.
+    /// The type of the change.
     pub kind: EventKind,
-    /// To which key.
+    /// The object key.
     pub key: String,
-    /// To which version, or part.
+    /// The affected version or part.
     pub object: EventObject,
-    /// What a GET of the key finds afterwards.
+    /// The key's current object after the change.
     pub current: Current,
-    /// When, where, and by whom.
+    /// The time, bucket and requester.
     pub source: EventSource,
-    /// The id of the rule that has selected it; empty in the feed of a bucket.
+    /// The id of the notification rule that selected the event; empty in a change feed.
     pub rule: String,
-    /// Whether that rule asks for MinIO's names.
+    /// Whether that rule requests MinIO's event names.
     pub is_minio: bool,
 }
 
-/// The version or part that an event is about. Of what was removed, only the names.
+/// The version or part that an event describes. For a removal, only the identifiers are set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EventObject {
-    /// `None` in buckets that never had versions.
+    /// The version id; `None` in an unversioned bucket.
     pub version: Option<VersionName>,
-    /// In bytes.
+    /// The size, in bytes.
     pub size: Option<u64>,
-    /// Entity tag.
+    /// The ETag.
     pub etag: Option<Etag>,
-    /// Its `Content-Type`. Only kept for rules that ask for MinIO's names.
+    /// The `Content-Type`. Stored only for rules that request MinIO's event names.
     pub content_type: Option<String>,
-    /// User metadata, likewise.
+    /// The user metadata. Stored only for rules that request MinIO's event names.
     pub metadata: BTreeMap<String, String>,
     /// The name of the annotation that has changed.
     pub annotation: Option<String>,
@@ -110,7 +111,7 @@ pub struct EventObject {
 }
 
 impl EventObject {
-    /// A version that exists.
+    /// Describes an existing version.
     pub(crate) fn of(object: &ObjectRecord) -> Self {
         Self {
             size: Some(object.size),
@@ -121,7 +122,7 @@ impl EventObject {
         }
     }
 
-    /// A delete marker, or a version that is gone.
+    /// Describes a delete marker or a removed version.
     pub(crate) fn named(version: VersionName) -> Self {
         Self { version: Some(version), ..Self::default() }
     }
@@ -132,18 +133,18 @@ impl EventObject {
 pub enum Current {
     /// The same as before.
     Unchanged,
-    /// That of the event.
+    /// The object that the event describes.
     New,
-    /// There is none.
+    /// The key has no current object.
     Absent,
-    /// An older version, which the removed one had covered.
+    /// An older version, which became current when a newer one was removed.
     Uncovered(Box<EventObject>),
 }
 
-/// What the events of one command have in common.
+/// The fields that all events of one command share.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EventSource {
-    /// The date of the command.
+    /// The timestamp of the command.
     pub time: Hlc,
     /// The name of the bucket.
     pub bucket: String,
@@ -151,18 +152,18 @@ pub struct EventSource {
     pub owner: String,
     /// Its region; `None` is the default one.
     pub region: Option<String>,
-    /// Who has asked for it; `None` if the store has acted on its own.
+    /// The sender of the request; `None` if the store acted on its own.
     pub requester: Option<Requester>,
 }
 
-/// Who has sent a request.
+/// The sender of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requester {
     /// The access key, or `Anonymous`.
     pub principal: String,
     /// The IP address; empty if it is not known.
     pub address: String,
-    /// The `x-amz-request-id` of the answer.
+    /// The `x-amz-request-id` of the response.
     pub request_id: String,
 }
 

@@ -1,4 +1,4 @@
-//! Hybrid logical time: what the state machine stamps records with.
+//! Hybrid logical clock (HLC) timestamps, which the state machine assigns to records.
 
 use std::fmt;
 
@@ -11,69 +11,69 @@ use crate::error::CodecError;
 /// Bits that count events within one millisecond.
 const COUNTER_BITS: u32 = 16;
 
-/// A time that orders events: 48 bits of milliseconds since 1970 above a 16-bit counter.
+/// A hybrid logical clock timestamp: 48 bits of milliseconds since 1970, followed by a 16-bit counter.
 ///
-/// `Hlc::ZERO` stands in commands where apply assigns the time.
+/// Commands use `Hlc::ZERO` as a placeholder where apply assigns the timestamp.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Hlc(u64);
 
 impl Hlc {
-    /// Before every event.
+    /// The timestamp before every event.
     pub const ZERO: Self = Self(0);
 
-    /// The first time of a millisecond. Milliseconds beyond 48 bits (year 10889) saturate.
+    /// Returns the first timestamp of a millisecond. Milliseconds beyond 48 bits (year 10889) saturate.
     pub fn from_millis(time: UnixMillis) -> Self {
         let millis = time.0.min(u64::MAX >> COUNTER_BITS);
         Self(millis << COUNTER_BITS)
     }
 
-    /// The time with these 64 bits.
+    /// Creates a timestamp from its 64 bits.
     pub const fn from_bits(bits: u64) -> Self {
         Self(bits)
     }
 
-    /// All 64 bits; they sort as the times do.
+    /// Returns the 64 bits, which sort in the same order as the timestamps.
     pub const fn bits(self) -> u64 {
         self.0
     }
 
-    /// The wall clock's part.
+    /// Returns the wall-clock component.
     pub const fn millis(self) -> UnixMillis {
         UnixMillis(self.0 >> COUNTER_BITS)
     }
 
-    /// The time just after this one.
+    /// Returns the next timestamp.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
     }
 
-    /// The time just before this one.
+    /// Returns the previous timestamp.
     #[must_use]
     pub const fn previous(self) -> Self {
         Self(self.0.saturating_sub(1))
     }
 
-    /// A time in the millisecond `time` that has this one's counter.
+    /// Returns the timestamp with the same counter in the millisecond `time`.
     #[must_use]
     pub(crate) fn moved_to(self, time: UnixMillis) -> Self {
         let counter = self.0 & ((1 << COUNTER_BITS) - 1);
         Self(Self::from_millis(time).0 | counter)
     }
 
-    /// The first time of the millisecond after this one's.
+    /// Returns the first timestamp of the next millisecond.
     #[must_use]
     pub fn next_millisecond(self) -> Self {
         Self::from_millis(UnixMillis(self.millis().0 + 1))
     }
 }
 
-/// Writes the name of something that exists once a time and site.
+/// Formats a version id or upload id, which consists of a timestamp and a site number, as 20 hex digits.
 pub(super) fn format_stamp(time: Hlc, site: u16, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
     write!(formatter, "{:016x}{site:04x}", time.bits())
 }
 
-/// Reads what [`format_stamp`] writes; `None` for anything else.
+/// Parses the output of [`format_stamp`]. Returns `None` for any other text.
 pub(super) fn parse_stamp(text: &str) -> Option<(Hlc, u16)> {
     let canonical = text.len() == 20 && text.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
     if !canonical {

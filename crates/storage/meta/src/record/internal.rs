@@ -1,4 +1,4 @@
-//! Records that the system keeps for itself.
+//! Records of the internal tree.
 
 use std::collections::BTreeSet;
 
@@ -12,14 +12,14 @@ use crate::error::CodecError;
 use crate::level::{self, Level};
 use crate::view::TreeId;
 
-/// Number of the period in which a write began; the log advances it, no clock.
+/// The number of the period in which a write started. It advances by a command in the log, not by a clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IntentEpoch(pub u64);
 
-/// The few values that almost every command reads.
+/// The global state that almost every command reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateRecord {
-    /// Time of the last command that changed anything.
+    /// The log clock: the time of the last command that changed anything.
     pub clock: Hlc,
     /// Id of the next bucket.
     pub next_bucket: u64,
@@ -27,26 +27,26 @@ pub struct StateRecord {
     pub intent_epoch: IntentEpoch,
     /// Commits of older epochs are refused, unless their write is pinned.
     pub intent_epoch_min: IntentEpoch,
-    /// Number of results ever remembered for replays of writes.
+    /// Total number of write results ever remembered for replays.
     pub write_results: u64,
-    /// Number of results ever remembered for replays of completed uploads.
+    /// Total number of results of completed uploads ever remembered for replays.
     pub upload_results: u64,
-    /// Which commands, rules and formats are in use; see [`level`].
+    /// The feature level: which commands, rules and formats are in use; see [`level`].
     pub level: Level,
-    /// When the last command may have left a write without a name and not retired; `None` once all names were walked
-    /// since.
+    /// The time of the last command that may have left a write unreferenced without retiring it; `None` once a garbage
+    /// collection scan has covered that command.
     pub unnamed_since: Option<Hlc>,
-    /// This write and those above it may have their manifests in the records that name them, as they are from before
-    /// [`level::OWN_MANIFESTS`]; `None` once all are in the index by write.
+    /// The first write whose manifest may still be only in the record that references it, as was the case before
+    /// [`level::OWN_MANIFESTS`]; `None` once all manifests are in the write index.
     pub ungathered: Option<WriteId>,
     /// Number of snapshots of all buckets.
     pub snapshots: u64,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
 impl Default for StateRecord {
-    /// Before the first command.
+    /// Returns the state before the first command.
     fn default() -> Self {
         Self {
             clock: Hlc::default(),
@@ -64,63 +64,64 @@ impl Default for StateRecord {
     }
 }
 
-/// Which epochs of a placement group may still commit.
+/// The range of epochs at which writes to a placement group may still commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupFence {
     /// The group.
     pub group: GroupId,
     /// Its epoch in the placement table.
     pub epoch: Epoch,
-    /// Oldest epoch whose shards still count: older writers may have written to a disk that lost the slot.
+    /// The oldest accepted epoch. A writer with an older epoch may have written to a disk that has lost its slot.
     pub accepted_from: Epoch,
 }
 
 /// A small named value with a version: the placement table, cluster configuration, credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DocumentRecord {
-    /// 1 when first set, then one more each time.
+    /// Starts at 1 and increases by one with each change.
     pub version: u64,
     /// When it was last set; assigned by apply.
     pub modified: Hlc,
-    /// What it says; the format is its owner's.
+    /// The content, in a format that the document's owner defines.
     pub value: Bytes,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
-/// A write whose shards must not be collected although nothing names them yet.
+/// An uncommitted write whose shards are protected from garbage collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinnedWrite {
-    /// The epoch that its shards carry.
+    /// The intent epoch that its shards carry.
     pub intent_epoch: IntentEpoch,
-    /// The process that is writing: its pins are void once it is gone.
+    /// The process that is writing. Its pins are void once it has exited.
     pub holder: u128,
     /// When it was pinned; assigned by apply.
     pub pinned: Hlc,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
-/// What is known of a write: the value of the index by write.
+/// An entry of the write index, which maps a write id to its manifest and its latest reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteRecord {
-    /// The tree of the record that named it last.
+    /// The tree of the record that last referenced the write.
     pub tree: TreeId,
-    /// The key of that record: of an object, an annotation, a part or a retired segment.
+    /// The key of that record, which is an object, an annotation, a part or a retired segment.
     pub key: Bytes,
-    /// Its manifest. `None` where only that record has it: of writes from before [`level::OWN_MANIFESTS`], and of
-    /// retired ones.
+    /// The manifest. `None` if only that record has it: for writes from before [`level::OWN_MANIFESTS`], and for
+    /// retired writes.
     pub manifest: Option<Segment>,
-    /// When it was first named, by the log's clock; `None` of writes from before that level.
+    /// When the write was first referenced, on the log clock; `None` for writes from before that feature level.
     pub first_named: Option<Hlc>,
-    /// Whether a record that names it was ever copied on its own: then any tree may name it, and more than once.
+    /// Whether a record that references the write was ever copied individually. If so, any tree may reference the
+    /// write, any number of times.
     pub is_shared: bool,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
 impl WriteRecord {
-    /// What is known at the first levels: the record that names the write.
+    /// Creates an entry with only the referencing record, which is all that the first feature levels store.
     pub(crate) fn named_by(tree: TreeId, key: impl Into<Bytes>) -> Self {
         Self {
             tree,
@@ -132,34 +133,34 @@ impl WriteRecord {
         }
     }
 
-    /// Whether the manifest is on the retire list: no object and no part has it any more.
+    /// Returns whether the write is on the retire list, which means that no object or part references it.
     pub fn is_retired(&self) -> bool {
         self.tree == TreeId::Internal
     }
 }
 
-/// A stripe that misses shards.
+/// A stripe with missing shards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RepairRecord {
-    /// Indices of the absent shards.
+    /// Indices of the missing shards.
     pub missing: BTreeSet<u8>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
-/// A segment that no object and no part names any more, kept until no reader can still need its shards.
+/// A segment that no object or part references any more. It is kept until no reader can still need its shards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetiredRecord {
     /// Its manifest.
     pub segment: Segment,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
-/// Names a retired segment.
+/// Identifies a retired segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RetiredId {
-    /// Index of the log entry that dropped it: readers of views at or above it do not see it.
+    /// Index of the log entry that retired it. Views at or after this index do not reference it.
     pub index: u64,
     /// The write.
     pub write_id: WriteId,
@@ -226,7 +227,7 @@ pub(crate) struct FenceRecord {
     pub(crate) epoch: Epoch,
     /// Oldest epoch that may commit.
     pub(crate) accepted_from: Epoch,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 
@@ -358,7 +359,7 @@ impl Record for RetiredRecord {
 /// Marks a deleted bucket whose uploads are being retired.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DrainingRecord {
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 

@@ -1,4 +1,4 @@
-//! Lifecycle: rules as `apply` follows them, and how far their index is.
+//! Lifecycle records: the compiled rules that `apply` evaluates, and the state of their index.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ const NONCURRENT: u64 = 1 << 5;
 const ABORT: u64 = 1 << 6;
 
 impl LifecycleRule {
-    /// Which of its terms follow, and they in order.
+    /// Returns a bitmap of the terms that are present, and their values in order.
     fn terms(&self) -> (u64, Vec<u64>) {
         let mut terms = Vec::with_capacity(6);
         let mut present = 0;
@@ -129,23 +129,23 @@ fn read_tags(input: &mut Input<'_>) -> Result<BTreeMap<String, String>, CodecErr
     Ok(tags)
 }
 
-/// How far the index of a bucket's rules is.
+/// The state of a bucket's lifecycle index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LifecycleIndex {
-    /// What was there before the rules is being entered: all up to this tree key is done.
+    /// Records that predate the rules are being indexed. All records up to this tree key are done.
     Building(Bytes),
-    /// It has everything.
+    /// The index is complete.
     Complete,
-    /// The rules are gone, and it is being removed.
+    /// The rules were removed or replaced, and the index is being deleted.
     Draining,
 }
 
 /// The state of the index of one generation of a bucket's rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LifecycleIndexRecord {
-    /// How far it is.
+    /// The state.
     pub(crate) index: LifecycleIndex,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 
@@ -181,10 +181,10 @@ impl Record for LifecycleIndexRecord {
     }
 }
 
-/// An entry of the index: its key says it all.
+/// An entry of the lifecycle index. The tree key holds all the information.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DueRecord {
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 

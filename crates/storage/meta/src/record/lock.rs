@@ -1,4 +1,4 @@
-//! Object lock: what keeps a version from being removed, and what a bucket gives to new ones.
+//! Object lock: the retention and legal hold of a version, and the default retention of a bucket.
 
 use env::UnixMillis;
 use serde::{Deserialize, Serialize};
@@ -9,84 +9,84 @@ use crate::error::CodecError;
 
 const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
-/// Who may end a retention early.
+/// The mode of a retention, which determines whether it can be ended early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetentionMode {
-    /// Whoever may bypass governance.
+    /// Callers with permission to bypass governance can end it early.
     Governance,
-    /// Nobody.
+    /// It cannot be ended early.
     Compliance,
 }
 
-/// Whether a request bypasses retentions in governance mode, which its sender must be permitted to.
+/// Whether a request bypasses governance-mode retention. The sender needs permission to do so.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Governance {
-    /// It does not.
+    /// Governance-mode retention applies.
     #[default]
     Observed,
-    /// It does.
+    /// Governance-mode retention is ignored.
     Bypassed,
 }
 
-/// Keeps a version until some time.
+/// Protects a version from removal until a given time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retention {
-    /// Who may end it early.
+    /// The retention mode.
     pub mode: RetentionMode,
-    /// The version may be removed from then on.
+    /// The time from which the version may be removed.
     pub until: UnixMillis,
 }
 
-/// Keeps a version while it is on.
+/// Protects a version from removal while it is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LegalHold {
-    /// It keeps nothing any more.
+    /// The hold is lifted.
     Off,
-    /// It keeps the version.
+    /// The hold is in effect.
     On,
 }
 
-/// What keeps a version of an object from being removed.
+/// The object lock settings of a version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct VersionLock {
-    /// Until when.
+    /// The retention, if any.
     pub retention: Option<Retention>,
     /// The legal hold, if one was ever set or lifted.
     pub hold: Option<LegalHold>,
 }
 
-/// Object lock of a bucket: its versions can be locked. A bucket that has it never loses it.
+/// The object lock configuration of a bucket. Once enabled, object lock cannot be disabled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BucketLock {
-    /// The retention of new versions that name none.
+    /// The retention of new versions that do not specify one.
     pub default: Option<DefaultRetention>,
 }
 
-/// For how long new versions are retained.
+/// The default retention of new versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DefaultRetention {
-    /// Who may end it early.
+    /// The retention mode.
     pub mode: RetentionMode,
-    /// How long it lasts.
+    /// The duration.
     pub period: RetentionPeriod,
 }
 
 /// A span of time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetentionPeriod {
-    /// Of 24 hours each.
+    /// Days of 24 hours.
     Days(u32),
-    /// Of the calendar, in UTC.
+    /// Calendar years, in UTC.
     Years(u32),
 }
 
 impl VersionLock {
-    /// Whether nothing was ever set.
+    /// Returns whether neither a retention nor a legal hold is set.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Whether the version must stay at `now`.
+    /// Returns whether the version is protected from removal at `now`.
     pub fn keeps(&self, now: UnixMillis, governance: Governance) -> bool {
         let retained = self.retention.is_some_and(|retention| retention.binds(now, governance));
         retained || self.hold == Some(LegalHold::On)
@@ -94,7 +94,8 @@ impl VersionLock {
 }
 
 impl Retention {
-    /// Whether it may be replaced by `next`, or removed, at `now`. While it binds it may only be extended.
+    /// Returns whether this retention may be replaced by `next`, or removed, at `now`. While it is in effect, it may
+    /// only be extended.
     pub fn may_become(&self, next: Option<Self>, now: UnixMillis, governance: Governance) -> bool {
         let extended = next.is_some_and(|next| next.mode == self.mode && self.until <= next.until);
         extended || !self.binds(now, governance)
@@ -107,7 +108,7 @@ impl Retention {
 }
 
 impl DefaultRetention {
-    /// The retention of a version that is committed at `now`.
+    /// Returns the retention of a version that is committed at `now`.
     pub fn from(&self, now: UnixMillis) -> Retention {
         let until = match self.period {
             RetentionPeriod::Days(days) => UnixMillis(now.0.saturating_add(u64::from(days) * DAY_MILLIS)),
@@ -117,8 +118,8 @@ impl DefaultRetention {
     }
 }
 
-/// The same day of the calendar some years later. 29 February becomes 1 March, so that nothing is retained for less
-/// than was asked for. Beyond the calendar lies forever.
+/// Returns the same calendar date `years` later. 29 February becomes 1 March, so that a retention is never shorter than
+/// requested. A date beyond the calendar's range means forever.
 fn years_after(time: UnixMillis, years: u32) -> UnixMillis {
     const FOREVER: UnixMillis = UnixMillis(u64::MAX >> 16);
     let days = i64::try_from(time.0 / DAY_MILLIS).unwrap_or(i64::MAX);
@@ -176,7 +177,7 @@ impl Value for LegalHold {
     }
 }
 
-/// Nothing without a default: only as a whole field.
+/// The encoding is empty without a default retention, so this value must occupy a whole field.
 impl Value for BucketLock {
     fn write(&self, out: &mut Vec<u8>) {
         let Some(DefaultRetention { mode, period }) = self.default else { return };

@@ -13,11 +13,11 @@ use crate::error::CodecError;
 pub struct ObjectRecord {
     /// Size of the body, before it is encrypted.
     pub size: u64,
-    /// When it was committed; assigned by apply, above the previous version's.
+    /// The commit timestamp. Assigned by apply, later than that of the previous version.
     pub modified: Hlc,
-    /// Entity tag.
+    /// The ETag.
     pub etag: Etag,
-    /// Storage class as the client named it; `None` is `STANDARD`.
+    /// The storage class that the client specified; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Checksum of the whole body.
     pub checksum: Option<Checksum>,
@@ -27,39 +27,39 @@ pub struct ObjectRecord {
     pub user_metadata: BTreeMap<String, String>,
     /// Object tags.
     pub tags: BTreeMap<String, String>,
-    /// The parts of a multipart object in order; empty for an object that was put whole.
+    /// The parts of a multipart object in order; empty for a single-part object.
     pub parts: Vec<ObjectPart>,
-    /// Where the bytes are.
+    /// The location of the data.
     pub body: Body,
-    /// Its id; `None` for the null version. Assigned by apply.
+    /// The version id; `None` for the null version. Assigned by apply.
     pub version: Option<VersionId>,
-    /// Its access control list, which names its owner; the format is the front door's. `None`: it belongs to the owner
-    /// of the bucket alone.
+    /// The ACL, which includes the object's owner, in a format that the S3 frontend defines. `None` means that the
+    /// object belongs to the bucket owner alone.
     pub acl: Option<String>,
-    /// How its body is encrypted; `None`: it is not.
+    /// How the body is encrypted; `None` if it is not.
     pub encryption: Option<EncryptionRecord>,
-    /// What keeps it from being removed.
+    /// The retention and legal hold.
     pub lock: VersionLock,
-    /// Since when it is not current; absent of current versions, and where there were no lifecycle rules then.
-    /// A null version that is current in a replica, but not at its source, has its place here.
+    /// When the version became noncurrent. Absent for current versions, and if the bucket had no lifecycle rules then.
+    /// For a null version that is current in a replica but not at its source, this holds its position instead.
     pub noncurrent_since: Option<Hlc>,
-    /// Whether it was put whole and the parts behind the first were appended: its first segment is encrypted as that of
-    /// an object without parts.
+    /// Whether the object was written as a single part and later appended to. Its first segment is then encrypted like
+    /// that of a single-part object.
     pub was_whole: bool,
     /// How many annotations this version has. Assigned by apply.
     pub annotations: u64,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
-/// Where the bytes of an object are.
+/// The location of an object's data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// Here: small objects, on their way in a command or out of [`query::object`](crate::query::object).
+    /// In this value. Used for small objects in commands and in the result of [`query::object`](crate::query::object).
     Inline(Bytes),
-    /// In a record of its own, so that listings and HEAD do not read it: how a tree holds small objects.
+    /// In a separate record, so that listings and HEAD do not read it. Trees store small objects this way.
     Apart,
-    /// On the disks, one segment after the other. A multipart object has one segment a part, in the parts' order.
+    /// On the disks, as consecutive segments. A multipart object has one segment per part, in part order.
     Striped(Vec<Segment>),
 }
 
@@ -74,16 +74,16 @@ pub struct ObjectPart {
     pub checksum: Option<Checksum>,
 }
 
-/// What a listing shows of an object: the fields at the start of its record.
+/// The fields of an object that a listing shows. They are at the start of its record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectHead {
     /// Size of the body.
     pub size: u64,
-    /// When it was committed.
+    /// The commit timestamp.
     pub modified: Hlc,
-    /// Entity tag.
+    /// The ETag.
     pub etag: Etag,
-    /// Storage class as the client named it; `None` is `STANDARD`.
+    /// The storage class that the client specified; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Checksum of the whole body.
     pub checksum: Option<Checksum>,
@@ -107,7 +107,7 @@ const ACL: u8 = 13;
 const ENCRYPTION: u8 = 14;
 const RETENTION: u8 = 15;
 const LEGAL_HOLD: u8 = 16;
-// 17 to 19 are given out.
+// Field numbers 17 to 19 are reserved.
 const NONCURRENT_SINCE: u8 = 20;
 const WAS_WHOLE: u8 = 40;
 const ANNOTATIONS: u8 = 41;
@@ -195,7 +195,7 @@ impl Record for ObjectRecord {
 }
 
 impl ObjectHead {
-    /// Reads the head of an encoded [`ObjectRecord`], and nothing behind it.
+    /// Reads the head of an encoded [`ObjectRecord`], and nothing after it.
     ///
     /// # Errors
     ///
@@ -234,7 +234,7 @@ impl ObjectHead {
 pub(crate) struct BodyRecord {
     /// The bytes; as many as the object's record says.
     pub(crate) bytes: Bytes,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 
@@ -256,7 +256,7 @@ impl Record for BodyRecord {
 }
 
 impl ObjectRecord {
-    /// An object of which nothing is known but its bytes.
+    /// Creates the record of an object that has a body and no other attributes.
     pub fn plain(size: u64, etag: Etag, body: Body) -> Self {
         Self {
             size,
@@ -280,12 +280,12 @@ impl ObjectRecord {
         }
     }
 
-    /// Size of the body as it is stored.
+    /// Returns the size of the body as stored, after encryption.
     pub fn stored_size(&self) -> u64 {
         self.encryption.as_ref().map_or(self.size, |encryption| encryption.encrypted_size(self.size))
     }
 
-    /// The segments of a striped body; none of any other.
+    /// Returns the segments of a striped body; empty for any other body.
     pub fn segments(&self) -> &[Segment] {
         match &self.body {
             Body::Inline(_) | Body::Apart => &[],

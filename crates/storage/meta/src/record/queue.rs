@@ -1,4 +1,4 @@
-//! Queues of events, and the rules that say which events enter them.
+//! Event queues, and the rules that select their events.
 
 use std::fmt;
 
@@ -10,21 +10,21 @@ use crate::codec::{FieldReader, FieldWriter, Input, Value, write_varint};
 use crate::error::CodecError;
 use crate::view::BucketId;
 
-/// The notification configuration of a bucket as a GET answers it.
+/// The notification configuration of a bucket, as a GET returns it.
 pub const NOTIFICATION_DOCUMENT: ConfigurationKind = ConfigurationKind::new(42).expect("not zero");
-/// Its [`Consumers`].
+/// The configuration that holds a bucket's [`Consumers`].
 pub(crate) const CONSUMERS: ConfigurationKind = ConfigurationKind::new(43).expect("not zero");
 
-/// Names a queue.
+/// Identifies a queue.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Queue {
-    /// What waits for the notification target `NAME:kind`, of all buckets.
+    /// The undelivered events of all buckets for the notification target `NAME:kind`.
     Target(String),
     /// The change feed of a bucket.
     Feed(BucketId),
 }
 
-/// The place of an event among all events of the cluster: S3's `sequencer`.
+/// The position of an event in the total order of the cluster's events: S3's `sequencer`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
     /// The time of its command.
@@ -34,12 +34,12 @@ pub struct Position {
 }
 
 impl Position {
-    /// Behind all events of the command at `time`.
+    /// Returns the position after all events of the command at `time`.
     pub fn after(time: Hlc) -> Self {
         Self { time, number: u32::MAX }
     }
 
-    /// Reads what `Display` writes.
+    /// Parses the output of `Display`.
     pub fn parse(text: &str) -> Option<Self> {
         let is_hexadecimal = text.len() == 24 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
         let (time, number) = is_hexadecimal.then(|| text.split_at(16))?;
@@ -54,18 +54,18 @@ impl fmt::Display for Position {
     }
 }
 
-/// How a queue stands.
+/// The state of a queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueueHead {
     /// The last event that was removed.
     pub trimmed: Position,
-    /// Of a feed: the time of the command since which it has recorded every change.
+    /// For a feed: the time of the command since which it has recorded every change.
     pub begun: Hlc,
-    /// Of a feed: the date at which a reader last kept it open; `None` once it is closed.
+    /// For a feed: when a reader last renewed it; `None` once it is closed.
     pub renewed: Option<Hlc>,
-    /// Of a target: why the last attempt to deliver has failed.
+    /// For a target: the error of the last delivery attempt.
     pub error: Option<String>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
@@ -74,15 +74,15 @@ pub struct QueueHead {
 pub struct NotificationRule {
     /// Its `Id`.
     pub id: String,
-    /// `NAME:kind`.
+    /// The target, as `NAME:kind`.
     pub target: String,
-    /// What keys start with.
+    /// The prefix that keys must have.
     pub prefix: String,
-    /// What they end with.
+    /// The suffix that keys must have.
     pub suffix: String,
     /// The [bits](super::EventKind::bit) of the kinds.
     pub kinds: u64,
-    /// Whether it names the target by MinIO's ARN, and so expects MinIO's names in events.
+    /// Whether the rule specifies the target by a MinIO ARN, and so expects MinIO's event names.
     pub is_minio: bool,
 }
 
@@ -92,7 +92,7 @@ impl NotificationRule {
     }
 }
 
-/// Who gets the events of a bucket.
+/// The consumers of a bucket's events.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Consumers {
     pub(crate) rules: Vec<NotificationRule>,
@@ -104,21 +104,22 @@ pub(crate) struct Consumers {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PendingRestore {
     pub(crate) bucket: BucketId,
-    /// Copies of its tree before and after. They are no buckets, and so keep no shards.
+    /// Copies of the bucket's tree before and after the restore. They are not buckets, so they do not protect shards
+    /// from garbage collection.
     pub(crate) sides: [BucketId; 2],
     pub(crate) source: EventSource,
-    /// As they were then.
+    /// The consumers at the time of the restore.
     pub(crate) consumers: Consumers,
     pub(crate) is_versioned: bool,
     /// The last key that was compared.
     pub(crate) after: String,
-    /// Of its next event.
+    /// The position of the next event.
     pub(crate) next: Position,
     pub(crate) unknown: UnknownFields,
 }
 
 impl PendingRestore {
-    /// Whether it may add events to `queue`.
+    /// Returns whether the restore may add events to `queue`.
     pub(crate) fn concerns(&self, queue: &Queue) -> bool {
         match queue {
             Queue::Target(target) => self.consumers.rules.iter().any(|rule| rule.target == *target),

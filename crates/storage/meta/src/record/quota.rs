@@ -1,4 +1,4 @@
-//! Quotas: how much a bucket may hold, and what it holds.
+//! Bucket quotas and usage counters.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -7,12 +7,12 @@ use super::{Record, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value, write_varint};
 use crate::error::CodecError;
 
-/// How much a bucket may hold.
+/// The limits on a bucket's contents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quota {
-    /// Sum of the sizes of all versions of its objects.
+    /// Limit on the total size of all versions and their annotations, in bytes.
     pub bytes: Option<u64>,
-    /// Number of its current objects.
+    /// Limit on the number of current objects.
     pub objects: Option<u64>,
 }
 
@@ -37,14 +37,14 @@ impl Value for Quota {
     }
 }
 
-/// What a bucket with a quota holds.
+/// The usage of a bucket with a quota.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct UsageRecord {
-    /// As [`Quota::bytes`] counts.
+    /// The usage that [`Quota::bytes`] limits.
     pub(crate) bytes: u64,
-    /// As [`Quota::objects`] counts.
+    /// The usage that [`Quota::objects`] limits.
     pub(crate) objects: u64,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 

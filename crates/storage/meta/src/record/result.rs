@@ -1,4 +1,4 @@
-//! Remembered results: what makes a proposal that arrives twice take effect once.
+//! Remembered results, which make commands idempotent: a proposal that arrives twice takes effect once.
 
 use bytes::Bytes;
 
@@ -10,11 +10,11 @@ use crate::outcome::{ObjectDeleted, ObjectPut, Reply};
 /// The result of a write or of a completed upload.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ResultRecord {
-    /// What it answered.
+    /// The reply to the first proposal.
     pub(crate) reply: RememberedReply,
-    /// What was asked for, where that can be asked for again under the same identity by mistake.
+    /// A digest of the request, for commands whose idempotency key a client may reuse by mistake.
     pub(crate) fingerprint: Option<u128>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 
@@ -94,12 +94,12 @@ impl Record for ResultRecord {
     }
 }
 
-/// One place in a ring of remembered results: whose result it holds.
+/// One slot in a ring buffer of remembered results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ResultSlotRecord {
     /// Key of the [`ResultRecord`].
     pub(crate) result_key: Bytes,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 

@@ -1,4 +1,4 @@
-//! The manifest of one write: of which stripes it consists, and which of their shards are absent.
+//! The manifest of one write: its stripes, and which of their shards are missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use super::Hlc;
 use crate::codec::{Input, Value, write_varint};
 use crate::error::CodecError;
 
-/// Identity of one write: every shard on every disk carries it. Never used twice.
+/// The unique id of one write. Every shard on every disk carries it.
 ///
-/// Begin it with the time (48 bits of milliseconds, then random bits): then the index by write grows at its end, which
-/// costs a tree far less than scattered insertions.
+/// Ids should start with the time (48 bits of milliseconds, then random bits). The write index then grows at its end,
+/// which is much cheaper for a tree than scattered insertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WriteId(pub u128);
 
@@ -25,14 +25,14 @@ pub struct StripeSlot {
     pub epoch: Epoch,
 }
 
-/// What is unusual about one stripe: shards that are absent or lie elsewhere.
+/// The shards of one stripe that are missing or are not on their slot's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StripeException {
-    /// Indices of the shards that are known to be absent. Not empty exactly when the repair index has an entry.
+    /// Indices of the shards that are known to be missing. Non-empty if and only if the repair index has an entry.
     pub missing: BTreeSet<u8>,
     /// When the first of them was reported; zero when none is missing. Assigned by apply.
     pub since: Hlc,
-    /// Shards that were written to a substitute instead of their slot's disk.
+    /// Shards that were written to a handoff disk instead of their slot's disk.
     pub overrides: BTreeMap<u8, DiskId>,
 }
 
@@ -41,7 +41,7 @@ pub struct StripeException {
 /// Stripe `n` holds the bytes from `n × stripe_size()`; its data shards hold consecutive runs of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Segment {
-    /// The write that made the shards.
+    /// The write that created the shards.
     pub write_id: WriteId,
     /// Number of bytes.
     pub size: u64,
@@ -55,20 +55,20 @@ pub struct Segment {
     pub shard_size: u32,
     /// Where each stripe was written; the position is the stripe number.
     pub slots: Vec<StripeSlot>,
-    /// Stripes that miss shards or keep some elsewhere, by stripe number. No entry is without effect.
+    /// Stripes with missing or relocated shards, by stripe number. No entry is empty.
     pub exceptions: BTreeMap<u32, StripeException>,
 }
 
 impl Segment {
-    /// Write id, size, three bytes of geometry, shard size, two counts.
+    /// Minimum encoded size: write id, size, three bytes of geometry, shard size and two counts.
     pub(crate) const ENCODED_SIZE_MIN: usize = 23;
 
-    /// Bytes of the object in a full stripe.
+    /// Returns the number of data bytes in a full stripe.
     pub fn stripe_size(&self) -> u64 {
         u64::from(self.data) * u64::from(self.shard_size)
     }
 
-    /// Whether both are manifests of one write, wherever its shards are by now.
+    /// Returns whether both manifests describe the same write, ignoring missing and relocated shards.
     pub fn is_same_write(&self, other: &Self) -> bool {
         let Self { write_id, size, code_id, data, parity, shard_size, slots, exceptions: _ } = self;
         let geometry = (code_id, data, parity, shard_size);
@@ -76,27 +76,28 @@ impl Segment {
             && geometry == (&other.code_id, &other.data, &other.parity, &other.shard_size)
     }
 
-    /// Number of shards of each stripe.
+    /// Returns the number of shards in each stripe.
     pub fn shard_count(&self) -> usize {
         usize::from(self.data) + usize::from(self.parity)
     }
 
-    /// Number of stripes.
+    /// Returns the number of stripes.
     pub fn stripe_count(&self) -> u32 {
         u32::try_from(self.slots.len()).expect("a valid segment has at most u32::MAX stripes")
     }
 
-    /// Identity of a stripe for placement and storage.
+    /// Returns the id of a stripe, for placement and storage.
     pub fn stripe_id(&self, number: u32) -> StripeId {
         StripeId { write_id: self.write_id.0, number }
     }
 
-    /// Least number of durable shards with which a stripe may be committed: k + ⌈m/2⌉ (`docs/design.md`, *A write*).
+    /// Returns the number of durable shards that a stripe needs to be committed: k + ⌈m/2⌉ (`docs/design.md`, *A
+    /// write*).
     pub fn write_quorum(&self) -> usize {
         usize::from(self.data) + usize::from(self.parity).div_ceil(2)
     }
 
-    /// Shards that a stripe can still lose; negative when it is unreadable.
+    /// Returns how many more shards a stripe can lose; negative if it is unreadable.
     pub fn spare_shards(&self, number: u32) -> i16 {
         let missing = self.exceptions.get(&number).map_or(0, |exception| exception.missing.len());
         i16::from(self.parity) - i16::try_from(missing).expect("at most 256 shards")
@@ -148,14 +149,15 @@ impl Value for Segment {
 }
 
 impl Segment {
-    /// The size of an encoded segment.
+    /// Reads only the `size` field of an encoded segment.
     pub(crate) fn read_size(input: &mut Input<'_>) -> Result<u64, CodecError> {
         WriteId::read(input)?;
         input.varint()
     }
 }
 
-/// Groups one by one, then epochs as runs: the stripes of a write are spread over all groups, but mostly at one epoch.
+/// Writes each stripe's group, then the epochs run-length encoded. The stripes of a write are spread over all groups,
+/// but mostly share one epoch.
 fn write_slots(slots: &[StripeSlot], out: &mut Vec<u8>) {
     write_varint(slots.len() as u64, out);
     for slot in slots {
@@ -190,7 +192,7 @@ fn read_slots(input: &mut Input<'_>) -> Result<Vec<StripeSlot>, CodecError> {
 }
 
 impl StripeException {
-    /// With its distance from the one before: one byte, the time, two counts.
+    /// Minimum encoded size: one byte for the distance from the previous stripe number, the timestamp, and two counts.
     const ENCODED_SIZE_MIN: usize = 11;
 }
 

@@ -1,4 +1,4 @@
-//! What a bucket knows of its keys while it shadows one in another store.
+//! The per-key state of a bucket that shadows a bucket in a migration source.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -7,21 +7,22 @@ use super::{ConfigurationKind, Hlc, Record, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value, write_varint};
 use crate::error::CodecError;
 
-/// Where the old store of a shadow is.
+/// The configuration that holds the location of a shadow's migration source.
 pub const SHADOW_SOURCE: ConfigurationKind = ConfigurationKind::new(40).expect("not zero");
-/// How far its copy is, or was in the end.
+/// The configuration that holds the progress of the migration. It is kept after the shadow ends.
 pub const SHADOW_PROGRESS: ConfigurationKind = ConfigurationKind::new(41).expect("not zero");
 
-/// Where a version is among those of its key in the old store. It stays the same when older ones expire there.
+/// The position of a version in its key's history at the migration source. It does not change when older versions
+/// expire there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HistoryPosition {
-    /// The latest date of this version and those before it, in milliseconds since 1970.
+    /// The latest timestamp among this version and all older ones, in milliseconds since 1970.
     pub millis: u64,
-    /// How many of those before it have the same `millis`.
+    /// The number of older versions that have the same `millis`.
     pub rank: u64,
 }
 
-/// What has happened to a key since the shadow began. The default: nothing.
+/// The migration state of one key since the shadow started. The default means neither copied nor written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ShadowMark {
     /// The last version that was copied.
@@ -30,12 +31,12 @@ pub struct ShadowMark {
     pub is_complete: bool,
     /// When a client first wrote or deleted the key here.
     pub written: Option<Hlc>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
 impl ShadowMark {
-    /// Whether this store answers for the key, without asking the old one.
+    /// Returns whether this store serves the key without querying the migration source.
     pub fn is_settled(&self) -> bool {
         self.is_complete || self.written.is_some()
     }

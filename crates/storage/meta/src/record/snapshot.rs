@@ -1,4 +1,4 @@
-//! What the catalog knows of snapshots and forks besides their records as buckets.
+//! The catalog records of snapshots and forks, other than their bucket records.
 
 use bytes::Bytes;
 use env::UnixMillis;
@@ -9,41 +9,41 @@ use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
 use crate::view::BucketId;
 
-/// Which bucket a snapshot is, and how long it stays.
+/// The bucket id and lifetime of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotRecord {
-    /// The bucket, which has the objects as they were.
+    /// The id of the read-only bucket that holds the snapshot's objects.
     pub id: BucketId,
     /// Why it was taken.
     pub kind: SnapshotKind,
     /// When it is deleted, unless it is locked then.
     pub expires: Option<UnixMillis>,
-    /// Until when nobody can delete it.
+    /// The time until which it cannot be deleted.
     pub locked_until: Option<UnixMillis>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
 /// Why a snapshot was taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotKind {
-    /// Somebody asked for it.
+    /// Requested by a user.
     Manual,
-    /// By the schedule of its bucket, which also deletes it.
+    /// Taken by the bucket's schedule, which also deletes it.
     Scheduled,
-    /// Before a restore or a merge.
+    /// Taken before a restore or a merge, so that it can be undone.
     Undo,
-    /// When its bucket was made as a fork. Merges compare with it, and it is deleted with the bucket.
+    /// Taken when the bucket was created as a fork. It is the base for merges, and is deleted with the bucket.
     ForkBase,
 }
 
 impl SnapshotRecord {
-    /// Whether its lock still holds when only `proven` has certainly passed.
+    /// Returns whether the snapshot is locked at the confirmed time `proven`.
     pub fn is_locked(&self, proven: UnixMillis) -> bool {
         self.locked_until.is_some_and(|until| proven < until)
     }
 
-    /// Whether its time is certainly over.
+    /// Returns whether the snapshot has expired at the confirmed time `proven`.
     pub fn is_expired(&self, proven: UnixMillis) -> bool {
         self.expires.is_some_and(|expires| expires <= proven)
     }
@@ -96,7 +96,7 @@ impl Value for SnapshotKind {
 /// Marks a fork that exists.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ForkRecord {
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 

@@ -1,11 +1,11 @@
-//! Headers, user metadata and tags: maps of text.
+//! The encoding of string maps: headers, user metadata and tags.
 
 use std::collections::BTreeMap;
 
 use crate::codec::{Collection, Input, Value, write_prefixed, write_varint};
 use crate::error::CodecError;
 
-/// Names that almost every record has, by their number; 0 stands for any other name. Append only.
+/// Common names, which are encoded as their index in this table. 0 stands for any other name. Append only.
 const KNOWN_NAMES: [&str; 8] = [
     "",
     "cache-control",
@@ -17,7 +17,7 @@ const KNOWN_NAMES: [&str; 8] = [
     "x-amz-website-redirect-location",
 ];
 
-/// The first number that [`KNOWN_NAMES`] does not have.
+/// The number of entries in [`KNOWN_NAMES`].
 const KNOWN_NAME_COUNT: u8 = 8;
 
 impl Value for BTreeMap<String, String> {

@@ -16,21 +16,21 @@ use crate::error::CodecError;
 /// Highest part number.
 pub const PART_NUMBER_MAX: u16 = 10_000;
 
-/// Least size of every part but the last, in bytes.
+/// Minimum size of every part but the last, in bytes.
 pub const PART_SIZE_MIN: u64 = 5 << 20;
 
-/// Identity of a multipart upload within its bucket: when and where it was begun. `Display` and [`UploadId::parse`]
-/// are the form that clients see.
+/// The id of a multipart upload within its bucket: the time and site of its creation. `Display` and [`UploadId::parse`]
+/// use the form that clients see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct UploadId {
-    /// When it was begun. Unique within the site.
+    /// The creation time. Unique within the site.
     pub initiated: Hlc,
-    /// The site that began it.
+    /// The site that created the upload.
     pub site: u16,
 }
 
 impl UploadId {
-    /// Reads what `Display` writes; `None` for anything else.
+    /// Parses the output of `Display`. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         parse_stamp(text).map(|(initiated, site)| Self { initiated, site })
     }
@@ -49,36 +49,36 @@ pub struct UploadRecord {
     pub storage_class: Option<String>,
     /// The checksum that the client announced for parts and object.
     pub checksum: Option<(ChecksumAlgorithm, ChecksumKind)>,
-    /// System headers of the object to be.
+    /// System headers of the future object.
     pub headers: BTreeMap<String, String>,
-    /// User metadata of the object to be.
+    /// User metadata of the future object.
     pub user_metadata: BTreeMap<String, String>,
-    /// Tags of the object to be.
+    /// Tags of the future object.
     pub tags: BTreeMap<String, String>,
-    /// Access control list of the object to be.
+    /// Access control list of the future object.
     pub acl: Option<String>,
-    /// How the parts, and so the object to be, are encrypted; `None`: they are not.
+    /// How the parts and the future object are encrypted; `None` if they are not.
     pub encryption: Option<EncryptionRecord>,
-    /// Lock of the object to be.
+    /// Lock of the future object.
     pub lock: VersionLock,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
 /// One uploaded part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartRecord {
-    /// When it was committed; assigned by apply.
+    /// The commit timestamp; assigned by apply.
     pub modified: Hlc,
-    /// Entity tag of the part.
+    /// The ETag of the part.
     pub etag: Etag,
     /// Checksum of the part's bytes.
     pub checksum: Option<Checksum>,
-    /// Where the bytes are.
+    /// The manifest of the part's data.
     pub segment: Segment,
-    /// Size of the part before it was encrypted; `None`: it is not encrypted, and its size is the segment's.
+    /// The plaintext size of an encrypted part. `None` if the part is not encrypted: its size is then the segment's.
     pub plain_size: Option<u64>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
@@ -167,12 +167,12 @@ impl Record for PartRecord {
 }
 
 impl PartRecord {
-    /// Size of the part, before it was encrypted.
+    /// Returns the plaintext size of the part.
     pub fn size(&self) -> u64 {
         self.plain_size.unwrap_or(self.segment.size)
     }
 
-    /// Size and time of an encoded part, without reading its manifest.
+    /// Reads the size and timestamp of an encoded part, without decoding its manifest.
     pub(crate) fn decode_size(encoded: &[u8]) -> Result<(u64, Hlc), CodecError> {
         let mut fields = FieldReader::open(Self::KIND, encoded)?;
         let modified = fields.value(MODIFIED)?;

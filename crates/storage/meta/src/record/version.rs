@@ -1,4 +1,4 @@
-//! Versions of objects: how they are named, and delete markers.
+//! Version ids and delete markers.
 
 use std::fmt;
 
@@ -10,53 +10,52 @@ use super::{Hlc, ObjectRecord, Record, Segment, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
 
-/// The site number of buckets that are not paired, and of the places of null versions.
+/// The site number for buckets that are not paired, and for the positions of null versions.
 const SITE: u16 = 0;
 
-/// Identity of a version of a key: when and where it was committed. Never used twice. `Display` and
-/// [`VersionId::parse`] are the form that clients see.
+/// The unique id of a version: the time and site of its commit. `Display` and [`VersionId::parse`] use the form that
+/// clients see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionId {
-    /// When it was committed. Unique within the site.
+    /// The commit time. Unique within the site.
     pub committed: Hlc,
     /// The site that committed it.
     pub site: u16,
 }
 
-/// How a request names a version of a key.
+/// A version id as a request specifies it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum VersionName {
-    /// The version that was written while the bucket's versioning was not enabled: at most one a key. `null` to
-    /// clients.
+    /// The version written while versioning was not enabled, which clients see as `null`. A key has at most one.
     Null,
-    /// One that was written while it was.
+    /// A version written while versioning was enabled.
     Id(VersionId),
 }
 
 impl VersionId {
-    /// The version that is committed here at this time.
+    /// Returns the id for this commit time with the default site number.
     pub(crate) const fn at(committed: Hlc) -> Self {
         Self { committed, site: SITE }
     }
 
-    /// The same in a bucket that may have a site number.
+    /// Returns the id for this commit time in a bucket that may have a site number.
     pub(crate) fn at_site(committed: Hlc, site: Option<u16>) -> Self {
         Self { committed, site: site.unwrap_or(SITE) }
     }
 
-    /// Reads what `Display` writes; `None` for anything else.
+    /// Parses the output of `Display`. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         parse_stamp(text).map(|(committed, site)| Self { committed, site })
     }
 }
 
 impl VersionName {
-    /// Reads what `Display` writes; `None` for anything else.
+    /// Parses the output of `Display`. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         if text == "null" { Some(Self::Null) } else { VersionId::parse(text).map(Self::Id) }
     }
 
-    /// The id of every version but the null version.
+    /// Returns the id; `None` for the null version.
     pub fn id(self) -> Option<VersionId> {
         match self {
             Self::Null => None,
@@ -97,7 +96,7 @@ impl Value for VersionId {
     }
 }
 
-/// Ten bytes, or none for the null version: only as a whole field.
+/// The encoding is ten bytes, or empty for the null version, so this value must occupy a whole field.
 impl Value for VersionName {
     fn write(&self, out: &mut Vec<u8>) {
         if let Self::Id(id) = self {
@@ -113,13 +112,14 @@ impl Value for VersionName {
 /// A delete marker: a version without an object, that makes its key look deleted while it is the newest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkerRecord {
-    /// When it was committed.
+    /// The commit timestamp.
     pub modified: Hlc,
     /// Its id; `None` if it is the null version.
     pub version: Option<VersionId>,
-    /// Since when it is not the newest version; absent while it is, and where there were no lifecycle rules then.
+    /// When it stopped being the newest version. Absent while it is the newest, and if the bucket had no lifecycle
+    /// rules then.
     pub noncurrent_since: Option<Hlc>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
@@ -155,7 +155,7 @@ pub enum VersionRecord {
 }
 
 impl VersionRecord {
-    /// How requests name it.
+    /// Returns its version id as requests specify it.
     pub fn name(&self) -> VersionName {
         let version = match self {
             Self::Object(object) => object.version,
@@ -164,7 +164,7 @@ impl VersionRecord {
         version.into()
     }
 
-    /// Its date.
+    /// Returns its timestamp.
     pub(crate) fn modified(&self) -> Hlc {
         match self {
             Self::Object(object) => object.modified,
@@ -172,7 +172,7 @@ impl VersionRecord {
         }
     }
 
-    /// The segments of a striped body; none of any other, and of a delete marker.
+    /// Returns the segments of a striped body; empty for any other body and for a delete marker.
     pub fn segments(&self) -> &[Segment] {
         match self {
             Self::Object(object) => object.segments(),
@@ -180,7 +180,7 @@ impl VersionRecord {
         }
     }
 
-    /// The object, unless it is a delete marker.
+    /// Returns the object; `None` for a delete marker.
     pub fn object(self) -> Option<ObjectRecord> {
         match self {
             Self::Object(object) => Some(object),
@@ -188,7 +188,7 @@ impl VersionRecord {
         }
     }
 
-    /// Reads either record; the first byte tells which.
+    /// Decodes an object or a delete marker, depending on the first byte.
     pub(crate) fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
         if is_marker(encoded) {
             MarkerRecord::decode(encoded).map(Self::Marker)
@@ -198,17 +198,17 @@ impl VersionRecord {
     }
 }
 
-/// Whether an encoded version is a delete marker.
+/// Returns whether an encoded version is a delete marker.
 pub(crate) fn is_marker(encoded: &[u8]) -> bool {
     encoded.first() == Some(&MarkerRecord::KIND)
 }
 
-/// Where the null version of a key is among its noncurrent versions and delete markers.
+/// Points to the null version of a key among its noncurrent versions and delete markers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NullVersionRecord {
-    /// Its place in their order.
+    /// Its position in version order.
     pub(crate) place: VersionId,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
 

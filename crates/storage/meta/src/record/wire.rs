@@ -10,7 +10,7 @@ use super::{BucketLock, BucketRecord, Checksum, Etag, ObjectRecord, PartRecord, 
 use crate::codec::{Value, read_whole};
 use crate::lifecycle::LifecycleRules;
 
-/// Takes the bytes that `serialize_bytes` wrote.
+/// Accepts the bytes that `serialize_bytes` wrote.
 struct BytesVisitor;
 
 impl<'de> Visitor<'de> for BytesVisitor {
