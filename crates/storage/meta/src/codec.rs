@@ -1,10 +1,11 @@
-//! The canonical codec: how a record is laid out, whatever it holds.
+//! The canonical codec: the layout that all records share.
 //!
-//! `docs/formats/metadata-records.md` is the specification. A record is its kind, its version, a bitmap of the fields
-//! that are present, and the fields in order, each behind its length. So a reader skips, and a writer copies, what it
-//! does not know. Every value has one encoding, and readers refuse any other; and whatever can be encoded can be
-//! decoded, so that no command can reach the log that replicas cannot read. Whether a value makes sense is decided in
-//! `apply`.
+//! `docs/formats/metadata-records.md` is the specification. A record consists of its kind, its version, a bitmap of the
+//! fields that are present, and the length-prefixed fields in order. Readers can therefore skip unknown fields, and
+//! writers can preserve them.
+//!
+//! Every value has exactly one encoding, and readers reject any other. Every value that can be encoded can be decoded,
+//! so the log never contains a command that replicas cannot read. `apply` checks whether a value is valid.
 
 use bytes::Bytes;
 pub(crate) use prolly::varint::encode as write_varint;
@@ -12,10 +13,10 @@ use prolly::varint::{self, Malformed};
 
 use crate::error::CodecError;
 
-/// Version of every record so far. A new version is a new layout; new fields need none.
+/// The version of all records so far. Only a new layout needs a new version; new fields do not.
 const VERSION: u8 = 1;
 
-/// Fields a bitmap can hold.
+/// The number of fields that the bitmap can hold.
 const FIELD_COUNT_MAX: u8 = 64;
 
 /// Fields of a record that this version does not know, by ascending number. They are written back unchanged.
@@ -27,10 +28,10 @@ pub trait Record: Sized {
     /// First byte of the encoding.
     const KIND: u8;
 
-    /// The canonical bytes.
+    /// Returns the canonical encoding.
     fn encode(&self) -> Bytes;
 
-    /// Reads what [`Record::encode`] writes, and nothing else.
+    /// Decodes the output of [`Record::encode`], and rejects any other input.
     ///
     /// # Errors
     ///
@@ -38,7 +39,7 @@ pub trait Record: Sized {
     fn decode(encoded: &Bytes) -> Result<Self, CodecError>;
 }
 
-/// What a field or a part of one holds. Self-delimiting.
+/// The content of a field, or a part of it. The encoding is self-delimiting.
 pub(crate) trait Value: Sized {
     /// Appends the canonical encoding.
     fn write(&self, out: &mut Vec<u8>);
@@ -55,7 +56,7 @@ pub(crate) struct FieldWriter {
 }
 
 impl FieldWriter {
-    /// A record without fields.
+    /// Creates a writer without fields.
     pub(crate) fn new() -> Self {
         Self { present: 0, fields: Vec::with_capacity(128), scratch: Vec::with_capacity(32) }
     }
@@ -83,7 +84,7 @@ impl FieldWriter {
         }
     }
 
-    /// Adds a field without bytes if something `is` so.
+    /// Adds an empty field if `is` is true.
     pub(crate) fn flag(&mut self, number: u8, is: bool) {
         if is {
             self.bytes(number, &[]);
@@ -99,7 +100,7 @@ impl FieldWriter {
         self.fields.extend_from_slice(bytes);
     }
 
-    /// The record.
+    /// Returns the encoded record, including the unknown fields.
     pub(crate) fn finish(self, kind: u8, unknown: &UnknownFields) -> Bytes {
         let Self { present, fields, .. } = if unknown.0.is_empty() { self } else { self.merged(unknown) };
         let mut record = Vec::with_capacity(12 + fields.len());
@@ -109,7 +110,7 @@ impl FieldWriter {
         record.into()
     }
 
-    /// With the fields that newer software wrote, which may stand between those of this version.
+    /// Merges in the unknown fields from a newer release, whose numbers may be between those of the known fields.
     fn merged(self, unknown: &UnknownFields) -> Self {
         let mut rest = Input(&self.fields);
         let known = (0..FIELD_COUNT_MAX).filter(|number| self.present & 1 << number != 0);
@@ -127,9 +128,9 @@ pub(crate) struct FieldReader<'a> {
     /// Fields not taken yet.
     present: u64,
     rest: Input<'a>,
-    /// Fields between those that were asked for.
+    /// Unknown fields that were skipped.
     unknown: Vec<(u8, &'a [u8])>,
-    /// The first field that may be asked for.
+    /// The lowest field number that may be read next.
     next: u8,
 }
 
@@ -149,7 +150,7 @@ impl<'a> FieldReader<'a> {
         Ok(Self { present, rest, unknown: Vec::new(), next: 0 })
     }
 
-    /// The bytes of field `number`; `None` when it is absent. Every known field is asked for, in ascending order.
+    /// Returns the bytes of field `number`; `None` if it is absent. Callers read every known field, in ascending order.
     pub(crate) fn bytes(&mut self, number: u8) -> Result<Option<&'a [u8]>, CodecError> {
         assert!(self.next <= number, "fields are read in ascending order");
         self.next = number + 1;
@@ -162,7 +163,7 @@ impl<'a> FieldReader<'a> {
         self.rest.prefixed().map(Some)
     }
 
-    /// Takes the fields before `number`, which this version does not know.
+    /// Skips the unknown fields before `number`, and saves them.
     fn skip_below(&mut self, number: u8) -> Result<(), CodecError> {
         while let skipped @ 0..FIELD_COUNT_MAX = lowest(self.present)
             && skipped < number
@@ -173,17 +174,17 @@ impl<'a> FieldReader<'a> {
         Ok(())
     }
 
-    /// The value of an optional field.
+    /// Reads an optional field.
     pub(crate) fn option<V: Value>(&mut self, number: u8) -> Result<Option<V>, CodecError> {
         self.bytes(number)?.map(read_whole).transpose()
     }
 
-    /// The value of a field that every record of the kind has.
+    /// Reads a required field.
     pub(crate) fn value<V: Value>(&mut self, number: u8) -> Result<V, CodecError> {
         self.option(number)?.ok_or(CodecError::Missing(number))
     }
 
-    /// Whether a field is there that has no bytes.
+    /// Reads a flag: an empty field whose presence means true.
     pub(crate) fn flag(&mut self, number: u8) -> Result<bool, CodecError> {
         match self.bytes(number)? {
             None => Ok(false),
@@ -192,7 +193,7 @@ impl<'a> FieldReader<'a> {
         }
     }
 
-    /// A collection; absent when empty.
+    /// Reads a collection. An absent field means an empty collection.
     pub(crate) fn collection<V: Value + Collection + Default>(&mut self, number: u8) -> Result<V, CodecError> {
         match self.option::<V>(number)? {
             None => Ok(V::default()),
@@ -210,18 +211,18 @@ impl<'a> FieldReader<'a> {
     }
 }
 
-/// The number of the lowest field in a bitmap; [`FIELD_COUNT_MAX`] when it is empty.
+/// Returns the number of the lowest field in a bitmap; [`FIELD_COUNT_MAX`] if it is empty.
 fn lowest(present: u64) -> u8 {
     u8::try_from(present.trailing_zeros()).expect("there are 64 bits")
 }
 
-/// Something that can be empty, and is then absent from a record.
+/// A value that is omitted from a record when it is empty.
 pub(crate) trait Collection {
-    /// Whether it is.
+    /// Returns whether the value is empty.
     fn is_empty(&self) -> bool;
 }
 
-/// Bytes being read, from the front.
+/// The input that remains to be decoded.
 pub(crate) struct Input<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Input<'a> {
@@ -248,13 +249,13 @@ impl<'a> Input<'a> {
         })
     }
 
-    /// A varint that fits the target type.
+    /// Reads a varint that must fit the target type.
     pub(crate) fn narrow<T: TryFrom<u64>>(&mut self, what: &'static str) -> Result<T, CodecError> {
         T::try_from(self.varint()?).map_err(|_| CodecError::Invalid(what))
     }
 
-    /// The number of items that follow, of which each takes at least `item_size_min` bytes: so a damaged count cannot
-    /// make the reader allocate.
+    /// Reads the number of items that follow. Each takes at least `item_size_min` bytes, and the count is checked
+    /// against the remaining input, so that a corrupt count cannot cause a large allocation.
     pub(crate) fn count(&mut self, item_size_min: usize) -> Result<usize, CodecError> {
         let count: usize = self.narrow("count")?;
         if self.0.len() / item_size_min < count {
@@ -263,7 +264,7 @@ impl<'a> Input<'a> {
         Ok(count)
     }
 
-    /// Bytes behind their length.
+    /// Reads length-prefixed bytes.
     pub(crate) fn prefixed(&mut self) -> Result<&'a [u8], CodecError> {
         let size = self.narrow("length")?;
         self.take(size)
@@ -283,7 +284,7 @@ pub(crate) fn read_whole<V: Value>(bytes: &[u8]) -> Result<V, CodecError> {
     Ok(value)
 }
 
-/// Appends bytes behind their length.
+/// Appends length-prefixed bytes.
 pub(crate) fn write_prefixed(bytes: &[u8], out: &mut Vec<u8>) {
     write_varint(bytes.len() as u64, out);
     out.extend_from_slice(bytes);

@@ -1,4 +1,4 @@
-//! How commands reach the log and readers the state: the narrow trait behind which consensus works.
+//! The interface to consensus: proposing commands to the log, and reading the state.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -9,10 +9,10 @@ use crate::error::Result;
 use crate::outcome::Outcome;
 use crate::view::View;
 
-/// What the methods of [`Consensus`] return, so that it can be used as `dyn Consensus`.
+/// The boxed future that the methods of [`Consensus`] return, so that the trait can be used as `dyn Consensus`.
 pub type ConsensusFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
-/// One consistent state, and how old it may be.
+/// A consistent view of the state, and a lower bound on its log index.
 #[derive(Clone)]
 pub struct Reading {
     /// Every log entry up to this index is in `view`; later ones may be.
@@ -21,14 +21,14 @@ pub struct Reading {
     pub view: Arc<dyn View>,
 }
 
-/// Decides commands in one order for the whole cluster.
+/// Commits commands in one total order for the whole cluster.
 ///
-/// A command takes effect at one moment between the call of [`Consensus::propose`] and its answer, and every
-/// [`Consensus::read`] that is called after that answer sees it (linearizability; Herlihy and Wing, 1990).
+/// A command takes effect at a single point between the call of [`Consensus::propose`] and its return, and every
+/// [`Consensus::read`] that starts after that return sees it (linearizability; Herlihy and Wing, 1990).
 pub trait Consensus: Send + Sync + 'static {
-    /// Makes `command` durable, applies it and returns its answer.
+    /// Makes `command` durable, applies it and returns its outcome.
     ///
-    /// Dropped before it resolves, the command may or may not take effect, now or later.
+    /// If the future is dropped before it resolves, the command may or may not take effect, now or later.
     ///
     /// # Errors
     ///
@@ -37,14 +37,14 @@ pub trait Consensus: Send + Sync + 'static {
     /// and [`Error::Unavailable`](crate::Error::Unavailable): the command may still take effect.
     fn propose(&self, command: Command) -> ConsensusFuture<'_, Outcome>;
 
-    /// A state that includes every command answered before the call.
+    /// Returns a state that includes every command that completed before the call (a linearizable read).
     ///
     /// # Errors
     ///
     /// [`Error::Unavailable`](crate::Error::Unavailable) when no majority can be reached.
     fn read(&self) -> ConsensusFuture<'_, Reading>;
 
-    /// The newest state that this node has, at once: not older than any that it has given before, but perhaps older
-    /// than commands that other nodes have answered.
+    /// Returns this node's newest state without waiting. It is never older than a state that the node returned before,
+    /// but may lack commands that completed on other nodes.
     fn newest(&self) -> Reading;
 }

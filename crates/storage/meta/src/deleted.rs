@@ -1,19 +1,20 @@
 //! The names of buckets that were deleted while they had snapshots (decision 0021).
 //!
-//! Such a bucket stays, empty and closed, until its last snapshot is gone. It is then called `deleted_NAME_ID`, which
-//! no bucket can be created as: S3 allows no underscore. Its own name is free at once.
+//! Such a bucket remains, empty and inaccessible, until its last snapshot is deleted. It is renamed to
+//! `deleted_NAME_ID`. No bucket can be created with such a name, because S3 allows no underscore. The original name is
+//! free immediately.
 
 use crate::view::BucketId;
 
-/// What these names, and those of their snapshots, start with.
+/// The prefix of the names of deleted buckets and their snapshots.
 pub const PREFIX: &str = "deleted_";
 
-/// What a bucket is called once it is deleted.
+/// Returns the name of a bucket after its deletion.
 pub fn name(former: &str, id: BucketId) -> String {
     format!("{PREFIX}{former}_{}", id.0)
 }
 
-/// What the deleted bucket `name` was called; `None` for any other name, that of its snapshots too.
+/// Returns the original name of the deleted bucket `name`; `None` for any other name, including those of its snapshots.
 pub fn former_name(name: &str) -> Option<&str> {
     let (former, id) = name.strip_prefix(PREFIX)?.rsplit_once('_')?;
     (!id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit())).then_some(former)

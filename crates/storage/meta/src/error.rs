@@ -1,4 +1,4 @@
-//! Why an operation on the metadata failed.
+//! The errors of metadata operations.
 
 use crate::level::Level;
 use crate::view::TreeId;
@@ -9,59 +9,60 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// Why an operation on the metadata failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// No mirror of the metadata works any more: refuse every write until the node is restarted on working disks.
+    /// All metadata mirrors have failed. Every write is refused until the node is restarted on working disks.
     #[error("the metadata cannot be written: no mirror works")]
     Unavailable,
-    /// Only what is in memory was asked for ([`crate::InMemory`]), and that is not enough: ask the whole view, where
-    /// blocking is allowed.
+    /// A lookup restricted to memory ([`crate::InMemory`]) needs a page from disk. Retry on the full view, in a context
+    /// that may block.
     #[error("a page is not in memory")]
     NotInMemory,
-    /// Try again later: nothing was changed.
+    /// Too many commands are queued. Nothing was changed; retry later.
     #[error("too many commands are waiting: nothing was changed")]
     Overloaded,
-    /// Delete something, or give the disks space: nothing was changed. Commands that add nothing are taken.
+    /// The metadata disks are full. Nothing was changed; delete data or add space. Commands that add no data are still
+    /// accepted.
     #[error("the disks with the metadata are full: nothing was changed")]
     Full,
-    /// Try again later, or at another node: nothing was changed.
+    /// No quorum of voters is reachable. Nothing was changed; retry later or on another node.
     #[error("no majority of the nodes that decide can be reached: nothing was changed")]
     NoQuorum,
-    /// Nobody knows yet: the command may take effect at any later time, or never.
+    /// The commit timed out and its outcome is unknown. The command may take effect at any later time, or never.
     #[error("the command was not decided in time")]
     Undecided,
-    /// Ask another node, or this one after its restart: nothing was changed.
+    /// The node is shutting down. Nothing was changed; retry on another node, or on this one after its restart.
     #[error("the node is stopping: nothing was changed")]
     Stopping,
-    /// The bytes under a key are no record that this version understands. Stop: the state is damaged, or newer software
-    /// wrote it.
+    /// The value under a key cannot be decoded by this release. The caller must stop: the state is corrupt, or a newer
+    /// release wrote it.
     #[error("unreadable record in {tree:?} at key {key:02x?}")]
     Record {
         /// The tree that holds the record.
         tree: TreeId,
         /// Its key.
         key: Vec<u8>,
-        /// What is wrong with it.
+        /// The decoding error.
         source: CodecError,
     },
-    /// Start a later release: this one does not reach the level of the data.
+    /// This release does not support the feature level of the data. Start a later release.
     #[error("this data has level {level}, and this release reaches level {highest}: start a later release")]
     Unreached {
-        /// The data's level.
+        /// The feature level of the data.
         level: Level,
-        /// The highest that this program reaches.
+        /// The highest feature level that this release supports.
         highest: Level,
     },
-    /// It belongs to a level that the cluster does not have yet: nothing was changed.
+    /// The operation needs a feature level that the cluster does not have yet. Nothing was changed.
     #[error("finish the upgrade first: `stonecrop admin upgrade finish`")]
     UpgradeUnfinished,
     /// Two records contradict each other. Stop and run `fsck`.
     #[error("inconsistent metadata: {0}")]
     Inconsistent(&'static str),
-    /// What keeps the state cannot read it: the message says what to do.
+    /// The storage engine cannot read the state. The message gives the remedy.
     #[error(transparent)]
     Storage(Box<dyn std::error::Error + Send + Sync>),
 }
 
-/// Why bytes are no canonical record.
+/// The reason why bytes are not a canonical record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// Another kind of record was expected here.
@@ -69,10 +70,10 @@ pub enum CodecError {
     Kind {
         /// The kind that the key calls for.
         expected: u8,
-        /// The kind that the record names.
+        /// The kind that the record has.
         found: u8,
     },
-    /// Newer software wrote the record; upgrade this one.
+    /// A newer release wrote the record. Upgrade this node.
     #[error("record of kind {kind:#04x} has version {version}, which this software does not know")]
     Version {
         /// The kind of the record.
@@ -86,10 +87,10 @@ pub enum CodecError {
     /// Bytes follow the last field.
     #[error("record has {0} bytes behind its end")]
     Trailing(usize),
-    /// A field that every record of the kind has is absent.
+    /// A required field is absent.
     #[error("field {0} is missing")]
     Missing(u8),
-    /// The same value has a shorter or better ordered form.
+    /// The value is valid, but is not in its canonical (shortest and sorted) encoding.
     #[error("{0} is not in canonical form")]
     NotCanonical(&'static str),
     /// A value that the format does not allow.

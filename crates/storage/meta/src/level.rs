@@ -1,29 +1,29 @@
-//! Levels: which commands, rules and formats the data of a cluster is in.
+//! Feature levels: which commands, rules and formats the data of a cluster uses.
 //!
-//! The level is a number in the replicated state ([`View::level`]). It only rises, by the command
-//! [`RaiseLevel`](crate::command::RaiseLevel). A program reads all that it knows at any time; a node writes, sends and
-//! decides in a new way only once its own level is that high. So nodes of neighbouring releases serve one cluster
-//! together, and the older program can be put back until the level rises.
+//! The feature level is a number in the replicated state ([`View::level`]). It only increases, through the command
+//! [`RaiseLevel`](crate::command::RaiseLevel). A release reads all formats that it knows at any level. A node uses a
+//! new format, message or rule only once its own state has reached the corresponding level. Nodes of adjacent releases
+//! can therefore serve one cluster during a rolling upgrade, and a node can be downgraded until the level is raised.
 //!
 //! | level | release | content |
 //! |---|---|---|
 //! | 1 | 0.1 | everything that has no level of its own |
-//! | 2 | 0.6 | the command `RaiseLevel`; field 6 of the state record; what has certainly passed, in entries of the log |
-//! | 3 | 0.6 | manifests in the index by write; snapshots, restores and forks of buckets; copies of records |
-//! | 4 | 0.6 | lasting addresses of pages; snapshots of deleted buckets; parts that share a write; replicas and shadows |
+//! | 2 | 0.6 | the command `RaiseLevel`; field 6 of the state record; confirmed time in log entries |
+//! | 3 | 0.6 | manifests in the write index; snapshots, restores and forks of buckets; copies of records |
+//! | 4 | 0.6 | stable page addresses; snapshots of deleted buckets; parts that share a write; replicas and shadows |
 //! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
 //! The first format change after a release adds a row with the release `unreleased`, and raises [`HIGHEST`]. Further
-//! changes join that row until the level is published. A published row never changes.
-//! `docs/formats/compatibility.md` describes each kind of change.
+//! changes join that row until the level is published. A published row never changes. `docs/formats/compatibility.md`
+//! describes each kind of change.
 //!
-//! * What a command decides: `if draft.view().level() >= 2`, and the old branch stays.
-//! * A new command: [`Command::level`](crate::Command::level) says from which level on there is one. Until then it is
-//!   refused where it is proposed, with [`Error::UpgradeUnfinished`], which clients get as 501 `NotImplemented`.
-//! * Anything else that a request needs: [`require`].
+//! * To change the effect of a command, test `if draft.view().level() >= 2` and keep the old branch.
+//! * For a new command, [`Command::level`](crate::Command::level) returns the level that introduces it. Below that
+//!   level the proposing node refuses it with [`Error::UpgradeUnfinished`], which clients see as 501 `NotImplemented`.
+//! * For any other feature that a request needs, call [`require`].
 
 use bytes::Bytes;
 
@@ -32,27 +32,27 @@ use crate::keys;
 use crate::record::StateRecord;
 use crate::view::{TreeId, View, decode};
 
-/// A level.
+/// A feature level.
 pub type Level = u16;
 
-/// The level of data that knows none, and of the programs that do not: release 0.1.
+/// The feature level of data that records none, and of release 0.1, which predates levels.
 pub const FIRST: Level = 1;
 
-/// The highest level that this release reaches.
+/// The highest feature level that this release supports.
 pub const HIGHEST: Level = 6;
 
-/// From this level on, a manifest belongs to its write and is kept in the index by write: any number of records may
-/// name it, in trees that are copies of each other. What these records say of it themselves is how it was when it was
-/// committed.
+/// From this level on, a manifest belongs to its write and is stored in the write index. Any number of records may
+/// reference it, in trees that are copies of each other. The manifest inside such a record shows the state at commit
+/// time and is not updated.
 pub const OWN_MANIFESTS: Level = 3;
 
-/// From this level on, pages may keep their addresses when their pack is emptied.
+/// From this level on, pages may keep their addresses when their pack is compacted.
 pub const LASTING_ADDRESSES: Level = 4;
 
-/// From this level on, snapshots outlive their bucket, and a bucket can refuse the default schedule.
+/// From this level on, snapshots outlive their bucket, and a bucket can opt out of the default schedule.
 pub const LASTING_SNAPSHOTS: Level = 4;
 
-/// From this level on, a part of an upload may name the write of an object.
+/// From this level on, a part of an upload may reference the write of an object.
 pub const SHARED_PARTS: Level = 4;
 
 /// From this level on there are replicas of versions, and shadows.
@@ -70,10 +70,10 @@ pub const SITES: Level = 5;
 /// From this level on there are paired buckets.
 pub const PAIRS: Level = 6;
 
-/// Tree and key of the record that says the level of a state.
+/// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 
-/// The level that the record at [`PLACE`] says; the first as long as there is none.
+/// Returns the feature level in the record at [`PLACE`], or the first level if there is no record yet.
 ///
 /// # Errors
 ///
@@ -84,7 +84,7 @@ pub fn recorded(record: Option<&Bytes>) -> Result<Level> {
     Ok(state.level)
 }
 
-/// Refuses what needs `level` while the state in `view` is below it.
+/// Fails if the state in `view` is below the feature level `level`.
 ///
 /// # Errors
 ///
@@ -93,7 +93,7 @@ pub fn require(view: &dyn View, level: Level) -> Result<()> {
     if level <= view.level() { Ok(()) } else { Err(Error::UpgradeUnfinished) }
 }
 
-/// Refuses data of a level that a program does not reach.
+/// Fails if the data's feature level is above the highest that a release supports.
 ///
 /// # Errors
 ///

@@ -1,13 +1,17 @@
-//! Metadata: buckets, objects, uploads, as a deterministic state machine.
+//! The metadata of buckets, objects and uploads, as a deterministic replicated state machine.
 //!
-//! A change is a [`Command`]. [`Consensus`], which the crates above provide, puts it into an order that all nodes
-//! share; then [`apply`] decides it: a pure function of the state and the command, which gives an [`Outcome`] to answer
-//! and [`Edits`] to make. A state is a [`View`] of trees of records; whoever reads asks it through [`query`].
+//! A change is a [`Command`]. [`Consensus`], which higher crates implement, puts commands into one order for all nodes.
+//! [`apply`] is a pure function of the state and the command. It returns an [`Outcome`] for the proposer and [`Edits`]
+//! to the state. A state is a [`View`] of trees of records, and is read through [`query`].
 //!
-//! Invariants: the same commands in the same order give the same records, byte for byte (I17); every condition is
-//! decided in `apply` and nowhere else; every write that a manifest names is in the index by write, and every stripe
-//! that misses shards is in the repair index (I7). This crate does no I/O, spawns nothing and waits for nothing: where
-//! the state is kept, `meta-engine` knows.
+//! Invariants:
+//!
+//! * The same commands in the same order give the same records, byte for byte (I17).
+//! * Every condition is evaluated in `apply` and nowhere else.
+//! * Every write that a manifest references is in the write index, which maps write ids to manifests.
+//! * Every stripe with missing shards is in the repair index (I7).
+//!
+//! This crate does no I/O, spawns no tasks and never blocks. `meta-engine` stores the state.
 //!
 //! Formats: `docs/formats/metadata-keys.md`, `metadata-records.md`.
 

@@ -1,8 +1,8 @@
-//! Lifecycle: which versions and uploads expire by a bucket's rules, and when.
+//! Lifecycle rules: computes which versions and uploads expire, and when.
 //!
-//! Pure: the front door compiles what a client sends into [`LifecycleRules`], `apply` asks them. A day ends at
-//! midnight, UTC: what is due during a day is due at its end, as Amazon has it. Rules with days of another length,
-//! which only tests have, round nothing.
+//! This module is pure. The S3 frontend compiles a client's configuration into [`LifecycleRules`], and `apply`
+//! evaluates them. As in Amazon S3, due times are rounded up to the next midnight UTC. Rules with a different day
+//! length, which only tests use, are not rounded.
 
 use std::collections::BTreeMap;
 
@@ -12,67 +12,67 @@ use serde::{Deserialize, Serialize};
 
 use crate::record::{Hlc, UnknownFields, UploadId, VersionName};
 
-/// A real day.
+/// The length of a real day, in milliseconds.
 pub const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
 /// The rules of a bucket that are enabled.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LifecycleRules {
-    /// How long a day is.
+    /// The length of a day, in milliseconds.
     pub day_millis: u64,
-    /// The rules. What expires by any of them, expires.
+    /// The rules. A version or upload expires as soon as any rule expires it.
     pub rules: Vec<LifecycleRule>,
-    /// Fields that newer software wrote.
+    /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
 /// One rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LifecycleRule {
-    /// What it is about.
+    /// The objects that the rule applies to.
     pub filter: Filter,
     /// When current versions expire.
     pub expiration: Option<Expiration>,
-    /// When the others expire.
+    /// When noncurrent versions expire.
     pub noncurrent: Option<Noncurrent>,
-    /// How many days after its beginning it drops an upload.
+    /// The number of days after its creation at which an unfinished upload is aborted.
     pub abort_days: Option<u32>,
 }
 
-/// What a rule is about: all of this must hold.
+/// The filter of a rule. All conditions must hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// The key starts with it.
+    /// The prefix that the key must have.
     pub prefix: String,
-    /// The object has these tags.
+    /// The tags that the object must have.
     pub tags: BTreeMap<String, String>,
-    /// The object has more bytes.
+    /// The object must be larger than this, in bytes.
     pub size_above: Option<u64>,
-    /// The object has fewer bytes.
+    /// The object must be smaller than this, in bytes.
     pub size_below: Option<u64>,
 }
 
 /// When a current version expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiration {
-    /// So many days after it was written; a delete marker without other versions as well.
+    /// This many days after it was written. Also applies to a delete marker without other versions.
     Days(u32),
-    /// At this time, or when it is written later.
+    /// At this time, or immediately if the version is written later.
     Date(UnixMillis),
-    /// Never; but a delete marker as soon as it has no other versions.
+    /// Objects never expire. A delete marker expires as soon as its key has no other versions.
     Markers,
 }
 
-/// When another version expires.
+/// When a noncurrent version expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Noncurrent {
-    /// So many days after a newer one took its place.
+    /// The number of days after it became noncurrent.
     pub days: u32,
-    /// As long as there are so many objects between it and the current version at least.
+    /// The number of newer noncurrent objects that must exist before it expires (`NewerNoncurrentVersions`).
     pub keep: u32,
 }
 
-/// What expires.
+/// The version or upload that expires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Subject {
     /// A version of a key.
@@ -81,7 +81,7 @@ pub enum Subject {
     Upload(String, UploadId),
 }
 
-/// What rules ask of an object.
+/// The attributes of an object that rule filters test.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     /// Its key.
@@ -93,7 +93,7 @@ pub struct Facts<'a> {
 }
 
 impl Filter {
-    /// Whether the rule is about an object.
+    /// Returns whether the filter matches an object.
     pub fn matches(&self, object: &Facts<'_>) -> bool {
         object.key.starts_with(&self.prefix)
             && self.tags.iter().all(|(name, value)| object.tags.get(name) == Some(value))
@@ -101,7 +101,7 @@ impl Filter {
             && self.size_below.is_none_or(|size| object.size < size)
     }
 
-    /// Whether the rule is about delete markers and uploads of a key, which have neither tags nor a size.
+    /// Returns whether the filter matches the delete markers and uploads of a key, which have neither tags nor a size.
     pub fn matches_key(&self, key: &str) -> bool {
         let by_key = self.tags.is_empty() && self.size_above.is_none() && self.size_below.is_none();
         by_key && key.starts_with(&self.prefix)
@@ -109,7 +109,7 @@ impl Filter {
 }
 
 impl LifecycleRule {
-    /// When an object expires that was committed at `modified`, while that is current.
+    /// Returns when a current object that was committed at `modified` expires under this rule.
     pub fn expires(&self, object: &Facts<'_>, modified: UnixMillis, day_millis: u64) -> Option<UnixMillis> {
         let due = match self.expiration? {
             Expiration::Days(days) => after(modified, days, day_millis),
@@ -119,13 +119,13 @@ impl LifecycleRule {
         self.filter.matches(object).then_some(due)
     }
 
-    /// When it drops an upload that was begun at `initiated`.
+    /// Returns when this rule aborts an upload that was created at `initiated`.
     pub fn aborts(&self, key: &str, initiated: UnixMillis, day_millis: u64) -> Option<UnixMillis> {
         let due = after(initiated, self.abort_days?, day_millis);
         self.filter.matches_key(key).then_some(due)
     }
 
-    /// When a delete marker expires without other versions.
+    /// Returns when a delete marker without other versions expires under this rule.
     fn marker_expires(&self, key: &str, modified: UnixMillis, day_millis: u64) -> Option<UnixMillis> {
         let due = match self.expiration? {
             Expiration::Days(days) => after(modified, days, day_millis),
@@ -135,7 +135,7 @@ impl LifecycleRule {
         self.filter.matches_key(key).then_some(due)
     }
 
-    /// When a version expires that has not been current since `since`, and how many objects the rule keeps above it.
+    /// Returns when a version that became noncurrent at `since` expires, and how many newer objects the rule retains.
     fn noncurrent(&self, matches: bool, since: UnixMillis, day_millis: u64) -> Option<(UnixMillis, u32)> {
         let Noncurrent { days, keep } = self.noncurrent.filter(|_| matches)?;
         Some((after(since, days, day_millis), keep))
@@ -143,31 +143,32 @@ impl LifecycleRule {
 }
 
 impl LifecycleRules {
-    /// When an object expires that was committed at `modified`, while that is current.
+    /// Returns when a current object that was committed at `modified` expires.
     pub fn expires(&self, object: &Facts<'_>, modified: Hlc) -> Option<UnixMillis> {
         let due = self.rules.iter().filter_map(|rule| rule.expires(object, modified.millis(), self.day_millis));
         due.min()
     }
 
-    /// When a delete marker expires that is the only version of `key`.
+    /// Returns when a delete marker that is the only version of `key` expires.
     pub fn marker_expires(&self, key: &str, modified: Hlc) -> Option<UnixMillis> {
         let due = self.rules.iter().filter_map(|rule| rule.marker_expires(key, modified.millis(), self.day_millis));
         due.min()
     }
 
-    /// When the rules drop an upload.
+    /// Returns when the rules abort an upload.
     pub fn aborts(&self, key: &str, initiated: Hlc) -> Option<UnixMillis> {
         self.rules.iter().filter_map(|rule| rule.aborts(key, initiated.millis(), self.day_millis)).min()
     }
 
-    /// When an object that has not been current since `since` expires by each rule, and how many objects that keeps
-    /// above it.
+    /// Returns, for each matching rule, when an object that became noncurrent at `since` expires and how many newer
+    /// objects the rule retains.
     pub fn noncurrent(&self, object: &Facts<'_>, since: Hlc) -> Vec<(UnixMillis, u32)> {
         let rules = self.rules.iter();
         rules.filter_map(|rule| rule.noncurrent(rule.filter.matches(object), since.millis(), self.day_millis)).collect()
     }
 
-    /// The same of a delete marker.
+    /// Returns, for each matching rule, when a noncurrent delete marker expires and how many newer objects the rule
+    /// retains.
     pub fn noncurrent_marker(&self, key: &str, since: Hlc) -> Vec<(UnixMillis, u32)> {
         let rules = self.rules.iter();
         rules
@@ -175,14 +176,14 @@ impl LifecycleRules {
             .collect()
     }
 
-    /// Most objects that any rule keeps above another.
+    /// Returns the largest number of newer noncurrent objects that any rule retains.
     pub fn keep_max(&self) -> u32 {
         let keep = self.rules.iter().filter_map(|rule| rule.noncurrent.map(|noncurrent| noncurrent.keep));
         keep.max().unwrap_or(0)
     }
 }
 
-/// The end of the day that is so many days after `from`.
+/// Returns the time `days` after `from`, rounded up to midnight UTC if days have their real length.
 fn after(from: UnixMillis, days: u32, day_millis: u64) -> UnixMillis {
     let due = from.0.saturating_add(u64::from(days).saturating_mul(day_millis));
     let is_real = day_millis == DAY_MILLIS;

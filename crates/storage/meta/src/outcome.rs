@@ -1,4 +1,4 @@
-//! What a command answers.
+//! The outcomes of commands.
 
 use placement::{Epoch, GroupId};
 use serde::{Deserialize, Serialize};
@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 use crate::record::{BucketRecord, Checksum, Etag, Hlc, IntentEpoch, UploadId, VersionName, WriteId};
 use crate::view::BucketId;
 
-/// The answer to a command: its effect, or why the state forbids it. A refused command changes nothing.
+/// The outcome of a command: its reply, or the reason for its refusal. A refused command changes nothing.
 pub type Outcome = Result<Reply, Refusal>;
 
-/// The effect of a command.
+/// The result of a successful command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Reply {
-    /// Nothing to tell.
+    /// The command succeeded and returns no data.
     Done,
     /// The new bucket.
     BucketCreated(BucketId),
@@ -22,9 +22,9 @@ pub enum Reply {
     ObjectDeleted(ObjectDeleted),
     /// The new upload.
     UploadCreated(UploadId),
-    /// The part is there.
+    /// The part is stored.
     PartPut {
-        /// When it was committed.
+        /// The commit timestamp.
         modified: Hlc,
     },
     /// A step of draining is done.
@@ -38,27 +38,27 @@ pub enum Reply {
     Version(u64),
 }
 
-/// What a PUT or a completed upload made current.
+/// The object that a PUT or a completed upload made current.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ObjectPut {
-    /// When it was committed.
+    /// The commit timestamp.
     pub modified: Hlc,
-    /// Its entity tag.
+    /// The ETag.
     pub etag: Etag,
     /// Its checksum.
     pub checksum: Option<Checksum>,
     /// Its size.
     pub size: u64,
-    /// How requests name it; `None` in a bucket whose objects never had versions.
+    /// The version id; `None` in an unversioned bucket.
     pub version: Option<VersionName>,
 }
 
-/// What a deletion did.
+/// The result of a deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectDeleted {
-    /// Whether there was a current version, or the version that was asked for.
+    /// Whether the requested version existed, or a current version if none was specified.
     pub existed: bool,
-    /// The delete marker that was made, or the version that was asked for; `None` where the only version was deleted.
+    /// The new delete marker or the requested version; `None` for a deletion in an unversioned bucket.
     pub version: Option<VersionName>,
     /// Whether that is, or was, a delete marker.
     pub is_marker: bool,
@@ -70,13 +70,13 @@ pub enum Refusal {
     /// There is no such bucket (any more).
     #[error("no such bucket")]
     NoSuchBucket,
-    /// The name is taken; whether by the same owner decides the S3 code.
+    /// The name is in use. The S3 error code depends on whether the requester owns the existing bucket.
     #[error("bucket {:?} exists", .0.name)]
     BucketExists(Box<BucketRecord>),
     /// The bucket still holds objects.
     #[error("bucket is not empty")]
     BucketNotEmpty,
-    /// A bucket name or object key of impossible length.
+    /// A bucket name or object key is empty or too long.
     #[error("name or key is empty or too long")]
     InvalidName,
     /// `If-Match` on a key that does not exist.
@@ -85,7 +85,7 @@ pub enum Refusal {
     /// The current version does not satisfy the precondition.
     #[error("precondition failed")]
     PreconditionFailed,
-    /// The upload was completed, aborted, or never was.
+    /// The upload was completed or aborted, or never existed.
     #[error("no such upload")]
     NoSuchUpload,
     /// A part number outside 1 to 10,000.
@@ -97,7 +97,7 @@ pub enum Refusal {
     /// The parts are not listed in ascending order.
     #[error("parts are not in ascending order at part {0}")]
     InvalidPartOrder(u16),
-    /// A listed part does not exist, or is another one than listed.
+    /// A listed part does not exist, or its ETag or checksum differs.
     #[error("part {0} does not exist as listed")]
     InvalidPart(u16),
     /// A part other than the last is smaller than 5 MiB.
@@ -108,7 +108,7 @@ pub enum Refusal {
         /// Its size.
         size: u64,
     },
-    /// The write took too long: its shards may have been collected. Write again.
+    /// The write took too long, and its shards may have been garbage collected. Write again.
     #[error("write began in an intent epoch before {minimum:?}")]
     IntentEpochPassed {
         /// Oldest epoch that may still commit.
@@ -117,10 +117,10 @@ pub enum Refusal {
     /// Another write with this id has been committed. Write again under a new id.
     #[error("write id has been used")]
     WriteIdUsed,
-    /// The manifest contradicts itself: a mistake of the proposer.
+    /// The manifest is inconsistent, which is a bug in the proposer.
     #[error("invalid manifest: {0}")]
     InvalidManifest(InvalidManifest),
-    /// The group has moved on. Load the table and write the stripe again.
+    /// The placement group no longer accepts the write's epoch. Reload the table and write the stripe again.
     #[error("group {group} does not accept commits at epoch {epoch:?}")]
     StaleGroup {
         /// The group.
@@ -134,7 +134,7 @@ pub enum Refusal {
         /// The stripe.
         stripe: u32,
     },
-    /// No object, part or retired segment names the write.
+    /// The write is unknown or retired.
     #[error("nothing names this write")]
     NoSuchWrite,
     /// The write has no such stripe or shard.
@@ -143,10 +143,10 @@ pub enum Refusal {
         /// The stripe.
         stripe: u32,
     },
-    /// Somebody else changed the document, the table or the bucket's configurations. Load it and decide again.
+    /// The document, the table or the bucket's configurations changed concurrently. Reload and retry.
     #[error("document has version {version}")]
     VersionChanged {
-        /// Its version, or the stamp of the configurations; 0 when there is none.
+        /// The present version, or the `configured` timestamp of the bucket; 0 if there is none.
         version: u64,
     },
     /// A bucket's configuration is too large.
@@ -155,90 +155,91 @@ pub enum Refusal {
         /// Its size.
         size: u64,
     },
-    /// A retention or a legal hold keeps the version as it is.
+    /// A retention or a legal hold protects the version.
     #[error("the version is locked")]
     Locked,
-    /// The versions of the bucket cannot be locked.
+    /// The bucket does not have object lock enabled.
     #[error("the bucket has no object lock")]
     NoObjectLock,
     /// Object lock needs versioning, and this bucket's is not enabled.
     #[error("the versioning of the bucket is not enabled")]
     NotVersioned,
-    /// A bucket with object lock keeps its versions.
+    /// Versioning cannot be suspended in a bucket with object lock.
     #[error("versioning cannot be suspended in a bucket with object lock")]
     VersioningLocked,
-    /// Nothing expires before its time.
+    /// The expiry or deletion is not due yet.
     #[error("it is not due yet")]
     NotDue,
-    /// The bucket would hold more than it may.
+    /// The write would exceed the bucket's quota.
     #[error("the quota of the bucket is exceeded")]
     QuotaExceeded,
-    /// The object is another one by now, or none.
+    /// The object was replaced or deleted since the proposer read it.
     #[error("the object has changed; it has {size:?} bytes")]
     BaseChanged {
-        /// Size of the one that is current; `None`: there is none.
+        /// The size of the current object; `None` if there is none.
         size: Option<u64>,
     },
-    /// The versions of the bucket's objects do not change.
+    /// Objects in a versioned bucket cannot be modified in place.
     #[error("the bucket keeps versions")]
     Versioned,
     /// An object has at most 10,000 parts.
     #[error("the object has as many parts as it may")]
     TooManyParts,
-    /// The identity of a renaming was used for another one.
+    /// The idempotency key was already used for a different rename.
     #[error("the token was used for another renaming")]
     TokenReused,
     /// A version has at most [`ANNOTATION_COUNT_MAX`](crate::command::ANNOTATION_COUNT_MAX) annotations.
     #[error("the object has as many annotations as it may")]
     TooManyAnnotations,
-    /// Nothing changes in a snapshot.
+    /// A snapshot is read-only.
     #[error("a snapshot does not change")]
     IsSnapshot,
     /// The bucket has a snapshot of this name.
     #[error("there is a snapshot of this name")]
     SnapshotExists,
-    /// The bucket has snapshots, which would not be found any more.
+    /// The bucket has snapshots, and at this feature level they cannot outlive it.
     #[error("the bucket has snapshots")]
     HasSnapshots,
     /// A bucket has at most [`SNAPSHOT_COUNT_MAX`](crate::command::SNAPSHOT_COUNT_MAX) snapshots, and a cluster
     /// [`SNAPSHOT_TOTAL_MAX`](crate::command::SNAPSHOT_TOTAL_MAX).
     #[error("the bucket has as many snapshots as it may")]
     TooManySnapshots,
-    /// Not all manifests are in the index by write yet: they are gathered after an upgrade.
+    /// After an upgrade, some manifests have not been copied into the write index yet.
     #[error("the metadata is being prepared for snapshots")]
     Preparing,
-    /// A record names a write that is said to have no name: whoever looked has made a mistake, and must look no more.
+    /// A write that was reported as unreferenced is still referenced. The garbage collection scan is faulty and must
+    /// stop.
     #[error("write {:032x} has a name", .0.0)]
     StillNamed(WriteId),
-    /// The lock of the snapshot has not certainly ended.
+    /// The snapshot's lock has not ended according to confirmed time.
     #[error("the snapshot is locked")]
     SnapshotLocked,
-    /// The buckets do not descend from the same one, or the snapshot is another bucket's.
+    /// The buckets have different origins, or the snapshot belongs to another bucket.
     #[error("the buckets are not related")]
     Unrelated,
-    /// The bucket does not have all its objects yet.
+    /// The bucket still shadows a migration source, so it does not have all its objects yet.
     #[error("the bucket shadows one in another store")]
     Shadowing,
-    /// The key was written here, another copy was faster, or the shadow has ended.
+    /// A client has written the key, a concurrent copy finished first, or the shadow has ended.
     #[error("the copy from the old store is not needed any more")]
     Superseded,
-    /// Only its source changes the versions of the bucket.
+    /// The bucket is a replica that only its source may change.
     #[error("the bucket is a replica")]
     Bound,
-    /// The bucket does not have the binding that the command names.
+    /// The command's binding (fencing token) does not match the bucket's.
     #[error("the bucket has another source, or none")]
     OtherSource,
     /// Lifecycle rules would change the versions of a bound bucket.
     #[error("the bucket has lifecycle rules")]
     HasLifecycle,
-    /// The bucket must stay as its partner is, or is not so.
+    /// The change is not allowed in a paired bucket, or the bucket's versioning does not match its partner's.
     #[error("the bucket is paired with one of another site")]
     Paired,
 }
 
 impl Refusal {
-    /// Whether the same command may be taken later: what forbids it now may change back. The others are for ever, as
-    /// identifiers are never used again and epochs only grow.
+    /// Returns whether the same command may succeed later, because the cause of the refusal can go away. The other
+    /// refusals are permanent, because ids are never reused and epochs only increase.
     pub fn may_be_lifted(&self) -> bool {
         match self {
             Self::BucketExists(_)
@@ -291,7 +292,7 @@ impl Refusal {
     }
 }
 
-/// How a manifest contradicts itself.
+/// The ways in which a manifest can be inconsistent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum InvalidManifest {
     /// Impossible shard counts or shard size.
@@ -303,10 +304,10 @@ pub enum InvalidManifest {
     /// Number of stripes and size do not agree.
     #[error("wrong number of stripes")]
     StripeCount,
-    /// An exception names a stripe or shard that does not exist, or nothing at all.
+    /// An exception is empty, or refers to a stripe or shard that does not exist.
     #[error("exception without a shard")]
     Exception,
-    /// The segment carries another write id than the command, or two segments carry the same.
+    /// The segment's write id differs from the command's, or two segments have the same write id.
     #[error("wrong write id")]
     WriteId,
 }

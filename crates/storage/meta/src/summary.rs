@@ -1,14 +1,14 @@
-//! What a record adds to the sums that every inner page of a tree carries.
+//! The contribution of each record to the aggregates that every inner page of a tree stores.
 
 pub use prolly::Summary;
 
 use crate::keys;
 use crate::record::{Hlc, ObjectHead, PartRecord};
 
-/// The summary rule of all metadata trees: objects are the current versions, bytes those of all versions and of their
-/// annotations; parts of unfinished uploads are other bytes.
+/// The summary rule of all metadata trees. `objects` counts current versions, `bytes` sums all versions and their
+/// annotations, and `other_bytes` sums the parts of unfinished uploads.
 ///
-/// The kind byte of the key says which tree it is from, so that one rule serves all.
+/// The kind byte of a key identifies its tree, so one rule serves all trees.
 pub struct RecordSummaries;
 
 impl prolly::Summarize for RecordSummaries {
@@ -21,14 +21,15 @@ impl prolly::Summarize for RecordSummaries {
     }
 }
 
-/// What one record amounts to. An unreadable record counts as a record without bytes: reading it reports the damage.
+/// Returns the summary of one record. An undecodable record counts as a record of zero bytes; the corruption is
+/// reported when the record is read.
 pub(crate) fn summarize(key: &[u8], value: &[u8]) -> Summary {
     let record = Summary { records: 1, ..Summary::EMPTY };
     if keys::is_object(key) {
         let Ok(head) = ObjectHead::decode(value) else { return record };
         Summary { objects: 1, bytes: head.size, ..stamped(record, head.modified) }
     } else if keys::is_version(key) || keys::is_annotation(key) {
-        // Delete markers are no objects.
+        // A delete marker does not decode as an object, and adds no bytes.
         let Ok(head) = ObjectHead::decode(value) else { return record };
         Summary { bytes: head.size, ..stamped(record, head.modified) }
     } else if keys::is_part(key) {

@@ -1,4 +1,4 @@
-//! A whole state in memory, for the unit tests of the crates above.
+//! An in-memory state, for the unit tests of dependent crates.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map;
@@ -24,7 +24,7 @@ pub struct MemoryView {
 }
 
 impl MemoryView {
-    /// An empty state.
+    /// Creates an empty state.
     pub fn new() -> Self {
         Self::default()
     }
@@ -72,7 +72,7 @@ impl MemoryView {
         self.apply(&Command::SetTable(command), LogStamp { index: 1, time: UnixMillis(0), proven: None })
     }
 
-    /// Every record of a tree, in order.
+    /// Iterates over the records of a tree, in key order.
     pub fn records(&self, tree: TreeId) -> impl Iterator<Item = (&Bytes, &Bytes)> {
         self.trees.get(&tree).into_iter().flatten()
     }
@@ -108,7 +108,7 @@ impl View for MemoryView {
     }
 }
 
-/// Counts what is asked of a view.
+/// A view that counts its lookups and cursor moves.
 #[cfg(test)]
 pub(crate) struct CountingView {
     view: MemoryView,
@@ -128,12 +128,12 @@ impl CountingView {
         Self { view, counts: parking_lot::Mutex::default() }
     }
 
-    /// Moves of cursors since this was last called.
+    /// Returns the number of cursor moves since the last call.
     pub(crate) fn steps(&self) -> usize {
         std::mem::take(&mut self.counts.lock().steps)
     }
 
-    /// Records looked up since this was last called.
+    /// Returns the keys that were looked up since the last call.
     pub(crate) fn lookups(&self) -> Vec<(TreeId, Vec<u8>)> {
         std::mem::take(&mut self.counts.lock().lookups)
     }

@@ -1,4 +1,4 @@
-//! What the state machine and the queries see of the state: trees of records, and the edits that change them.
+//! The interface to the state for the state machine and the queries: trees of records, and the edits that change them.
 
 use std::ops::{Bound, Range};
 
@@ -11,24 +11,24 @@ use crate::level::{self, Level};
 use crate::record::Record;
 use crate::summary::Summary;
 
-/// A bucket for as long as it exists. A bucket that is deleted and created again has a new id.
+/// The id of a bucket. A bucket that is deleted and created again has a new id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BucketId(pub u64);
 
-/// Names one ordered map of records. `docs/formats/metadata-keys.md` lists the keys of each.
+/// Identifies one ordered map of records. `docs/formats/metadata-keys.md` lists the keys of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TreeId {
-    /// Bucket names and what belongs to a bucket as a whole.
+    /// Bucket names and bucket-level records.
     Catalog,
-    /// The objects of one bucket. Its keys carry no bucket, so that a fork can share its pages.
+    /// The objects of one bucket. Its keys do not contain the bucket id, so that a fork can share its pages.
     Objects(BucketId),
     /// The unfinished multipart uploads of one bucket. Never part of a snapshot.
     Uploads(BucketId),
-    /// What the system keeps for itself: repair index, retire list, placement table, documents.
+    /// Internal records: the repair index, the retire list, the placement table and documents.
     Internal,
     /// The queues of notification targets and the change feeds of buckets.
     Events,
-    /// The versions of a paired bucket that the pass under way has written.
+    /// The versions of a paired bucket that the current replication pass has written.
     Receipts(BucketId),
 }
 
@@ -36,7 +36,7 @@ impl TreeId {
     /// Length of [`TreeId::encode`].
     pub const ENCODED_SIZE: usize = 9;
 
-    /// A fixed form that sorts as the ids do: kind byte, then the bucket (zero for the trees that have none).
+    /// Returns a fixed-size, order-preserving encoding: the kind byte, then the bucket id (zero for trees without one).
     pub fn encode(self) -> [u8; Self::ENCODED_SIZE] {
         let (kind, bucket) = match self {
             Self::Catalog => (1, 0),
@@ -52,7 +52,7 @@ impl TreeId {
         encoded
     }
 
-    /// The inverse of [`TreeId::encode`]; `None` for anything that it does not produce.
+    /// Decodes the output of [`TreeId::encode`]. Returns `None` for any other input.
     pub fn decode(encoded: [u8; Self::ENCODED_SIZE]) -> Option<Self> {
         let [kind, bucket @ ..] = encoded;
         match (kind, u64::from_be_bytes(bucket)) {
@@ -71,36 +71,36 @@ impl TreeId {
 ///
 /// Values are whole encoded records, wherever the implementation keeps them.
 pub trait View: Send + Sync {
-    /// The value under `key`.
+    /// Returns the value under `key`.
     ///
     /// # Errors
     ///
     /// [`crate::Error::Storage`] when pages cannot be read.
     fn get(&self, tree: TreeId, key: &[u8]) -> Result<Option<Bytes>>;
 
-    /// As [`View::get`], without reading from a disk.
+    /// Does the same as [`View::get`], without reading from disk.
     ///
     /// # Errors
     ///
     /// [`crate::Error::NotInMemory`] where a page would have to be read.
     fn get_in_memory(&self, tree: TreeId, key: &[u8]) -> Result<Option<Bytes>>;
 
-    /// A cursor before the first record of `tree`. A tree that was never written to is empty.
+    /// Returns a cursor positioned before the first record of `tree`. A tree that was never written to is empty.
     ///
     /// # Errors
     ///
     /// As [`View::get`].
     fn cursor(&self, tree: TreeId) -> Result<Box<dyn Cursor + '_>>;
 
-    /// The exact summary of the records of `tree` whose keys lie in `range`.
+    /// Returns the exact summary of the records of `tree` whose keys are in `range`.
     ///
     /// # Errors
     ///
     /// As [`View::get`].
     fn summary(&self, tree: TreeId, range: (Bound<&[u8]>, Bound<&[u8]>)) -> Result<Summary>;
 
-    /// The records with these keys that differ between two trees. Reads both, unless the implementation knows what
-    /// they share.
+    /// Returns the records in the range `keys` that differ between two trees. The default implementation reads both
+    /// trees; others may skip shared pages.
     ///
     /// # Errors
     ///
@@ -122,15 +122,15 @@ pub trait View: Send + Sync {
         Ok(Box::new(std::iter::from_fn(move || next().transpose())))
     }
 
-    /// Which commands, rules and formats are in use: see [`level`](crate::level). Never blocks.
+    /// Returns the feature level: see [`level`](crate::level). Never blocks.
     fn level(&self) -> Level;
 }
 
-/// What [`View::diff`] finds, in order of key. What follows an error means nothing.
+/// The results of [`View::diff`], in key order. Items after an error are meaningless.
 pub type Differences<'a> = Box<dyn Iterator<Item = Result<Difference>> + 'a>;
 
-/// What of a view is in memory, for lookups that must not block. All but single records is
-/// [`crate::Error::NotInMemory`].
+/// Restricts a view to the pages in memory, for lookups that must not block. All operations other than single-record
+/// lookups fail with [`crate::Error::NotInMemory`].
 pub struct InMemory<'a>(pub &'a dyn View);
 
 impl View for InMemory<'_> {
@@ -155,16 +155,16 @@ impl View for InMemory<'_> {
     }
 }
 
-/// Walks the records of one tree in order of key.
+/// Iterates over the records of one tree in key order.
 pub trait Cursor {
-    /// Moves before the first record whose key is not below `key`. Cheap for keys close ahead.
+    /// Positions the cursor before the first record whose key is at least `key`. Short forward seeks are cheap.
     ///
     /// # Errors
     ///
     /// As [`View::get`].
     fn seek(&mut self, key: &[u8]) -> Result<()>;
 
-    /// Returns the next record and moves behind it; `None` at the end.
+    /// Returns the next record and advances past it; `None` at the end.
     ///
     /// # Errors
     ///
@@ -179,7 +179,7 @@ pub enum Edit {
     Put {
         /// The tree to change.
         tree: TreeId,
-        /// Where.
+        /// The key.
         key: Bytes,
         /// The whole encoded record.
         value: Bytes,
@@ -188,15 +188,15 @@ pub enum Edit {
     Remove {
         /// The tree to change.
         tree: TreeId,
-        /// Where.
+        /// The key.
         key: Bytes,
     },
-    /// Forgets a tree with all its records. Its id is never used again.
+    /// Deletes a tree with all its records. Its id is never used again.
     DropTree {
-        /// The tree to forget.
+        /// The tree to delete.
         tree: TreeId,
     },
-    /// Makes or replaces a tree with the records that another has now. Takes constant time.
+    /// Creates or replaces a tree as a copy of another. Takes constant time.
     CopyTree {
         /// The tree to copy, as it is before any other edit of the command.
         from: TreeId,
@@ -205,12 +205,12 @@ pub enum Edit {
     },
 }
 
-/// The effect of one command. Each (tree, key) occurs at most once, so the order matters only among copies: a
-/// tree is copied before it is replaced.
+/// The effect of one command. Each (tree, key) occurs at most once, so order matters only among tree copies: a tree is
+/// copied before it is replaced.
 pub type Edits = Vec<Edit>;
 
 impl Edit {
-    /// The level after this edit, if that can have changed it.
+    /// Returns the feature level after this edit, if the edit writes the state record.
     ///
     /// # Errors
     ///
@@ -225,12 +225,12 @@ impl Edit {
     }
 }
 
-/// The record under `key`.
+/// Reads and decodes the record under `key`.
 pub(crate) fn read<R: Record>(view: &dyn View, tree: TreeId, key: &[u8]) -> Result<Option<R>> {
     view.get(tree, key)?.map(|value| decode(tree, key, &value)).transpose()
 }
 
-/// The record that `value`, found under `key`, encodes.
+/// Decodes `value`. The tree and key are used for the error.
 pub(crate) fn decode<R: Record>(tree: TreeId, key: &[u8], value: &Bytes) -> Result<R> {
     R::decode(value).map_err(|source| Error::Record { tree, key: key.to_owned(), source })
 }

@@ -5,14 +5,14 @@ use crate::codec::Value;
 use crate::record::{Hlc, Position, Queue};
 use crate::view::BucketId;
 
-/// What the keys of the queues of all targets start with.
+/// The key prefix of all target queues.
 pub(crate) const TARGET_QUEUES: u8 = 0x50;
-/// What those of the feeds of all buckets start with.
+/// The key prefix of all change feeds.
 pub(crate) const FEEDS: u8 = 0x51;
-/// What those of all pending restores start with.
+/// The key prefix of all pending restores.
 pub(crate) const PENDING_RESTORES: u8 = 0x52;
 
-/// The head of a queue, and what the keys of its events start with.
+/// Returns the key of a queue's head, which is also the key prefix of its events.
 pub(crate) fn queue(queue: &Queue) -> Vec<u8> {
     match queue {
         Queue::Target(name) => [&escaped(TARGET_QUEUES, name.as_bytes())[..], &TERMINATOR].concat(),
@@ -20,7 +20,7 @@ pub(crate) fn queue(queue: &Queue) -> Vec<u8> {
     }
 }
 
-/// The queue of a key that [`queue`] made.
+/// Parses a key from [`queue`].
 pub(crate) fn parse_queue(key: &[u8]) -> Option<Queue> {
     match key.split_first()? {
         (&TARGET_QUEUES, name) => String::from_utf8(unescape(name)?.0).ok().map(Queue::Target),
@@ -29,14 +29,14 @@ pub(crate) fn parse_queue(key: &[u8]) -> Option<Queue> {
     }
 }
 
-/// An event in a queue.
+/// Returns the key of an event in a queue.
 pub(crate) fn event(of: &Queue, position: Position) -> Vec<u8> {
     let mut key = queue(of);
     position.write(&mut key);
     key
 }
 
-/// The restore that was applied at `time`.
+/// Returns the key of the pending restore that was applied at `time`.
 pub(crate) fn pending_restore(time: Hlc) -> Vec<u8> {
     [&[PENDING_RESTORES][..], &time.bits().to_be_bytes()].concat()
 }

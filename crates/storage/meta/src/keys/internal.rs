@@ -1,4 +1,4 @@
-//! Keys of the internal tree: what the store keeps for itself.
+//! Keys of the internal tree.
 
 use env::UnixMillis;
 use placement::GroupId;
@@ -24,20 +24,20 @@ const FENCE: u8 = 0x45;
 const RESULT: u8 = 0x46;
 /// Internal: ring of remembered results.
 const RESULT_SLOT: u8 = 0x47;
-/// Internal: index by write.
+/// Internal: write index.
 const WRITE: u8 = 0x48;
 /// Internal: document.
 const DOCUMENT: u8 = 0x49;
 /// Internal: the state record.
 const STATE: u8 = 0x4a;
-/// Internal: what expires by lifecycle rules, and when.
+/// Internal: entry of a lifecycle index.
 const DUE: u8 = 0x4b;
-/// Internal: what a bucket with a quota holds.
+/// Internal: usage of a bucket with a quota.
 const USAGE: u8 = 0x4d;
-/// Internal: how far the index of a bucket's lifecycle rules is.
+/// Internal: state of a lifecycle index.
 const LIFECYCLE: u8 = 0x4c;
 
-/// A stripe that waits for repair. Sorts by spare shards, age, write, stripe.
+/// Returns the key of a stripe in the repair index. Keys sort by spare shards, age, write and stripe.
 pub(crate) fn repair(spare_shards: i16, since: Hlc, write_id: WriteId, stripe: u32) -> Vec<u8> {
     let mut key = vec![REPAIR];
     key.extend_from_slice(&(spare_shards as u16 ^ SIGN_BIT).to_be_bytes());
@@ -47,10 +47,10 @@ pub(crate) fn repair(spare_shards: i16, since: Hlc, write_id: WriteId, stripe: u
     key
 }
 
-/// Flipped, so that negative numbers sort below the others.
+/// This bit is flipped in keys, so that negative numbers sort first.
 const SIGN_BIT: u16 = 1 << 15;
 
-/// The arguments of [`repair`] from a key that it made.
+/// Parses a key from [`repair`] into that function's arguments.
 pub(crate) fn parse_repair(key: &[u8]) -> Option<(i16, Hlc, WriteId, u32)> {
     let (spare, rest) = key.strip_prefix(&[REPAIR])?.split_first_chunk()?;
     let (since, rest) = rest.split_first_chunk()?;
@@ -63,12 +63,12 @@ pub(crate) fn parse_repair(key: &[u8]) -> Option<(i16, Hlc, WriteId, u32)> {
     ))
 }
 
-/// What the keys of all waiting stripes start with.
+/// Returns the key prefix of the repair index.
 pub(crate) fn repairs() -> Vec<u8> {
     vec![REPAIR]
 }
 
-/// A retired segment.
+/// Returns the key of a retired segment.
 pub(crate) fn retired(id: RetiredId) -> Vec<u8> {
     let mut key = vec![RETIRED];
     key.extend_from_slice(&id.index.to_be_bytes());
@@ -76,62 +76,62 @@ pub(crate) fn retired(id: RetiredId) -> Vec<u8> {
     key
 }
 
-/// The id in a key that [`retired`] made.
+/// Parses a key from [`retired`].
 pub(crate) fn parse_retired(key: &[u8]) -> Option<RetiredId> {
     let (index, write_id) = key.strip_prefix(&[RETIRED])?.split_first_chunk()?;
     let write_id = WriteId(u128::from_be_bytes(write_id.try_into().ok()?));
     Some(RetiredId { index: u64::from_be_bytes(*index), write_id })
 }
 
-/// What the keys of all retired segments start with.
+/// Returns the key prefix of the retire list.
 pub(crate) fn retired_segments() -> Vec<u8> {
     vec![RETIRED]
 }
 
-/// A deleted bucket that is being drained.
+/// Returns the key that marks a deleted bucket whose uploads are being drained.
 pub(crate) fn draining(bucket: BucketId) -> Vec<u8> {
     let mut key = draining_buckets();
     key.extend_from_slice(&bucket.0.to_be_bytes());
     key
 }
 
-/// The bucket of a key that [`draining`] made.
+/// Parses a key from [`draining`].
 pub(crate) fn parse_draining(key: &[u8]) -> Option<BucketId> {
     let id = key.strip_prefix(&[DRAINING])?.try_into().ok()?;
     Some(BucketId(u64::from_be_bytes(id)))
 }
 
-/// What the keys of all draining buckets start with.
+/// Returns the key prefix of all draining buckets.
 pub(crate) fn draining_buckets() -> Vec<u8> {
     vec![DRAINING]
 }
 
-/// A pinned write.
+/// Returns the key of a pinned write.
 pub(crate) fn pinned(write_id: WriteId) -> Vec<u8> {
     write_key(PINNED, write_id)
 }
 
-/// The write of a key that [`pinned`] made.
+/// Parses a key from [`pinned`].
 pub(crate) fn parse_pinned(key: &[u8]) -> Option<WriteId> {
     parse_write_key(PINNED, key)
 }
 
-/// What the keys of all pinned writes start with.
+/// Returns the key prefix of all pinned writes.
 pub(crate) fn pinned_writes() -> Vec<u8> {
     vec![PINNED]
 }
 
-/// The index entry of a write.
+/// Returns the key of a write in the write index.
 pub(crate) fn write(write_id: WriteId) -> Vec<u8> {
     write_key(WRITE, write_id)
 }
 
-/// The write of a key that [`write`] made.
+/// Parses a key from [`write`].
 pub(crate) fn parse_write(key: &[u8]) -> Option<WriteId> {
     parse_write_key(WRITE, key)
 }
 
-/// What the keys of the index by write start with.
+/// Returns the key prefix of the write index.
 pub(crate) fn writes() -> Vec<u8> {
     vec![WRITE]
 }
@@ -147,26 +147,26 @@ fn parse_write_key(kind: u8, key: &[u8]) -> Option<WriteId> {
     Some(WriteId(u128::from_be_bytes(id)))
 }
 
-/// The placement table.
+/// Returns the key of the placement table.
 pub(crate) fn table() -> Vec<u8> {
     vec![TABLE]
 }
 
-/// The fence of a placement group.
+/// Returns the key of a placement group's fence.
 pub(crate) fn fence(group: GroupId) -> Vec<u8> {
     let mut key = vec![FENCE];
     key.extend_from_slice(&group.0.to_be_bytes());
     key
 }
 
-/// The remembered result of a put or a deletion.
+/// Returns the key of the remembered result of a put or a deletion.
 pub(crate) fn write_result(write_id: WriteId) -> Vec<u8> {
     let mut key = vec![RESULT, 0];
     key.extend_from_slice(&write_id.0.to_be_bytes());
     key
 }
 
-/// The remembered result of a completed upload.
+/// Returns the key of the remembered result of a completed upload.
 pub(crate) fn upload_result(bucket: BucketId, id: UploadId) -> Vec<u8> {
     let mut key = vec![RESULT, 1];
     key.extend_from_slice(&bucket.0.to_be_bytes());
@@ -174,51 +174,51 @@ pub(crate) fn upload_result(bucket: BucketId, id: UploadId) -> Vec<u8> {
     key
 }
 
-/// A place in a ring of remembered results: ring 0 holds those of writes, ring 1 those of uploads.
+/// Returns the key of a slot in a ring buffer of remembered results. Ring 0 is for writes, and ring 1 for uploads.
 pub(crate) fn result_slot(ring: u8, slot: u32) -> Vec<u8> {
     let mut key = vec![RESULT_SLOT, ring];
     key.extend_from_slice(&slot.to_be_bytes());
     key
 }
 
-/// A document.
+/// Returns the key of a document.
 pub(crate) fn document(name: &str) -> Vec<u8> {
     escaped(DOCUMENT, name.as_bytes())
 }
 
-/// The name of the document under `key`.
+/// Returns the name of the document under `key`.
 pub(crate) fn parse_document(key: &[u8]) -> Option<String> {
     let (name, rest) = unescape(key.strip_prefix(&[DOCUMENT])?)?;
     String::from_utf8(name).ok().filter(|_| rest.is_none())
 }
 
-/// The state record.
+/// Returns the key of the state record.
 pub(crate) fn state() -> Vec<u8> {
     STATE_KEY.to_vec()
 }
 
-/// As [`state`] returns it.
+/// The key that [`state`] returns.
 pub(crate) const STATE_KEY: [u8; 1] = [STATE];
 
-/// How far the index of the rules is that a bucket was given at `generation`.
+/// Returns the key of the state of a bucket's lifecycle index of this generation.
 pub(crate) fn lifecycle(bucket: BucketId, generation: Hlc) -> Vec<u8> {
     let mut key = lifecycles();
     push_generation(bucket, generation, &mut key);
     key
 }
 
-/// Bucket and generation of a key that [`lifecycle`] made.
+/// Parses a key from [`lifecycle`] into bucket and generation.
 pub(crate) fn parse_lifecycle(key: &[u8]) -> Option<(BucketId, Hlc)> {
     let (generation, rest) = parse_generation(key.strip_prefix(&[LIFECYCLE])?)?;
     rest.is_empty().then_some(generation)
 }
 
-/// What the keys of all of these start with.
+/// Returns the key prefix of the states of all lifecycle indexes.
 pub(crate) fn lifecycles() -> Vec<u8> {
     vec![LIFECYCLE]
 }
 
-/// What expires by those rules, and when. Sorts by time.
+/// Returns the key of an entry in a lifecycle index. Entries sort by due time.
 pub(crate) fn due(bucket: BucketId, generation: Hlc, due: UnixMillis, subject: &Subject) -> Vec<u8> {
     let mut key = dues(bucket, generation);
     key.extend_from_slice(&due.0.to_be_bytes());
@@ -237,7 +237,7 @@ pub(crate) fn due(bucket: BucketId, generation: Hlc, due: UnixMillis, subject: &
     key
 }
 
-/// Time and subject of a key that [`due`] made.
+/// Parses a key from [`due`] into due time and subject.
 pub(crate) fn parse_due(key: &[u8]) -> Option<(UnixMillis, Subject)> {
     let (_, rest) = parse_generation(key.strip_prefix(&[DUE])?)?;
     let (due, rest) = rest.split_first_chunk()?;
@@ -257,7 +257,7 @@ pub(crate) fn parse_due(key: &[u8]) -> Option<(UnixMillis, Subject)> {
     Some((due, subject))
 }
 
-/// What the keys of all that expires by those rules start with.
+/// Returns the key prefix of all entries of one lifecycle index.
 pub(crate) fn dues(bucket: BucketId, generation: Hlc) -> Vec<u8> {
     let mut key = vec![DUE];
     push_generation(bucket, generation, &mut key);
@@ -276,7 +276,7 @@ fn parse_generation(bytes: &[u8]) -> Option<((BucketId, Hlc), &[u8])> {
     Some(((BucketId(u64::from_be_bytes(*bucket)), generation), rest))
 }
 
-/// What a bucket with a quota holds.
+/// Returns the key of the usage counter of a bucket with a quota.
 pub(crate) fn usage(bucket: BucketId) -> Vec<u8> {
     let mut key = vec![USAGE];
     key.extend_from_slice(&bucket.0.to_be_bytes());

@@ -1,7 +1,7 @@
 //! Keys of the trees. `docs/formats/metadata-keys.md` specifies them.
 //!
-//! A key is a kind byte and components whose byte order is the order we list in. A component of variable length is
-//! escaped, and ends with a terminator unless it is the last.
+//! A key is a kind byte followed by components, encoded so that byte order is listing order. A variable-length
+//! component is escaped, and ends with a terminator unless it is the last.
 
 mod catalog;
 mod events;
@@ -36,10 +36,10 @@ pub(crate) use self::uploads::{
     is_part, is_upload, parse_part, parse_upload, part, parts_of, upload, upload_prefix, uploads_of, uploads_start,
 };
 
-/// Ends an escaped component. Sorts below every continuation of it.
+/// Ends an escaped component. It sorts before every continuation of the component.
 const TERMINATOR: [u8; 2] = [0x00, 0x01];
 
-/// Appends `bytes` with every 00 replaced by 00 FF, so that a terminator cannot occur within, and order is kept.
+/// Appends `bytes` with every 00 replaced by 00 FF. This preserves order, and the result cannot contain a terminator.
 fn escape(bytes: &[u8], out: &mut Vec<u8>) {
     for &byte in bytes {
         out.push(byte);
@@ -49,7 +49,7 @@ fn escape(bytes: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-/// Reads an escaped component; returns it and, if it was terminated, what follows. `None` when malformed.
+/// Reads an escaped component. Returns it and, if it was terminated, the remaining bytes; `None` if it is malformed.
 fn unescape(mut bytes: &[u8]) -> Option<(Vec<u8>, Option<&[u8]>)> {
     let mut component = Vec::with_capacity(bytes.len());
     loop {
@@ -69,7 +69,7 @@ fn unescape(mut bytes: &[u8]) -> Option<(Vec<u8>, Option<&[u8]>)> {
     }
 }
 
-/// The least key above every key that starts with `prefix`; `None` when there is none.
+/// Returns the smallest key after every key that starts with `prefix`; `None` if there is none.
 pub(crate) fn prefix_end(mut prefix: Vec<u8>) -> Option<Vec<u8>> {
     while let Some(last) = prefix.pop() {
         if let Some(next) = last.checked_add(1) {
@@ -80,7 +80,7 @@ pub(crate) fn prefix_end(mut prefix: Vec<u8>) -> Option<Vec<u8>> {
     None
 }
 
-/// The least key above `key`.
+/// Returns the smallest key after `key`.
 pub(crate) fn just_above(mut key: Vec<u8>) -> Vec<u8> {
     key.push(0);
     key

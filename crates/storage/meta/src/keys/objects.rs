@@ -11,27 +11,28 @@ pub(super) const OBJECT: u8 = 0x10;
 pub(super) const VERSION: u8 = 0x11;
 /// Objects: body of a small object.
 const BODY: u8 = 0x12;
-/// Objects: where the null version of a key is when it is not current.
+/// Objects: pointer to the null version of a key, while that is not current.
 const NULL_VERSION: u8 = 0x13;
 /// Objects: annotation of a version.
 pub(super) const ANNOTATION: u8 = 0x14;
 /// Objects: body of a small annotation.
 const ANNOTATION_BODY: u8 = 0x15;
-/// The kinds whose records may name writes. Shards that only another kind named would be deleted.
+/// The kinds whose records may reference writes. Garbage collection would delete shards that only another kind
+/// references.
 const NAMING: [u8; 3] = [OBJECT, VERSION, ANNOTATION];
 
-/// Current version of an object key. A prefix of object keys gives a prefix of tree keys.
+/// Returns the tree key of an object key's current version. A prefix of object keys gives a prefix of tree keys.
 pub(crate) fn object(key: &str) -> Vec<u8> {
     escaped(OBJECT, key.as_bytes())
 }
 
-/// The object key in a key that [`object`] made.
+/// Parses a tree key from [`object`] into the object key.
 pub(crate) fn parse_object(key: &[u8]) -> Option<String> {
     let (component, rest) = unescape(key.strip_prefix(&[OBJECT])?)?;
     rest.is_none().then(|| String::from_utf8(component).ok())?
 }
 
-/// The body of a small object: of the version with this id, or of the null version.
+/// Returns the tree key of a small object's body, for the version with this id or for the null version.
 pub(crate) fn body(key: &str, version: Option<VersionId>) -> Vec<u8> {
     let mut tree_key = escaped(BODY, key.as_bytes());
     if let Some(version) = version {
@@ -41,12 +42,12 @@ pub(crate) fn body(key: &str, version: Option<VersionId>) -> Vec<u8> {
     tree_key
 }
 
-/// Whether a tree key is a current object's.
+/// Returns whether a tree key belongs to a current object.
 pub(crate) fn is_object(key: &[u8]) -> bool {
     key.first() == Some(&OBJECT)
 }
 
-/// A version of an object key that is not current, or a delete marker, at its place: newer ones sort first.
+/// Returns the tree key of the noncurrent version or delete marker at position `place`. Newer versions sort first.
 pub(crate) fn version(key: &str, place: VersionId) -> Vec<u8> {
     let mut tree_key = versions_of(key);
     tree_key.extend_from_slice(&(!place.committed.bits()).to_be_bytes());
@@ -54,19 +55,19 @@ pub(crate) fn version(key: &str, place: VersionId) -> Vec<u8> {
     tree_key
 }
 
-/// What the keys of all such versions of an object key start with.
+/// Returns the tree key prefix of all noncurrent versions and delete markers of an object key.
 pub(crate) fn versions_of(key: &str) -> Vec<u8> {
     let mut tree_key = version_prefix(key);
     tree_key.extend_from_slice(&TERMINATOR);
     tree_key
 }
 
-/// What the keys of all such versions start with whose object keys start with `prefix`.
+/// Returns the tree key prefix of the noncurrent versions and delete markers of all keys that start with `prefix`.
 pub(crate) fn version_prefix(prefix: &str) -> Vec<u8> {
     escaped(VERSION, prefix.as_bytes())
 }
 
-/// Object key and place of a key that [`version`] made.
+/// Parses a tree key from [`version`] into object key and position.
 pub(crate) fn parse_version(tree_key: &[u8]) -> Option<(String, VersionId)> {
     let (key, rest) = unescape(tree_key.strip_prefix(&[VERSION])?)?;
     let (committed, site) = parse_stamp(rest?.try_into().ok()?);
@@ -74,24 +75,24 @@ pub(crate) fn parse_version(tree_key: &[u8]) -> Option<(String, VersionId)> {
     Some((String::from_utf8(key).ok()?, VersionId { committed, site }))
 }
 
-/// Whether a tree key is that of a version which is not current, or a delete marker.
+/// Returns whether a tree key belongs to a noncurrent version or a delete marker.
 pub(crate) fn is_version(key: &[u8]) -> bool {
     key.first() == Some(&VERSION)
 }
 
-/// Where the null version of an object key is when it is not current.
+/// Returns the tree key of the pointer to an object key's null version, which exists while that is not current.
 pub(crate) fn null_version(key: &str) -> Vec<u8> {
     escaped(NULL_VERSION, key.as_bytes())
 }
 
-/// An annotation of a version of an object key.
+/// Returns the tree key of an annotation.
 pub(crate) fn annotation(key: &str, version: VersionName, name: &str) -> Vec<u8> {
     let mut tree_key = annotations_of(key, version);
     escape(name.as_bytes(), &mut tree_key);
     tree_key
 }
 
-/// What the keys of all annotations of a version start with.
+/// Returns the tree key prefix of all annotations of a version.
 pub(super) fn annotations_of(key: &str, version: VersionName) -> Vec<u8> {
     let mut tree_key = annotation_prefix(key);
     tree_key.extend_from_slice(&TERMINATOR);
@@ -105,12 +106,12 @@ pub(super) fn annotations_of(key: &str, version: VersionName) -> Vec<u8> {
     tree_key
 }
 
-/// What the keys of all annotations start with that belong to object keys which start with `prefix`.
+/// Returns the tree key prefix of the annotations of all object keys that start with `prefix`.
 pub(crate) fn annotation_prefix(prefix: &str) -> Vec<u8> {
     escaped(ANNOTATION, prefix.as_bytes())
 }
 
-/// Object key, version and name of a key that [`annotation`] made.
+/// Parses a tree key from [`annotation`] into object key, version and annotation name.
 pub(crate) fn parse_annotation(tree_key: &[u8]) -> Option<(String, VersionName, String)> {
     let (key, rest) = unescape(tree_key.strip_prefix(&[ANNOTATION])?)?;
     let (version, rest) = match rest?.split_first()? {
@@ -127,22 +128,22 @@ pub(crate) fn parse_annotation(tree_key: &[u8]) -> Option<(String, VersionName, 
     rest.is_none().then_some(parsed)
 }
 
-/// Whether a tree key is an annotation's.
+/// Returns whether a tree key belongs to an annotation.
 pub(crate) fn is_annotation(key: &[u8]) -> bool {
     key.first() == Some(&ANNOTATION)
 }
 
-/// Whether the record under a tree key may name writes.
+/// Returns whether the record under a tree key may reference writes.
 pub(crate) fn names_writes(key: &[u8]) -> bool {
     key.first().is_some_and(|kind| NAMING.contains(kind))
 }
 
-/// The ranges of the keys that [`names_writes`] accepts.
+/// Returns the ranges of the keys that [`names_writes`] accepts.
 pub(crate) fn naming_ranges() -> [Range<Vec<u8>>; 3] {
     NAMING.map(|kind| vec![kind]..vec![kind + 1])
 }
 
-/// The body of a small annotation, which was put at this time under this name: no other was.
+/// Returns the tree key of a small annotation's body. The timestamp and the name identify it uniquely.
 pub(crate) fn annotation_body(put: Hlc, name: &str) -> Vec<u8> {
     let mut tree_key = vec![ANNOTATION_BODY];
     tree_key.extend_from_slice(&put.bits().to_be_bytes());
@@ -150,7 +151,7 @@ pub(crate) fn annotation_body(put: Hlc, name: &str) -> Vec<u8> {
     tree_key
 }
 
-/// Before the key of every object.
+/// Returns a tree key that sorts before those of all objects.
 pub(crate) fn objects_start() -> Vec<u8> {
     vec![OBJECT]
 }

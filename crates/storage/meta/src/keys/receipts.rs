@@ -5,7 +5,8 @@ use crate::record::VersionName;
 
 const RECEIPT: u8 = 0x70;
 
-/// The receipt of a version. Receipts sort as passes write them, so the tree grows at its end.
+/// Returns the key of a version's receipt. Receipts sort in the order in which a pass writes them, so the tree grows at
+/// its end.
 pub(crate) fn receipt(key: &str, name: VersionName) -> Vec<u8> {
     let mut tree_key = escaped(RECEIPT, key.as_bytes());
     tree_key.extend_from_slice(&TERMINATOR);

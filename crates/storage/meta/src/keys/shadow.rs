@@ -1,13 +1,14 @@
-//! Keys of the marks of shadows, in the internal tree.
+//! Keys of shadow marks, in the internal tree.
 
 use super::escape;
 use crate::record::Hlc;
 use crate::view::BucketId;
 
-/// What the keys of all marks start with.
+/// The key prefix of all shadow marks.
 pub(crate) const SHADOW_MARKS: [u8; 1] = [0x60];
 
-/// The mark of an object key. That of the empty key is there from the beginning, and is a prefix of all others.
+/// Returns the key of an object key's mark. The mark of the empty key exists from the start of the shadow, and its key
+/// is a prefix of all others.
 pub(crate) fn shadow_mark(bucket: BucketId, shadow: Hlc, key: &str) -> Vec<u8> {
     let mut tree_key = SHADOW_MARKS.to_vec();
     tree_key.extend_from_slice(&bucket.0.to_be_bytes());
@@ -16,7 +17,7 @@ pub(crate) fn shadow_mark(bucket: BucketId, shadow: Hlc, key: &str) -> Vec<u8> {
     tree_key
 }
 
-/// Bucket and shadow of a key that [`shadow_mark`] made.
+/// Parses a key from [`shadow_mark`] into the bucket and the shadow's start time.
 pub(crate) fn parse_shadow_mark(tree_key: &[u8]) -> Option<(BucketId, Hlc)> {
     let (bucket, rest) = tree_key.strip_prefix(&SHADOW_MARKS)?.split_first_chunk()?;
     Some((BucketId(u64::from_be_bytes(*bucket)), Hlc::from_bits(u64::from_be_bytes(*rest.first_chunk()?))))

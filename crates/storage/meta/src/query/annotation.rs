@@ -1,4 +1,4 @@
-//! Annotations of versions. Each has the record of an object: it is a body with a tag, a checksum and a time.
+//! Queries for annotations. An annotation is stored as an object record: a body with an ETag, checksum and timestamp.
 
 use super::object::with_body_at;
 use super::scan;
@@ -14,15 +14,15 @@ pub struct Annotations<'a> {
     pub key: &'a str,
     /// Its version.
     pub version: VersionName,
-    /// Only names that start with it.
+    /// Lists only names that start with this prefix.
     pub prefix: &'a str,
-    /// Only names above it.
+    /// Lists only names that sort after this one.
     pub after: Option<&'a str>,
-    /// Most entries.
+    /// Maximum number of entries.
     pub limit: usize,
 }
 
-/// An annotation of a version, with its body when that is small.
+/// Returns an annotation of a version, including its body if that is stored in the metadata.
 ///
 /// # Errors
 ///
@@ -39,7 +39,7 @@ pub fn annotation(
     found.map(with_body).transpose()
 }
 
-/// Annotations of a version in order of name; small bodies are [`Body::Apart`](crate::record::Body::Apart). Costs
+/// Lists the annotations of a version by name. Small bodies are [`Body::Apart`](crate::record::Body::Apart). Costs
 /// O(entries + log n).
 ///
 /// # Errors
@@ -62,7 +62,7 @@ pub fn list_annotations(
     })
 }
 
-/// All annotations of a version.
+/// Returns all annotations of a version.
 pub(crate) fn annotations(
     view: &dyn View,
     bucket: BucketId,

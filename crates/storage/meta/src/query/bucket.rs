@@ -24,13 +24,14 @@ pub struct Bucket {
 /// One page of buckets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BucketPage {
-    /// In order of name.
+    /// The buckets, sorted by name.
     pub buckets: Vec<Bucket>,
-    /// Whether more follow the last of them.
+    /// Whether more buckets follow.
     pub truncated: bool,
 }
 
-/// The bucket of this name, or the snapshot: that is named after its bucket, [`SNAPSHOT_SEPARATOR`] and its own name.
+/// Returns the bucket or snapshot with this name. A snapshot is addressed by its bucket's name, [`SNAPSHOT_SEPARATOR`]
+/// and its own name.
 ///
 /// # Errors
 ///
@@ -55,7 +56,7 @@ fn snapshot(view: &dyn View, name: &str) -> Result<Option<BucketId>> {
     Ok(found.map(|found| found.id))
 }
 
-/// The snapshots of a bucket whose own names start with `prefix`, by name.
+/// Returns the snapshots of a bucket whose own names start with `prefix`, sorted by name.
 ///
 /// # Errors
 ///
@@ -68,7 +69,7 @@ pub fn snapshots(view: &dyn View, bucket: BucketId, prefix: &str) -> Result<Vec<
     })
 }
 
-/// The record of a bucket; `None` once it is deleted.
+/// Returns the record of a bucket; `None` once it is deleted.
 ///
 /// # Errors
 ///
@@ -78,7 +79,7 @@ pub fn bucket_by_id(view: &dyn View, bucket: BucketId) -> Result<Option<BucketRe
     Ok(record.filter(|record| !record.is_deleted()))
 }
 
-/// What a configuration of a bucket says; `None` when there is none of this kind.
+/// Returns the content of a bucket's configuration of this kind, if it has one.
 ///
 /// # Errors
 ///
@@ -88,8 +89,8 @@ pub fn bucket_configuration(view: &dyn View, bucket: BucketId, kind: Configurati
     Ok(record.map(|record| record.value))
 }
 
-/// At most `limit` buckets with names that start with `prefix` and lie above `after`. Snapshots are among them only
-/// where `prefix` asks for those of one bucket, and deleted buckets only where it starts with [`deleted::PREFIX`].
+/// Lists up to `limit` buckets whose names start with `prefix` and sort after `after`. Snapshots are included only if
+/// `prefix` selects those of one bucket. Deleted buckets are included only if it starts with [`deleted::PREFIX`].
 ///
 /// # Errors
 ///
@@ -120,7 +121,8 @@ pub fn list_buckets(view: &dyn View, prefix: &str, after: &str, limit: usize) ->
     Ok(page)
 }
 
-/// At most `limit` of all buckets that may have snapshots, behind `after`: those that exist, then the deleted ones.
+/// Lists up to `limit` buckets after `after` that may have snapshots: first the existing buckets, then the deleted
+/// ones.
 ///
 /// # Errors
 ///
@@ -136,7 +138,7 @@ pub fn list_buckets_and_deleted(view: &dyn View, after: &str, limit: usize) -> R
     Ok(page)
 }
 
-/// The forks that descend from `origin`, including deleted ones that have left snapshots.
+/// Returns the forks that descend from `origin`, including deleted ones that still have snapshots.
 ///
 /// # Errors
 ///
@@ -148,8 +150,9 @@ pub fn forks(view: &dyn View, origin: BucketId) -> Result<Vec<BucketId>> {
     })
 }
 
-/// Of snapshots and forks, an older tree that exists and is much like it: that of the snapshot taken before it, or of
-/// its bucket; for a fork that of the oldest relative. Likewise of the copies that a restore keeps for its events.
+/// Maps the tree of each snapshot and fork to an older, similar tree that still exists. For a snapshot this is the
+/// previous snapshot, or else its bucket. For a fork it is the oldest relative. The copies that a restore keeps for its
+/// events map to the restored bucket.
 ///
 /// # Errors
 ///
@@ -179,7 +182,7 @@ pub fn nearest_relatives(view: &dyn View) -> Result<BTreeMap<TreeId, TreeId>> {
     Ok(relatives)
 }
 
-/// At most `limit` deleted buckets whose uploads wait for [`crate::command::DrainUploads`].
+/// Returns up to `limit` deleted buckets whose uploads wait for [`crate::command::DrainUploads`].
 ///
 /// # Errors
 ///
@@ -190,7 +193,7 @@ pub fn draining_buckets(view: &dyn View, limit: usize) -> Result<Vec<BucketId>> 
     })
 }
 
-/// A bucket whose name exists.
+/// Returns a bucket that the catalog lists by name. A missing record is an inconsistency.
 pub(super) fn require(view: &dyn View, id: BucketId) -> Result<Bucket> {
     let record =
         read(view, TreeId::Catalog, &keys::bucket(id))?.ok_or(Error::Inconsistent("a bucket's name has no bucket"))?;

@@ -1,8 +1,8 @@
-//! Which keys differ between two buckets or snapshots. Between relatives this costs what has changed, whatever they
-//! hold.
+//! Finds the keys that differ between two buckets or snapshots. Between relatives, the cost is proportional to the
+//! changes, not to the size of the buckets.
 //!
-//! Current objects are compared by what [`CopyKey`](crate::command::CopyKey) takes along: content, metadata, tags,
-//! encryption and annotations. Time, version id, access control list and lock make no difference.
+//! Current objects are compared by the attributes that [`CopyKey`](crate::command::CopyKey) copies: content, metadata,
+//! tags, encryption and annotations. The timestamp, version id, ACL and lock are ignored.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,15 +17,15 @@ use crate::view::{BucketId, Difference, TreeId, View, decode};
 /// Which keys to compare.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeySelection {
-    /// This one.
+    /// A single key.
     Key(String),
-    /// A page of many.
+    /// One page of keys.
     Page {
-        /// What they start with.
+        /// The prefix that keys must have.
         prefix: String,
-        /// What they lie above.
+        /// The key after which the page starts.
         after: Option<String>,
-        /// How many are looked at, of those whose records differ.
+        /// Maximum number of keys with differing records to examine.
         limit: usize,
     },
 }
@@ -44,13 +44,13 @@ pub struct ChangedKey {
 /// One page of keys that differ.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChangePage {
-    /// In order. There may be none although more follow.
+    /// The keys, in order. May be empty even if more follow.
     pub changes: Vec<ChangedKey>,
-    /// The key after which to go on; `None` at the end.
+    /// The key after which to continue; `None` at the end.
     pub next: Option<String>,
 }
 
-/// Whether any record differs, of whichever version.
+/// Returns whether any record differs between two buckets, including those of noncurrent versions.
 ///
 /// # Errors
 ///
@@ -60,7 +60,7 @@ pub fn differ(view: &dyn View, before: BucketId, after: BucketId) -> Result<bool
     Ok(differences.next().transpose()?.is_some())
 }
 
-/// The selected keys that differ. A bucket that does not exist counts as empty.
+/// Returns the selected keys that differ. A bucket that does not exist is treated as empty.
 ///
 /// # Errors
 ///
@@ -81,7 +81,7 @@ pub fn changed_keys(view: &dyn View, sides: [BucketId; 2], selection: &KeySelect
     Ok(ChangePage { changes, next })
 }
 
-/// Whether a key is the same on both sides, or on neither.
+/// Returns whether a key is equal on both sides or absent from both.
 ///
 /// # Errors
 ///
@@ -90,7 +90,7 @@ pub fn is_same_key(view: &dyn View, sides: [BucketId; 2], key: &str) -> Result<b
     Ok(compare(view, sides, key.to_owned(), None)?.is_none())
 }
 
-/// The first `limit` keys of which the current record or any annotation differs; with the records if these do.
+/// Returns the first `limit` keys whose current record or annotations differ, with the current records if those differ.
 fn touched_keys(
     view: &dyn View,
     sides: [BucketId; 2],

@@ -1,4 +1,4 @@
-//! Queues of events.
+//! Queries for event queues.
 
 use std::ops::Bound;
 
@@ -11,7 +11,7 @@ use crate::keys;
 use crate::record::{Event, Hlc, PendingRestore, Position, Queue, QueueHead, StateRecord};
 use crate::view::{TreeId, View, decode, read};
 
-/// How a queue stands; `None` if there is none.
+/// Returns the state of a queue; `None` if the queue does not exist.
 ///
 /// # Errors
 ///
@@ -20,7 +20,7 @@ pub fn queue_head(view: &dyn View, queue: &Queue) -> Result<Option<QueueHead>> {
     read(view, TreeId::Events, &keys::queue(queue))
 }
 
-/// The queues of all targets that were ever named.
+/// Returns the queues of all targets that a rule has ever specified.
 ///
 /// # Errors
 ///
@@ -29,7 +29,7 @@ pub fn target_queues(view: &dyn View) -> Result<Vec<(Queue, QueueHead)>> {
     heads(view, keys::TARGET_QUEUES)
 }
 
-/// The feeds of all buckets, closed ones too.
+/// Returns the change feeds of all buckets, including closed ones.
 ///
 /// # Errors
 ///
@@ -38,8 +38,8 @@ pub fn feeds(view: &dyn View) -> Result<Vec<(Queue, QueueHead)>> {
     heads(view, keys::FEEDS)
 }
 
-/// At most `limit` events behind `after`, in order. They end where a restore has yet to enter its own, so no event ever
-/// appears before one that was read.
+/// Returns up to `limit` events after `after`, in order. The result stops where a pending restore has yet to insert its
+/// events, so no event is ever inserted before one that was already read.
 ///
 /// # Errors
 ///
@@ -52,7 +52,7 @@ pub fn events(view: &dyn View, queue: &Queue, after: Position, limit: usize) -> 
     events.collect()
 }
 
-/// Position, key and value of what [`events`] returns.
+/// Iterates over the position, key and encoded value of the events that [`events`] returns.
 pub(crate) fn entries<'a>(
     view: &'a dyn View,
     queue: &Queue,
@@ -69,12 +69,12 @@ pub(crate) fn entries<'a>(
     Ok(std::iter::from_fn(move || next().transpose()))
 }
 
-/// The first position in a queue that a restore may yet fill.
+/// Returns the first position in a queue that a pending restore may still fill.
 pub(crate) fn horizon(view: &dyn View, queue: &Queue) -> Result<Option<Position>> {
     Ok(pending_restores(view)?.iter().find(|restore| restore.concerns(queue)).map(|restore| restore.next))
 }
 
-/// Behind all events of this state, and before all that later commands have.
+/// Returns the position after all events of this state and before those of all later commands.
 ///
 /// # Errors
 ///
@@ -84,7 +84,7 @@ pub fn present(view: &dyn View) -> Result<Position> {
     Ok(Position::after(state.clock))
 }
 
-/// How many events a queue has behind `after`.
+/// Counts the events of a queue after `after`.
 ///
 /// # Errors
 ///
@@ -94,7 +94,7 @@ pub fn event_count(view: &dyn View, queue: &Queue, after: Position) -> Result<u6
     Ok(view.summary(TreeId::Events, (Bound::Excluded(&start), Bound::Excluded(&end)))?.records)
 }
 
-/// The times of the restores whose events are not all in their queues yet.
+/// Returns the times of the restores whose events are not yet all enqueued.
 ///
 /// # Errors
 ///

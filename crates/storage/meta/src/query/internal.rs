@@ -1,4 +1,4 @@
-//! What repair, collection and placement ask.
+//! Queries for repair, garbage collection and placement.
 
 use std::collections::BTreeSet;
 
@@ -18,19 +18,19 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 /// A stripe that waits for repair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RepairEntry {
-    /// Shards that it can still lose; 0 is urgent, negative is unreadable.
+    /// The number of further shards that it can lose; 0 is urgent, and negative means unreadable.
     pub spare_shards: i16,
-    /// When the first absent shard was reported.
+    /// When the first missing shard was reported.
     pub since: Hlc,
     /// The write.
     pub write_id: WriteId,
     /// Stripe number.
     pub stripe: u32,
-    /// Indices of the absent shards.
+    /// Indices of the missing shards.
     pub missing: BTreeSet<u8>,
 }
 
-/// A document.
+/// Returns the document with this name.
 ///
 /// # Errors
 ///
@@ -39,7 +39,7 @@ pub fn document(view: &dyn View, name: &str) -> Result<Option<DocumentRecord>> {
     read(view, TreeId::Internal, &keys::document(name))
 }
 
-/// At most `limit` documents whose names start with `prefix` and come after `after`, by name.
+/// Lists up to `limit` documents whose names start with `prefix` and sort after `after`, by name.
 ///
 /// # Errors
 ///
@@ -58,7 +58,7 @@ pub fn documents(
     })
 }
 
-/// The placement table as last set.
+/// Returns the current placement table.
 ///
 /// # Errors
 ///
@@ -67,7 +67,7 @@ pub fn placement_table(view: &dyn View) -> Result<Option<DocumentRecord>> {
     read(view, TreeId::Internal, &keys::table())
 }
 
-/// Which epochs of a group may commit.
+/// Returns the range of epochs at which writes to a group may commit.
 ///
 /// # Errors
 ///
@@ -77,7 +77,7 @@ pub fn group_fence(view: &dyn View, group: GroupId) -> Result<Option<GroupFence>
     Ok(fence.map(|FenceRecord { epoch, accepted_from, .. }| GroupFence { group, epoch, accepted_from }))
 }
 
-/// Whether no command has changed anything yet.
+/// Returns whether no command has changed the state yet.
 ///
 /// # Errors
 ///
@@ -86,7 +86,7 @@ pub fn is_blank(view: &dyn View) -> Result<bool> {
     Ok(view.get(TreeId::Internal, &keys::STATE_KEY)?.is_none())
 }
 
-/// The time of the last command that changed anything, by the log's clock; `None` before the first.
+/// Returns the log clock: the time of the last command that changed anything; `None` before the first.
 ///
 /// # Errors
 ///
@@ -96,7 +96,8 @@ pub fn last_change(view: &dyn View) -> Result<Option<UnixMillis>> {
     Ok(state.map(|state| state.clock.millis()))
 }
 
-/// Whether all manifests are in the index by write. Until then [`crate::command::GatherManifests`] is to be proposed.
+/// Returns whether all manifests are in the write index. Until they are, [`crate::command::GatherManifests`] must be
+/// proposed.
 ///
 /// # Errors
 ///
@@ -106,8 +107,8 @@ pub fn are_manifests_gathered(view: &dyn View) -> Result<bool> {
     Ok(state.is_none_or(|state| state.ungathered.is_none()))
 }
 
-/// When the last command may have left a write without a name that is not retired; `None` if a [`super::NameWalk`]
-/// would find none.
+/// Returns the time of the last command that may have left a write unreferenced without retiring it; `None` if a
+/// [`super::NameWalk`] would find no such write.
 ///
 /// # Errors
 ///
@@ -117,7 +118,7 @@ pub fn unnamed_since(view: &dyn View) -> Result<Option<Hlc>> {
     Ok(state.and_then(|state| state.unnamed_since))
 }
 
-/// The epoch that new writes carry, and the oldest that may still commit (E_min).
+/// Returns the intent epoch that new writes carry, and the oldest that may still commit (E_min).
 ///
 /// # Errors
 ///
@@ -127,7 +128,8 @@ pub fn intent_epochs(view: &dyn View) -> Result<(IntentEpoch, IntentEpoch)> {
     Ok((state.intent_epoch, state.intent_epoch_min))
 }
 
-/// Whether any object, annotation, part or retired segment names this write: one lookup.
+/// Returns whether the write index has this write, with one lookup. That is true if an object, annotation, part or
+/// retired segment references it, and also while an unreferenced write waits for garbage collection.
 ///
 /// A shard with (write, epoch E) is an orphan exactly when, in one view, E is below the minimum of [`intent_epochs`],
 /// [`pinned_write`] is `None` and this is false (`docs/design.md`, *What is deleted, and when*).
@@ -139,7 +141,7 @@ pub fn is_referenced(view: &dyn View, write_id: WriteId) -> Result<bool> {
     Ok(view.get(TreeId::Internal, &keys::write(write_id))?.is_some())
 }
 
-/// What is known of this write.
+/// Returns the write index entry of this write.
 ///
 /// # Errors
 ///
@@ -148,8 +150,8 @@ pub fn write_record(view: &dyn View, write_id: WriteId) -> Result<Option<WriteRe
     read(view, TreeId::Internal, &keys::write(write_id))
 }
 
-/// The object that names this write, whichever version of its key it is, or whose annotation does: its bucket and key;
-/// `None` for a part, a retired segment or nothing at all.
+/// Returns the bucket and key of the version or annotation that last referenced this write. Returns `None` for a part,
+/// a retired segment or an unknown write.
 ///
 /// # Errors
 ///
@@ -167,7 +169,7 @@ pub fn object_of(view: &dyn View, write_id: WriteId) -> Result<Option<(BucketId,
     }))
 }
 
-/// The manifest of this write, wherever it is.
+/// Returns the manifest of this write, from the write index or from the record that references it.
 ///
 /// # Errors
 ///
@@ -176,9 +178,9 @@ pub fn segment_of(view: &dyn View, write_id: WriteId) -> Result<Option<Segment>>
     Manifests::of(view).find(write_id).map(|segment| segment.cloned())
 }
 
-/// At most `limit` manifests of writes above `after`, in order of write: the complete walk that a census, `fsck` or the
-/// repair of a whole disk makes, resumable by its last write. Retired segments are left out: their shards may be
-/// deleted at any time, so nothing follows from a missing one.
+/// Returns up to `limit` manifests of writes after `after`, ordered by write id. The shard audit, `fsck` and the repair
+/// of a whole disk scan all manifests this way, resuming after the last write. Retired segments are omitted: their
+/// shards may be deleted at any time, so a missing one does not indicate damage.
 ///
 /// # Errors
 ///
@@ -203,7 +205,7 @@ pub fn segments(view: &dyn View, after: Option<WriteId>, limit: usize) -> Result
     Ok(found)
 }
 
-/// Whether and how a write is pinned.
+/// Returns the pin of a write, if it is pinned.
 ///
 /// # Errors
 ///
@@ -212,7 +214,7 @@ pub fn pinned_write(view: &dyn View, write_id: WriteId) -> Result<Option<PinnedW
     read(view, TreeId::Internal, &keys::pinned(write_id))
 }
 
-/// At most `limit` pinned writes above `after`.
+/// Returns up to `limit` pinned writes after `after`.
 ///
 /// # Errors
 ///
@@ -225,8 +227,8 @@ pub fn pinned_writes(view: &dyn View, after: Option<WriteId>, limit: usize) -> R
     })
 }
 
-/// At most `limit` stripes that wait for repair: fewest spare shards first, then the longest waiting. `after` skips an
-/// entry and all before it.
+/// Returns up to `limit` stripes that wait for repair, ordered by fewest spare shards, then by longest wait. The result
+/// starts after the entry `after`.
 ///
 /// # Errors
 ///
@@ -242,8 +244,8 @@ pub fn repair_queue(view: &dyn View, after: Option<&RepairEntry>, limit: usize) 
     })
 }
 
-/// At most `limit` segments that were retired at or before log index `up_to`, oldest first. Their shards may be deleted
-/// once no reader holds a view older than `up_to`; then propose [`crate::command::FreeRetired`].
+/// Returns up to `limit` segments that were retired at or before log index `up_to`, oldest first. Their shards may be
+/// deleted once no reader holds a view older than `up_to`. The caller then proposes [`crate::command::FreeRetired`].
 ///
 /// # Errors
 ///
@@ -266,7 +268,8 @@ pub fn retired_segments(view: &dyn View, up_to: u64, limit: usize) -> Result<Vec
     Ok(retired)
 }
 
-/// The segments of the object, part or retire entry that names a write whose manifest is not in the index.
+/// Reads the segments of the object, part or retire list entry that references a write whose manifest is not in the
+/// write index.
 pub(super) fn read_segments(view: &dyn View, owner: &WriteRecord) -> Result<Vec<Segment>> {
     let segments = match owner.tree {
         TreeId::Objects(_) => read(view, owner.tree, &owner.key)?.map(|object: ObjectRecord| match object.body {

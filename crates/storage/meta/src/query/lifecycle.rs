@@ -1,4 +1,4 @@
-//! What expires by lifecycle rules, and when.
+//! Queries for the lifecycle index: which versions and uploads expire, and when.
 
 use env::UnixMillis;
 
@@ -14,22 +14,22 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 pub struct LifecycleState {
     /// The bucket, which may be deleted when the index is being removed.
     pub bucket: BucketId,
-    /// When the rules were set.
+    /// The generation: the time at which the rules were set.
     pub generation: Hlc,
-    /// How far it is.
+    /// The state of the index.
     pub index: LifecycleIndex,
 }
 
-/// What expires.
+/// An entry of the lifecycle index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DueEntry {
-    /// When.
+    /// The due time.
     pub due: UnixMillis,
-    /// What.
+    /// The version or upload that expires.
     pub subject: Subject,
 }
 
-/// All indexes of lifecycle rules: one a bucket with rules, and those that are being removed.
+/// Returns all lifecycle indexes: one for each bucket with rules, and those that are being removed.
 ///
 /// # Errors
 ///
@@ -43,7 +43,7 @@ pub fn lifecycles(view: &dyn View) -> Result<Vec<LifecycleState>> {
     })
 }
 
-/// At most `limit` entries of an index, the ones that are due first before others.
+/// Returns up to `limit` entries of an index, earliest due time first.
 ///
 /// # Errors
 ///
@@ -55,7 +55,7 @@ pub fn due(view: &dyn View, bucket: BucketId, generation: Hlc, limit: usize) -> 
     })
 }
 
-/// The rules of a bucket that has some.
+/// Returns the lifecycle rules of a bucket, which must have some.
 pub(crate) fn lifecycle_rules(view: &dyn View, bucket: BucketId) -> Result<LifecycleRules> {
     let rules = read(view, TreeId::Catalog, &keys::configuration(bucket, LIFECYCLE_RULES))?;
     rules.ok_or(Error::Inconsistent("a bucket's lifecycle rules are missing"))

@@ -6,16 +6,16 @@ use crate::keys;
 use crate::record::ObjectHead;
 use crate::view::{BucketId, TreeId, View};
 
-/// What to list. Empty strings are no restriction.
+/// The parameters of a listing. An empty string means no restriction.
 #[derive(Clone, Debug, Default)]
 pub struct ListObjects<'a> {
-    /// Only keys that start with it.
+    /// Lists only keys that start with this prefix.
     pub prefix: &'a str,
-    /// Rolls keys up to the first occurrence of it behind the prefix; any string.
+    /// Groups keys into common prefixes that end at its first occurrence after the prefix. May be any string.
     pub delimiter: &'a str,
-    /// Only entries above it, common prefixes included: a marker, a start-after key, or [`ObjectPage::next`].
+    /// Lists only keys and common prefixes after this marker, start-after key or [`ObjectPage::next`].
     pub after: &'a str,
-    /// Most entries, common prefixes included.
+    /// Maximum number of entries, including common prefixes.
     pub limit: usize,
 }
 
@@ -26,15 +26,15 @@ pub enum ObjectEntry {
     Object {
         /// Its key.
         key: String,
-        /// What a listing shows of it.
+        /// The fields that a listing shows.
         head: ObjectHead,
     },
-    /// All keys that start with this, delimiter included.
+    /// A common prefix, including the delimiter. It stands for all keys that start with it.
     CommonPrefix(String),
 }
 
 impl ObjectEntry {
-    /// The key or the common prefix.
+    /// Returns the key or the common prefix.
     pub fn name(&self) -> &str {
         match self {
             Self::Object { key, .. } => key,
@@ -48,7 +48,7 @@ impl ObjectEntry {
 pub struct ObjectPage {
     /// Objects and common prefixes in one ascending order.
     pub entries: Vec<ObjectEntry>,
-    /// `after` for the next page, which is the last entry; `None` when nothing follows.
+    /// The `after` value for the next page, which is the last entry; `None` on the last page.
     pub next: Option<String>,
 }
 
@@ -87,7 +87,7 @@ pub fn list_objects(view: &dyn View, bucket: BucketId, request: &ListObjects<'_>
     Ok(page)
 }
 
-/// The first tree key that may follow `request.after`.
+/// Returns the first tree key that may follow `request.after`.
 fn start(request: &ListObjects<'_>) -> Vec<u8> {
     match common_prefix(request.after, request.prefix, request.delimiter) {
         Some(common) => behind(common),
@@ -96,7 +96,7 @@ fn start(request: &ListObjects<'_>) -> Vec<u8> {
     }
 }
 
-/// The least tree key above those of all keys that start with `common`.
+/// Returns the smallest tree key after those of all keys that start with `common`.
 fn behind(common: &str) -> Vec<u8> {
     keys::prefix_end(keys::object(common)).expect("the kind byte of objects is not the last")
 }

@@ -6,19 +6,18 @@ use crate::keys;
 use crate::record::{UploadId, UploadRecord};
 use crate::view::{BucketId, TreeId, View, decode};
 
-/// What to list. Empty strings are no restriction.
+/// The parameters of a listing. An empty string means no restriction.
 #[derive(Clone, Debug, Default)]
 pub struct ListUploads<'a> {
-    /// Only keys that start with it.
+    /// Lists only keys that start with this prefix.
     pub prefix: &'a str,
-    /// Rolls keys up to the first occurrence of it behind the prefix; any string.
+    /// Groups keys into common prefixes that end at its first occurrence after the prefix. May be any string.
     pub delimiter: &'a str,
-    /// Only keys and common prefixes above it.
+    /// Lists only keys and common prefixes that sort after this one.
     pub key_marker: &'a str,
-    /// Also the uploads of the key marker itself that were begun after this one, unless a common prefix stands for
-    /// them.
+    /// Also lists the uploads of the marker key that were created after this one, unless a common prefix covers them.
     pub upload_marker: Option<UploadId>,
-    /// Most entries, common prefixes included.
+    /// Maximum number of entries, including common prefixes.
     pub limit: usize,
 }
 
@@ -27,19 +26,19 @@ pub struct ListUploads<'a> {
 pub enum UploadEntry {
     /// An upload.
     Upload {
-        /// Key of the object to be.
+        /// Key of the future object.
         key: String,
-        /// Its identity, which tells when it was begun.
+        /// The upload id, which contains the creation time.
         id: UploadId,
         /// Its record.
         record: Box<UploadRecord>,
     },
-    /// All keys that start with this, delimiter included.
+    /// A common prefix, including the delimiter. It stands for all keys that start with it.
     CommonPrefix(String),
 }
 
 impl UploadEntry {
-    /// The key marker and upload marker that continue behind it.
+    /// Returns the key marker and upload marker with which a listing continues after this entry.
     pub fn marker(&self) -> (String, Option<UploadId>) {
         match self {
             Self::Upload { key, id, .. } => (key.clone(), Some(*id)),
@@ -51,10 +50,10 @@ impl UploadEntry {
 /// One page of a listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UploadPage {
-    /// In order of key, then of initiation.
+    /// The entries, ordered by key and then by creation time.
     pub entries: Vec<UploadEntry>,
-    /// Key marker and upload marker of the next page; `None` when nothing follows. No upload marker after a common
-    /// prefix.
+    /// The key marker and upload marker of the next page; `None` on the last page. A common prefix has no upload
+    /// marker.
     pub next: Option<(String, Option<UploadId>)>,
 }
 
@@ -89,7 +88,7 @@ pub fn list_uploads(view: &dyn View, bucket: BucketId, request: &ListUploads<'_>
     Ok(page)
 }
 
-/// The first tree key that may follow the markers.
+/// Returns the first tree key that may follow the markers.
 fn start(request: &ListUploads<'_>) -> Vec<u8> {
     let marker = request.key_marker;
     match (common_prefix(marker, request.prefix, request.delimiter), request.upload_marker) {
@@ -100,7 +99,7 @@ fn start(request: &ListUploads<'_>) -> Vec<u8> {
     }
 }
 
-/// The least tree key above those of all uploads whose keys start with `common`.
+/// Returns the smallest tree key after those of all uploads whose keys start with `common`.
 fn behind(common: &str) -> Vec<u8> {
     keys::prefix_end(keys::upload_prefix(common)).expect("the kind byte of uploads is not the last")
 }

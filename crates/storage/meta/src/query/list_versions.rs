@@ -1,6 +1,7 @@
 //! Listing all versions of the keys of a bucket.
 //!
-//! Current objects and all other versions lie in two ranges of one tree, each in order of key: a listing merges them.
+//! Current objects and all other versions are stored in two ranges of one tree, each sorted by key. A listing merges
+//! them.
 
 use bytes::Bytes;
 
@@ -11,18 +12,18 @@ use crate::keys;
 use crate::record::{Hlc, MarkerRecord, ObjectHead, VersionName, is_marker};
 use crate::view::{BucketId, Cursor, TreeId, View, decode};
 
-/// What to list. Empty strings are no restriction.
+/// The parameters of a listing. An empty string means no restriction.
 #[derive(Clone, Debug, Default)]
 pub struct ListVersions<'a> {
-    /// Only keys that start with it.
+    /// Lists only keys that start with this prefix.
     pub prefix: &'a str,
-    /// Rolls keys up to the first occurrence of it behind the prefix; any string.
+    /// Groups keys into common prefixes that end at its first occurrence after the prefix. May be any string.
     pub delimiter: &'a str,
-    /// Only keys and common prefixes above it.
+    /// Lists only keys and common prefixes that sort after this one.
     pub key_marker: &'a str,
-    /// Also the versions of the key marker itself that are older than this one, unless a common prefix stands for them.
+    /// Also lists the versions of the marker key that are older than this one, unless a common prefix covers them.
     pub version_marker: Option<VersionName>,
-    /// Most entries, common prefixes included.
+    /// Maximum number of entries, including common prefixes.
     pub limit: usize,
 }
 
@@ -33,31 +34,31 @@ pub enum VersionEntry {
     Version {
         /// The key.
         key: String,
-        /// How requests name it.
+        /// The version id.
         name: VersionName,
         /// Whether it is the newest of its key.
         is_latest: bool,
-        /// What it is.
+        /// The object or delete marker.
         version: ListedVersion,
     },
-    /// All keys that start with this, delimiter included.
+    /// A common prefix, including the delimiter. It stands for all keys that start with it.
     CommonPrefix(String),
 }
 
-/// What a listing shows of a version.
+/// The fields of a version that a listing shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListedVersion {
-    /// Of an object.
+    /// An object.
     Object(ObjectHead),
-    /// Of a delete marker.
+    /// A delete marker.
     Marker {
-        /// When it was committed.
+        /// The commit timestamp.
         modified: Hlc,
     },
 }
 
 impl VersionEntry {
-    /// The key marker and version marker that continue behind it.
+    /// Returns the key marker and version marker with which a listing continues after this entry.
     pub fn marker(&self) -> (String, Option<VersionName>) {
         match self {
             Self::Version { key, name, .. } => (key.clone(), Some(*name)),
@@ -69,10 +70,10 @@ impl VersionEntry {
 /// One page of a listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VersionPage {
-    /// In order of key, then newest first.
+    /// The entries, ordered by key and then newest first.
     pub entries: Vec<VersionEntry>,
-    /// Key marker and version marker of the next page; `None` when nothing follows. No version marker after a common
-    /// prefix.
+    /// The key marker and version marker of the next page; `None` on the last page. A common prefix has no version
+    /// marker.
     pub next: Option<(String, Option<VersionName>)>,
 }
 
@@ -110,7 +111,7 @@ struct Merge<'a> {
     tree: TreeId,
     current: Range<'a>,
     others: Range<'a>,
-    /// The key whose newest version has been passed last.
+    /// The last key whose newest version has been passed.
     begun: Option<String>,
 }
 
@@ -120,7 +121,7 @@ struct Found {
     value: Bytes,
 }
 
-/// One of the ranges from some position on.
+/// A cursor over one of the two ranges.
 struct Range<'a> {
     cursor: Box<dyn Cursor + 'a>,
     prefix: Vec<u8>,
@@ -160,7 +161,8 @@ impl<'a> Range<'a> {
         Ok(())
     }
 
-    /// Moves to `behind`, the least tree key above those of all keys that start with `common`, unless it is there.
+    /// Seeks to `behind`, the smallest tree key after those of all keys that start with `common`, unless the cursor is
+    /// already past them.
     fn pass(&mut self, common: &str, behind: Vec<u8>) -> Result<()> {
         if self.head.as_ref().is_some_and(|(key, _)| key.starts_with(common)) {
             self.seek(&behind)?;
@@ -168,7 +170,7 @@ impl<'a> Range<'a> {
         Ok(())
     }
 
-    /// The record that `head` was, and reads the next one.
+    /// Returns the record in `head`, and reads the next one.
     fn take(&mut self) -> Result<Option<(String, Found)>> {
         let taken = self.head.take();
         if taken.is_some() {
@@ -197,7 +199,7 @@ impl<'a> Merge<'a> {
         })
     }
 
-    /// The next version in order of key, then newest first, and its key.
+    /// Returns the next version and its key, ordered by key and then newest first.
     fn next(&mut self) -> Result<Option<(String, Found)>> {
         let current_first = match (&self.current.head, &self.others.head) {
             (Some((current, _)), Some((other, _))) => current <= other,
@@ -206,13 +208,13 @@ impl<'a> Merge<'a> {
         if current_first { self.current.take() } else { self.others.take() }
     }
 
-    /// Passes all keys that start with `common`.
+    /// Skips all keys that start with `common`.
     fn skip(&mut self, common: &str) -> Result<()> {
         self.current.pass(common, behind(keys::object(common)))?;
         self.others.pass(common, behind(keys::version_prefix(common)))
     }
 
-    /// What a listing shows of a version.
+    /// Decodes a version into a listing entry.
     fn entry(&mut self, key: String, found: &Found) -> Result<VersionEntry> {
         let unreadable = |source| Error::Record { tree: self.tree, key: found.tree_key.to_vec(), source };
         let (id, version) = if is_marker(&found.value) {
@@ -228,12 +230,12 @@ impl<'a> Merge<'a> {
     }
 }
 
-/// From where on the two ranges are listed.
+/// The start positions in the two ranges.
 #[derive(Default)]
 struct Start {
     current: Vec<u8>,
     others: Vec<u8>,
-    /// Whether newer versions of the key marker lie before that.
+    /// Whether newer versions of the marker key precede these positions.
     is_within: bool,
 }
 
@@ -248,7 +250,7 @@ impl Start {
         Self { current, others, is_within: false }
     }
 
-    /// Behind a version that was there when the page before was read, and may be gone.
+    /// Starts after a version that existed when the previous page was read, but may have been deleted since.
     fn behind_version(view: &dyn View, bucket: BucketId, key: &str, marker: VersionName) -> Result<Self> {
         let tree = TreeId::Objects(bucket);
         let mut start = Self { current: keys::object(key), others: keys::versions_of(key), is_within: false };
@@ -262,13 +264,15 @@ impl Start {
             VersionName::Id(id) => Some(id),
             VersionName::Null => null_version_place(view, bucket, key)?,
         };
-        // Where a null version was that is gone, nobody knows: rather all of the key again than one version too few.
+        // The position of a deleted null version is unknown. Listing the whole key again is safer than skipping a
+        // version.
         let Some(place) = place else { return Ok(start) };
         let tree_key = keys::version(key, place);
         let is_passed = match current {
             None => false,
             Some(VersionName::Id(current)) => keys::version(key, current) <= tree_key,
-            // Newer than all others; but not than a marker that is gone, perhaps.
+            // A current null version is newer than all existing versions, but perhaps not newer than a deleted marker
+            // version.
             Some(VersionName::Null) => view.get(tree, &tree_key)?.is_some(),
         };
         start.others = keys::just_above(tree_key);
@@ -286,14 +290,14 @@ impl Start {
     }
 }
 
-/// How requests name a current version.
+/// Decodes the version id of a current version.
 fn current_name(tree: TreeId, tree_key: &[u8], value: &[u8]) -> Result<VersionName> {
     let decoded = ObjectHead::decode_version(value);
     let (_, version) = decoded.map_err(|source| Error::Record { tree, key: tree_key.to_owned(), source })?;
     Ok(version.into())
 }
 
-/// The least tree key above those that start with `tree_prefix`.
+/// Returns the smallest tree key after those that start with `tree_prefix`.
 fn behind(tree_prefix: Vec<u8>) -> Vec<u8> {
     keys::prefix_end(tree_prefix).expect("the kind bytes of versions are not the last")
 }

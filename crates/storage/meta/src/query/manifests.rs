@@ -1,4 +1,4 @@
-//! Manifests by write, for whoever asks for many of them.
+//! Bulk lookup of manifests by write id.
 
 use std::collections::BTreeMap;
 
@@ -9,30 +9,30 @@ use crate::error::{Error, Result};
 use crate::record::{Segment, WriteId, WriteRecord};
 use crate::view::{TreeId, View};
 
-/// Manifests held at most, unless a single object has more.
+/// Maximum number of cached manifests, unless a single object has more.
 const HELD_MAX: usize = 10_000;
 
-/// The manifests of one owner, by write.
+/// The manifests in one record, by write id.
 type Owned = BTreeMap<WriteId, Segment>;
 
-/// Finds manifests in one view: in the index by write, and those from before
-/// [`OWN_MANIFESTS`](crate::level::OWN_MANIFESTS) in the records that name them. Of those an object of many segments,
-/// as appending makes them, is read once and not for each of them.
+/// Looks up manifests in one view. They are in the write index, except that those from before
+/// [`OWN_MANIFESTS`](crate::level::OWN_MANIFESTS) are in the records that reference them. Those records are cached, so
+/// that an object with many segments, as appending creates, is read once instead of once per segment.
 pub struct Manifests<'a> {
     view: &'a dyn View,
-    /// What was found last in the index.
+    /// The manifest that was last found in the write index.
     indexed: Option<Segment>,
     owners: BTreeMap<(TreeId, Bytes), Owned>,
     held: usize,
 }
 
 impl<'a> Manifests<'a> {
-    /// Manifests of `view`.
+    /// Creates a lookup for `view`.
     pub fn of(view: &'a dyn View) -> Self {
         Self { view, indexed: None, owners: BTreeMap::new(), held: 0 }
     }
 
-    /// The manifest of this write, wherever it is: what [`super::segment_of`] finds.
+    /// Returns the manifest of this write, as [`super::segment_of`] does.
     ///
     /// # Errors
     ///
@@ -44,7 +44,7 @@ impl<'a> Manifests<'a> {
         }
     }
 
-    /// The manifest of a write, by its record in the index.
+    /// Returns the manifest of a write, given its entry in the write index.
     pub(crate) fn find_by(&mut self, owner: WriteRecord, write_id: WriteId) -> Result<&Segment> {
         if let Some(manifest) = owner.manifest {
             return Ok(self.indexed.insert(manifest));

@@ -1,4 +1,4 @@
-//! Reading: what the operations ask of a view.
+//! Read-only queries on a view.
 
 mod annotation;
 mod bucket;
@@ -58,8 +58,8 @@ pub(crate) use version::{decode_version, locate_null_version, locate_version, ne
 pub use version::{hiding_marker, version, version_without_body};
 pub use version_changes::{PlacedVersion, VersionChanges, VersionKey, changed_versions, placed_version};
 
-/// The start of `key` up to and with the first delimiter behind `prefix`; `None` when there is none, when the delimiter
-/// is empty, or when `key` does not start with `prefix`.
+/// Returns `key` up to and including the first delimiter after `prefix`. Returns `None` if there is none, if the
+/// delimiter is empty, or if `key` does not start with `prefix`.
 fn common_prefix<'a>(key: &'a str, prefix: &str, delimiter: &str) -> Option<&'a str> {
     if delimiter.is_empty() {
         return None;

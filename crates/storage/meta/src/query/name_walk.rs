@@ -1,4 +1,4 @@
-//! Finding writes that nothing names any more.
+//! The mark phase of garbage collection: finds unreferenced writes.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
@@ -12,21 +12,22 @@ use crate::keys;
 use crate::record::{BucketRecord, Hlc, PartRecord, StateRecord, WriteId, WriteRecord};
 use crate::view::{BucketId, TreeId, View, decode, read};
 
-/// A walk over all names of one state: of the current objects and all their versions and annotations, in buckets and
-/// snapshots, and of the parts of unfinished uploads, those of deleted buckets too.
+/// A garbage collection scan over all references ("names") in one state. It covers the versions and annotations in all
+/// buckets and snapshots, and the parts of unfinished uploads, including those of deleted buckets.
 ///
-/// It takes as many writes of the index as fit into memory, and strikes out those that it finds a name of. What is left
-/// has none, and never gets one. Whoever has not reached the end of the index begins another walk behind the last.
+/// The scan loads as many writes from the write index as fit into memory, and marks each one for which it finds a
+/// reference. The unmarked writes are unreferenced and can never be referenced again. If the batch did not reach the
+/// end of the index, the caller starts another scan after its last write.
 ///
-/// Of a copy it reads only the records that a relative lacks, all of whose names it has seen before.
+/// For a snapshot or fork, the scan reads only the records that differ from a relative that it has already scanned.
 pub struct NameWalk {
     seen: Hlc,
-    /// Ascending.
+    /// The candidate writes, in ascending order.
     writes: Vec<WriteId>,
-    /// Of each, whether a name was found.
+    /// For each write, whether a reference was found.
     is_named: Vec<bool>,
     is_last: bool,
-    /// What is left to read.
+    /// The ranges that remain to be read.
     stretches: VecDeque<Stretch>,
 }
 
@@ -34,7 +35,7 @@ pub struct NameWalk {
 struct Stretch {
     tree: TreeId,
     keys: Range<Vec<u8>>,
-    /// A tree that is read before this one.
+    /// A related tree that is scanned before this one.
     relative: Option<TreeId>,
 }
 
@@ -42,7 +43,8 @@ struct Stretch {
 type Records<'a> = Box<dyn Iterator<Item = Result<(Bytes, Option<Bytes>)>> + 'a>;
 
 impl Stretch {
-    /// Its records, but for those that the relative has too. Keys that only the relative has come without a value.
+    /// Iterates over the range, skipping records that the relative has too. Keys that only the relative has are
+    /// returned without a value.
     fn records<'a>(&self, view: &'a dyn View) -> Result<Records<'a>> {
         if let Some(relative) = self.relative {
             let differences = view.diff(relative, self.tree, self.keys.clone())?;
@@ -57,7 +59,7 @@ impl Stretch {
 }
 
 impl NameWalk {
-    /// Begins a walk for at most `limit` writes above `after`. All steps must be given the same state.
+    /// Starts a scan for up to `limit` writes after `after`. All steps must be given the same state.
     ///
     /// # Errors
     ///
@@ -75,7 +77,7 @@ impl NameWalk {
             }
             let record: WriteRecord = decode(TreeId::Internal, &key, &value)?;
             let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key of the index by write"))?;
-            // What is retired has no name, and is known.
+            // A retired write is already known to be unreferenced.
             if !record.is_retired() {
                 writes.push(write_id);
             }
@@ -84,7 +86,7 @@ impl NameWalk {
         Ok(Self { seen: state.clock, writes, is_named, is_last, stretches: stretches_with_names(view)? })
     }
 
-    /// Reads `limit` more records; returns whether any are left. A record that cannot be read ends the walk.
+    /// Reads up to `limit` more records, and returns whether any are left. An unreadable record aborts the scan.
     ///
     /// # Errors
     ///
@@ -109,7 +111,7 @@ impl NameWalk {
         Ok(false)
     }
 
-    /// Strikes out what one record names.
+    /// Marks the writes that one record references.
     fn read(&mut self, tree: TreeId, key: &[u8], value: &Bytes) -> Result<()> {
         match tree {
             TreeId::Objects(_) if Bug::AnnotationsNotWalked.is_planted() && keys::is_annotation(key) => {}
@@ -133,28 +135,28 @@ impl NameWalk {
         }
     }
 
-    /// The log's clock in the state that is walked over.
+    /// Returns the log clock of the scanned state.
     pub fn seen(&self) -> Hlc {
         self.seen
     }
 
-    /// The last write that it looks at; `None` if these are all up to the end of the index.
+    /// Returns the last write of this batch; `None` if the batch reaches the end of the write index.
     pub fn last(&self) -> Option<WriteId> {
         self.writes.last().copied().filter(|_| !self.is_last)
     }
 
-    /// The writes without a name, of a walk that has ended.
+    /// Returns the unreferenced writes that a finished scan found.
     ///
     /// # Panics
     ///
-    /// Panics if something was not read.
+    /// Panics if the scan is not finished.
     pub fn unnamed(&self) -> impl Iterator<Item = WriteId> {
         assert!(self.stretches.is_empty(), "only a whole walk proves that there is no name");
         self.writes.iter().zip(&self.is_named).filter(|(_, is_named)| !**is_named).map(|(write_id, _)| *write_id)
     }
 }
 
-/// All ranges of all trees whose records name writes.
+/// Returns all ranges of all trees whose records may reference writes.
 fn stretches_with_names(view: &dyn View) -> Result<VecDeque<Stretch>> {
     let uploads = |bucket| Stretch { tree: TreeId::Uploads(bucket), keys: Vec::new()..vec![u8::MAX], relative: None };
     let relatives = nearest_relatives(view)?;
@@ -166,7 +168,7 @@ fn stretches_with_names(view: &dyn View) -> Result<VecDeque<Stretch>> {
         let Some(bucket) = keys::parse_bucket(&key) else { continue };
         let _: BucketRecord = decode(TreeId::Catalog, &key, &value)?;
         let tree = TreeId::Objects(bucket);
-        // Any tree that was read before will do, so that a wrong relative costs only time.
+        // Any tree that is scanned earlier is a correct base, so a poorly chosen relative only costs time.
         let relative = relatives.get(&tree).copied().filter(|relative| earlier.contains(relative));
         earlier.insert(tree);
         stretches.extend(keys::naming_ranges().map(|keys| Stretch { tree, keys, relative }));

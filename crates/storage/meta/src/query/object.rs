@@ -1,4 +1,4 @@
-//! One object, and what objects amount to.
+//! Queries for a single object, and for usage totals.
 
 use std::ops::Bound;
 
@@ -8,7 +8,7 @@ use crate::record::{Body, BodyRecord, ObjectRecord};
 use crate::summary::Summary;
 use crate::view::{BucketId, TreeId, View, read};
 
-/// The current version of `key`, with its body when that is small: [`Body::Inline`] or [`Body::Striped`].
+/// Returns the current version of `key`, with a small body loaded. The body is [`Body::Inline`] or [`Body::Striped`].
 ///
 /// # Errors
 ///
@@ -18,13 +18,13 @@ pub fn object(view: &dyn View, bucket: BucketId, key: &str) -> Result<Option<Obj
     object.map(|object| with_body(view, bucket, key, object)).transpose()
 }
 
-/// A version of `key` with its body, when that is small.
+/// Loads the body of a version of `key`, if it is stored in the metadata.
 pub(super) fn with_body(view: &dyn View, bucket: BucketId, key: &str, object: ObjectRecord) -> Result<ObjectRecord> {
     let tree_key = keys::body(key, object.version);
     with_body_at(view, TreeId::Objects(bucket), &tree_key, object)
 }
 
-/// An object or annotation with its body, which is under `tree_key` when it is apart.
+/// Loads the body of an object or annotation from `tree_key`, if it is stored in a separate record.
 pub(super) fn with_body_at(
     view: &dyn View,
     tree: TreeId,
@@ -39,8 +39,8 @@ pub(super) fn with_body_at(
     Ok(object)
 }
 
-/// The current version of `key` as the tree holds it: the body of a small object is [`Body::Apart`]. For whoever does
-/// not need the bytes.
+/// Returns the current version of `key` as stored: the body of a small object is [`Body::Apart`]. Intended for callers
+/// that do not need the data.
 ///
 /// # Errors
 ///
@@ -49,8 +49,8 @@ pub fn object_without_body(view: &dyn View, bucket: BucketId, key: &str) -> Resu
     read(view, TreeId::Objects(bucket), &keys::object(key))
 }
 
-/// Exact totals of a bucket: its current objects, the bytes of all their versions and annotations, and the parts of its
-/// unfinished uploads in `other_bytes`.
+/// Returns the exact totals of a bucket: its current objects, the bytes of all versions and annotations, and in
+/// `other_bytes` the parts of its unfinished uploads.
 ///
 /// # Errors
 ///
@@ -62,7 +62,8 @@ pub fn bucket_usage(view: &dyn View, bucket: BucketId) -> Result<Summary> {
     Ok(objects.plus(&uploads))
 }
 
-/// Exact totals of the objects whose keys start with `prefix`, and the bytes of all their versions and annotations.
+/// Returns the exact totals for the keys that start with `prefix`: their current objects, and the bytes of all their
+/// versions and annotations.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! What a compare-and-swap of a paired bucket's version compares, and the receipts that it leaves.
+//! Queries for paired buckets: the fingerprints that a compare-and-swap checks, and the receipts that it stores.
 
 use std::ops::Bound;
 
@@ -10,7 +10,8 @@ use crate::keys;
 use crate::record::{MarkerRecord, ObjectRecord, Record, VersionName, VersionRecord};
 use crate::view::{BucketId, TreeId, View};
 
-/// A hash of all that is stored of a version but its bytes and since when it is not current; `None` if it is not there.
+/// Returns a hash of a version's position, record and annotations, excluding its data and `noncurrent_since`. Returns
+/// `None` if the version does not exist.
 ///
 /// # Errors
 ///
@@ -36,7 +37,7 @@ pub fn version_fingerprint(view: &dyn View, bucket: BucketId, key: &str, name: V
     Ok(hasher.finalize().as_bytes().first_chunk().copied().map(u128::from_be_bytes))
 }
 
-/// Whether the pass under way has written a version.
+/// Returns whether the current replication pass has written this version.
 ///
 /// # Errors
 ///
@@ -45,7 +46,7 @@ pub fn has_receipt(view: &dyn View, bucket: BucketId, key: &str, name: VersionNa
     Ok(view.get(TreeId::Receipts(bucket), &keys::receipt(key, name))?.is_some() && !Bug::ReceiptsIgnored.is_planted())
 }
 
-/// How many it has written.
+/// Counts the versions that the current replication pass has written.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Shadows and their marks.
+//! Queries for shadow buckets and their per-key migration marks.
 
 use super::{bucket_by_id, scan};
 use crate::error::Result;
@@ -6,7 +6,7 @@ use crate::keys;
 use crate::record::{Hlc, ShadowMark};
 use crate::view::{BucketId, TreeId, View, read};
 
-/// The mark of a key; `None` if the bucket has no shadow.
+/// Returns the mark of a key; `None` if the bucket has no shadow.
 ///
 /// # Errors
 ///
@@ -16,7 +16,7 @@ pub fn shadow_mark(view: &dyn View, bucket: BucketId, key: &str) -> Result<Optio
     Ok(Some(read(view, TreeId::Internal, &keys::shadow_mark(bucket, shadow, key))?.unwrap_or_default()))
 }
 
-/// Whether the bucket has a shadow, in which nothing has happened to any key that starts with `prefix`.
+/// Returns whether the bucket has a shadow in which no key that starts with `prefix` has been copied or written.
 ///
 /// # Errors
 ///
@@ -26,7 +26,7 @@ pub fn is_unmarked(view: &dyn View, bucket: BucketId, prefix: &str) -> Result<bo
     Ok(scan(view, TreeId::Internal, &keys::shadow_mark(bucket, shadow, prefix), None, 1, |_, _| Ok(()))?.is_empty())
 }
 
-/// All shadows that go on, or of which marks are left.
+/// Returns all shadows that are active or still have marks.
 ///
 /// # Errors
 ///

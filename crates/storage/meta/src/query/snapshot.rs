@@ -1,4 +1,4 @@
-//! Snapshots: how long they stay, and what only they hold.
+//! Queries for snapshots: their lifetimes, and the data that only they hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,13 +14,13 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 /// A snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// The bucket that it is.
+    /// The read-only bucket that holds its objects.
     pub bucket: Bucket,
-    /// Why it was taken, and how long it stays.
+    /// Its kind, expiry and lock.
     pub record: SnapshotRecord,
 }
 
-/// The snapshot that has this name among those of a bucket.
+/// Returns the snapshot of a bucket that has this name.
 ///
 /// # Errors
 ///
@@ -30,7 +30,7 @@ pub fn snapshot_by_name(view: &dyn View, bucket: BucketId, name: &str) -> Result
     record.map(|record| Ok(Snapshot { bucket: require(view, record.id)?, record })).transpose()
 }
 
-/// How many snapshots all buckets have together.
+/// Returns the number of snapshots of all buckets.
 ///
 /// # Errors
 ///
@@ -40,7 +40,7 @@ pub fn snapshot_count(view: &dyn View) -> Result<u64> {
     Ok(state.map_or(0, |state| state.snapshots))
 }
 
-/// The snapshots of a bucket in the order in which they were taken.
+/// Returns the snapshots of a bucket, oldest first.
 ///
 /// # Errors
 ///
@@ -54,8 +54,9 @@ pub fn snapshots_by_age(view: &dyn View, bucket: BucketId) -> Result<Vec<Snapsho
     Ok(found)
 }
 
-/// Bytes of the bodies that `snapshot` has and none of `neighbours`: deleting it frees no more than these. Each body
-/// that differs takes one of `budget`, which bounds time and memory; `None` when that is used up.
+/// Returns the total size of the bodies that `snapshot` has and none of `neighbours` has. This is an upper bound on the
+/// space that deleting it frees. Each differing body consumes one unit of `budget`, which bounds time and memory.
+/// Returns `None` if the budget runs out or `neighbours` is empty.
 ///
 /// # Errors
 ///
@@ -89,15 +90,15 @@ pub fn exclusive_bytes(
     Ok(exclusive.map(|exclusive| exclusive.values().sum()))
 }
 
-/// Tells a body from others, under whichever key it is.
+/// Identifies a body independently of its key.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum BodyId {
     Write(WriteId),
-    /// One in the metadata, by its time and size.
+    /// A body stored in the metadata, identified by its timestamp and size.
     Small(Hlc, u64),
 }
 
-/// The bodies of a record, and their sizes.
+/// Returns the bodies of a record, and their sizes.
 fn bodies(tree: TreeId, key: &[u8], value: Option<Bytes>) -> Result<Vec<(BodyId, u64)>> {
     let version = value.map(|value| decode_version(tree, key, &value)).transpose()?;
     let Some(object) = version.and_then(|version| version.object()) else { return Ok(Vec::new()) };

@@ -10,13 +10,13 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 /// One page of an upload's parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartPage {
-    /// Number and record, in order of number.
+    /// The part numbers and records, in ascending order.
     pub parts: Vec<(u16, PartRecord)>,
-    /// Whether more follow the last of them.
+    /// Whether more parts follow.
     pub truncated: bool,
 }
 
-/// An unfinished upload.
+/// Returns an unfinished upload.
 ///
 /// # Errors
 ///
@@ -25,7 +25,7 @@ pub fn upload(view: &dyn View, bucket: BucketId, key: &str, id: UploadId) -> Res
     read(view, TreeId::Uploads(bucket), &keys::upload(key, id))
 }
 
-/// What the completion of an upload answered, as long as that is remembered.
+/// Returns the result of completing an upload, for as long as it is remembered.
 ///
 /// # Errors
 ///
@@ -38,7 +38,7 @@ pub fn completed_upload(view: &dyn View, bucket: BucketId, id: UploadId) -> Resu
     }))
 }
 
-/// One part of an upload.
+/// Returns one part of an upload.
 ///
 /// # Errors
 ///
@@ -47,7 +47,7 @@ pub fn part(view: &dyn View, bucket: BucketId, id: UploadId, number: u16) -> Res
     read(view, TreeId::Uploads(bucket), &keys::part(id, number))
 }
 
-/// All parts of an upload in order: at most 10,000.
+/// Returns all parts of an upload in order: at most 10,000.
 ///
 /// # Errors
 ///
@@ -57,7 +57,7 @@ pub fn parts(view: &dyn View, bucket: BucketId, id: UploadId) -> Result<Vec<(u16
     Ok(page.parts)
 }
 
-/// At most `limit` parts with numbers above `after`.
+/// Lists up to `limit` parts with numbers above `after`.
 ///
 /// # Errors
 ///

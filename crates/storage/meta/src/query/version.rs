@@ -1,4 +1,4 @@
-//! Versions of one key other than by being current.
+//! Queries for specific versions of a key.
 
 use bytes::Bytes;
 
@@ -9,7 +9,7 @@ use crate::keys;
 use crate::record::{MarkerRecord, NullVersionRecord, ObjectRecord, VersionId, VersionName, VersionRecord};
 use crate::view::{BucketId, TreeId, View, read};
 
-/// A version of `key`, with its body when that is small.
+/// Returns a version of `key`, including its body if that is stored in the metadata.
 ///
 /// # Errors
 ///
@@ -23,7 +23,7 @@ pub fn version(view: &dyn View, bucket: BucketId, key: &str, name: VersionName) 
     }
 }
 
-/// A version of `key` as the tree holds it: the body of a small object is [`Body::Apart`](crate::record::Body::Apart).
+/// Returns a version of `key` as stored: the body of a small object is [`Body::Apart`](crate::record::Body::Apart).
 ///
 /// # Errors
 ///
@@ -37,7 +37,7 @@ pub fn version_without_body(
     Ok(locate_version(view, bucket, key, name)?.map(|(_, record)| record))
 }
 
-/// The delete marker that hides `key`; `None` when its newest version is none, or it has no version at all.
+/// Returns the delete marker that hides `key`; `None` if the newest version is an object or the key has no versions.
 ///
 /// # Errors
 ///
@@ -55,7 +55,7 @@ pub fn hiding_marker(view: &dyn View, bucket: BucketId, key: &str) -> Result<Opt
     }
 }
 
-/// A version and where it is.
+/// Returns the tree key and record of a version.
 pub(crate) fn locate_version(
     view: &dyn View,
     bucket: BucketId,
@@ -73,13 +73,13 @@ pub(crate) fn locate_version(
         VersionName::Id(id) => {
             let tree_key = keys::version(key, id);
             let found = version_at(view, tree, &tree_key)?;
-            // The null version has a place among the ids, but none of its own.
+            // The null version's position looks like a version id, but must not be found under that id.
             Ok(found.filter(|found| found.name() == name).map(|found| (tree_key, found)))
         }
     }
 }
 
-/// The null version and where it is, when it is not current.
+/// Returns the tree key and record of the null version, if it is not current.
 pub(crate) fn locate_null_version(
     view: &dyn View,
     bucket: BucketId,
@@ -93,13 +93,13 @@ pub(crate) fn locate_null_version(
     Ok(Some((tree_key, found)))
 }
 
-/// Where the null version is among the others, when it is not current.
+/// Returns the position of the null version, if it is not current.
 pub(super) fn null_version_place(view: &dyn View, bucket: BucketId, key: &str) -> Result<Option<VersionId>> {
     let note: Option<NullVersionRecord> = read(view, TreeId::Objects(bucket), &keys::null_version(key))?;
     Ok(note.map(|note| note.place))
 }
 
-/// At most `limit` of the versions of `key` that are not current, newest first, and where they are.
+/// Returns the tree keys and records of up to `limit` noncurrent versions and delete markers of `key`, newest first.
 pub(crate) fn newest_versions(
     view: &dyn View,
     bucket: BucketId,
@@ -112,8 +112,8 @@ pub(crate) fn newest_versions(
     })
 }
 
-/// Shows `visit` the versions of `key` that are not current, newest first and at most `limit`, until it has seen
-/// enough.
+/// Calls `visit` for up to `limit` noncurrent versions and delete markers of `key`, newest first, until it returns
+/// false.
 pub(crate) fn visit_versions(
     view: &dyn View,
     bucket: BucketId,
@@ -133,7 +133,7 @@ pub(crate) fn visit_versions(
     Ok(())
 }
 
-/// The version at a place that is not the current one's.
+/// Reads the noncurrent version or delete marker under `tree_key`.
 fn version_at(view: &dyn View, tree: TreeId, tree_key: &[u8]) -> Result<Option<VersionRecord>> {
     view.get(tree, tree_key)?.map(|value| decode_version(tree, tree_key, &value)).transpose()
 }

@@ -1,4 +1,4 @@
-//! Which versions differ between two states of a bucket, in order of key and name.
+//! Finds the versions that differ between two states of a bucket, ordered by key and version id.
 
 use std::collections::BTreeMap;
 
@@ -8,34 +8,34 @@ use crate::keys;
 use crate::record::{VersionId, VersionName, VersionRecord};
 use crate::view::{BucketId, Difference, TreeId, View};
 
-/// Most bytes of the records of a page, unless one alone is larger.
+/// Maximum size of the records in a page, in bytes, unless a single version is larger.
 const PAGE_SIZE_MAX: usize = 2 << 20;
 
 /// A key, and one of its versions.
 pub type VersionKey = (String, VersionName);
 
-/// A version, and where it lies among those of its key.
+/// A version and its position among the versions of its key.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlacedVersion {
     /// The version.
     pub record: VersionRecord,
-    /// Its id, or the place of the null version; `None` is above all others.
+    /// Its id, or the position of the null version; `None` means newest.
     pub place: Option<VersionId>,
 }
 
-/// The first versions of which the record or an annotation differs.
+/// One page of versions whose record or annotations differ.
 #[derive(Debug, Default)]
 pub struct VersionChanges {
-    /// What each is on both sides.
+    /// The state of each version on both sides.
     pub changes: BTreeMap<VersionKey, [Option<PlacedVersion>; 2]>,
-    /// The first of those that follow.
+    /// The first differing version after this page.
     pub rest: Option<VersionKey>,
     sizes: BTreeMap<VersionKey, usize>,
     size: usize,
 }
 
 impl PlacedVersion {
-    /// The version that was found under `tree_key`.
+    /// Derives the position of the version that was found under `tree_key`.
     pub(crate) fn at(tree_key: &[u8], record: VersionRecord) -> Self {
         let place = match &record {
             VersionRecord::Object(object) if keys::is_object(tree_key) => {
@@ -47,7 +47,7 @@ impl PlacedVersion {
     }
 }
 
-/// A version without its body.
+/// Returns a version and its position, without its body.
 ///
 /// # Errors
 ///
@@ -61,10 +61,10 @@ pub fn placed_version(
     Ok(locate_version(view, bucket, key, name)?.map(|(tree_key, record)| PlacedVersion::at(&tree_key, record)))
 }
 
-/// At most `limit` changes above `after` and up to `until`. A bucket that does not exist counts as empty.
+/// Returns up to `limit` changes after `after` and up to `until`. A bucket that does not exist is treated as empty.
 ///
-/// Versions lie in three ranges of the tree, each in order of key but not of name. So each page reads all differences
-/// of its first and its last key.
+/// Versions are stored in three ranges of the tree, each sorted by key but not by version id. Each page therefore reads
+/// all differences of its first and its last key.
 ///
 /// # Errors
 ///
@@ -95,7 +95,7 @@ pub fn changed_versions(
             }
         }
     }
-    // Of these only annotations differ.
+    // For these versions only annotations differ, so their records have not been read yet.
     for ((key, name), found) in page.changes.iter_mut().filter(|(_, found)| matches!(found, [None, None])) {
         *found = [placed_version(view, sides[0], key, *name)?, placed_version(view, sides[1], key, *name)?];
     }
@@ -103,7 +103,7 @@ pub fn changed_versions(
 }
 
 impl VersionChanges {
-    /// Notes one side of a change, and drops the last changes if the page is too full then.
+    /// Records one side of a change, and drops the last changes if the page is then too full.
     fn insert(&mut self, name: VersionKey, (side, version): (usize, Option<PlacedVersion>), size: usize, limit: usize) {
         *self.sizes.entry(name.clone()).or_default() += size;
         self.size += size;
@@ -122,7 +122,7 @@ impl VersionChanges {
     }
 }
 
-/// The object key in a tree key, and the version if it is the key of an annotation.
+/// Returns the object key in a tree key, and the version if it is the key of an annotation.
 fn parse(tree_key: &[u8]) -> Option<(String, Option<VersionName>)> {
     match keys::parse_annotation(tree_key) {
         Some((key, name, _)) => Some((key, Some(name))),
