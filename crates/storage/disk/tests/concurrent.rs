@@ -1,4 +1,4 @@
-//! Many callers at once, with compaction, checkpoints and scrub going on behind them.
+//! Tests with many concurrent callers, while compaction, checkpoints and scrubbing run in the background.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -16,7 +16,7 @@ use support::{CLUSTER, IDENTITY, config, env, formatted, identity, payload, shar
 const WRITERS: u64 = 8;
 const KEYS_PER_WRITER: u64 = 12;
 
-/// A caller's own life: it appends, overwrites, reads and deletes shards that nobody else touches.
+/// Runs one caller, which appends, overwrites, reads and deletes its own set of shards.
 async fn live(disk: Arc<Disk>, writer: u64, rounds: u64) -> Vec<Option<(u64, usize)>> {
     let mut held = vec![None; usize::try_from(KEYS_PER_WRITER).unwrap()];
     for round in 0..rounds {
@@ -44,7 +44,7 @@ async fn live(disk: Arc<Disk>, writer: u64, rounds: u64) -> Vec<Option<(u64, usi
     held
 }
 
-/// With an index in memory, and with one that lies on the disk.
+/// Returns one configuration with an in-memory index and one with an on-disk index.
 fn busy_configs() -> [DiskConfig; 2] {
     [config(), spilling()].map(|config| DiskConfig {
         maintenance: Maintenance::Background,
@@ -54,7 +54,7 @@ fn busy_configs() -> [DiskConfig; 2] {
     })
 }
 
-/// Runs all callers on the disk at `path`. Gives what they hold in the end.
+/// Runs all callers on the disk at `path`. Returns the disk and the expected final state of each shard.
 fn work(
     runtime: &Runtime,
     env: &Env,
@@ -94,7 +94,7 @@ fn work(
     (disk, held)
 }
 
-/// Opens the disk again and looks at everything.
+/// Reopens the disk and verifies every shard.
 fn check(runtime: &Runtime, env: &Env, path: &Path, config: &DiskConfig, held: &[Option<(u64, usize)>]) {
     let (disk, recovery) = Disk::open(env, path, config).unwrap();
     assert!(recovery.findings.is_empty() && recovery.used_checkpoint, "{recovery:?}");
@@ -124,7 +124,7 @@ fn callers_do_not_disturb_each_other() {
     }
 }
 
-/// The checkpoint was written while others wrote, compaction went on after it, and then the power fails.
+/// A checkpoint is written during concurrent writes, compaction continues, and then the power fails.
 #[test]
 fn a_checkpoint_of_a_busy_disk_and_the_records_after_it_are_all_there_is() {
     for (seed, config) in (0..8).zip(busy_configs().iter().cycle()) {

@@ -1,7 +1,7 @@
-//! Crashes and failures at every single call to the file system.
+//! Injects a crash or an error at every file system call.
 //!
-//! A mixed workload runs against a simulated disk. Once for each of its calls, the machine stops there (or the call
-//! fails), the power is cut, and what was acknowledged must be there, whole (I12); what was deleted must stay away.
+//! A mixed workload runs on a simulated disk, once for each of its calls. The machine stops at that call, or the call
+//! fails, and then the power is cut. Acknowledged shards must be intact (I12), and deleted shards must stay deleted.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -44,7 +44,7 @@ async fn work(files: &SimFiles, config: &DiskConfig, oracle: &mut Oracle) -> dis
     oracle.append(&disk, 42, 10).await
 }
 
-/// Calls that the workload makes after formatting.
+/// Returns the number of file system calls that the workload makes after formatting.
 fn count_calls(config: &DiskConfig) -> u64 {
     let files = formatted(1);
     let before = files.calls();
@@ -52,7 +52,7 @@ fn count_calls(config: &DiskConfig) -> u64 {
     files.calls() - before
 }
 
-/// Opens what a crash left, checks it, and that it still takes writes.
+/// Opens the disk after a crash, verifies its contents, and checks that it still accepts writes.
 async fn check_survivors(files: &SimFiles, config: &DiskConfig, oracle: &mut Oracle, context: &str) {
     let (disk, recovery) = open_as(files, config);
     assert_eq!(recovery.findings, [], "{context}: damage where there was none");
@@ -70,7 +70,7 @@ fn acknowledged_records_survive_a_crash_at_any_io_call() {
     assert!(1000 <= cuts, "{cuts} cuts are too few to mean much");
 }
 
-/// Cuts the power at each call of the workload; how often.
+/// Cuts the power at each call of the workload. Returns the number of power cuts.
 fn crash_at_each_call(config: &DiskConfig) -> u64 {
     let calls = count_calls(config);
     let seeds = 3 * case_factor();
@@ -82,7 +82,7 @@ fn crash_at_each_call(config: &DiskConfig) -> u64 {
             let mut oracle = Oracle::default();
             files.fail_call(files.calls() + crash_at, Failure::Crash);
             run(async {
-                // Batches fall differently from run to run, so the last calls may come too early to be met.
+                // Batching varies between runs, so the workload may finish before the injected crash.
                 let _ = work(&files, config, &mut oracle).await;
                 let files = files.power_cut(seed);
                 check_survivors(&files, config, &mut oracle, &context).await;
@@ -111,7 +111,7 @@ fn crash_during_recovery(config: &DiskConfig) {
                 let mut files = files.power_cut(seed);
                 for calls_later in [3, 9, 17, 29, 44] {
                     files.fail_call(files.calls() + calls_later, Failure::Crash);
-                    // It fails, or the recovery was over before the crash.
+                    // The open fails, unless recovery finishes before the crash.
                     drop(Disk::open(&env(&files), path(), config));
                     files = files.power_cut(seed + calls_later);
                 }
@@ -121,7 +121,7 @@ fn crash_during_recovery(config: &DiskConfig) {
     }
 }
 
-/// Fails one call of the workload after the other.
+/// Runs the workload once for each of its calls, and fails that call.
 fn fail_each_call(config: &DiskConfig, failure: Failure) {
     let calls = count_calls(config);
     for fail_at in 0..calls {
@@ -130,7 +130,7 @@ fn fail_each_call(config: &DiskConfig, failure: Failure) {
         let mut oracle = Oracle::default();
         files.fail_call(files.calls() + fail_at, failure);
         run(async {
-            // Not every failed call fails an operation: hints, and retried reads, may not.
+            // A failed call does not always fail an operation. Hints are ignored, and some reads are retried.
             let _ = work(&files, config, &mut oracle).await;
             let files = files.power_cut(fail_at);
             check_survivors(&files, config, &mut oracle, &context).await;
@@ -161,7 +161,7 @@ fn kill_at_each_call(config: &DiskConfig) {
         files.fail_call(files.calls() + crash_at, Failure::Crash);
         run(async {
             let _ = work(&files, config, &mut oracle).await;
-            // The kernel keeps unsynced bytes; only a later power cut takes them.
+            // The page cache keeps unsynced bytes after a kill. Only a later power cut loses them.
             let files = files.kill();
             let (disk, _) = open_as(&files, config);
             oracle.check(&disk, &format!("killed at call {crash_at}")).await;

@@ -1,4 +1,5 @@
-//! Damage of any kind to any file: never a panic, never wrong bytes, and new shards are stored all the same.
+//! Damages arbitrary files in arbitrary ways. The disk must never panic or return wrong bytes, and must still store new
+//! shards.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -36,7 +37,7 @@ enum Harm {
         length: usize,
     },
     Remove,
-    /// Changes places with another file.
+    /// Swaps the file with another one.
     Swap,
 }
 
@@ -63,7 +64,7 @@ fn harms() -> impl Strategy<Value = Vec<(usize, Harm)>> {
     prop::collection::vec((any::<usize>(), harm), 1..4)
 }
 
-/// A disk with sealed extents, and after a crash an open one.
+/// Returns a disk with sealed extents. With `crashes`, it also has an open extent.
 fn prepared(config: &DiskConfig, crashes: bool) -> SimFiles {
     let files = formatted(1);
     let (disk, _) = open_as(&files, config);
@@ -120,7 +121,7 @@ fn inflict(files: &SimFiles, target: usize, harm: &Harm) {
     }
 }
 
-/// Every shard that can be read is what was written.
+/// Checks that every readable shard has the bytes that were written.
 async fn check_no_wrong_bytes(disk: &Disk) -> disk::Result<()> {
     for number in 0..SHARDS {
         match disk.read_all(&identity(number)).await {
@@ -132,7 +133,7 @@ async fn check_no_wrong_bytes(disk: &Disk) -> disk::Result<()> {
     Ok(())
 }
 
-/// Looks at everything, and stores one more shard.
+/// Reads and scrubs all shards, and stores one more.
 async fn live(disk: &Disk) -> disk::Result<()> {
     check_no_wrong_bytes(disk).await?;
     let mut cursor = Some(ScrubCursor::default());
@@ -158,7 +159,7 @@ proptest! {
         run(async {
             let (disk, _) = open_as(&files, &config);
             match live(&disk).await {
-                // Runs damaged beyond repair are noticed when they are read. The next opening does without.
+                // Irreparable runs are detected when they are read. The next open rebuilds the index without them.
                 Err(Error::Failed { .. }) if spills => {
                     disk.close().await.unwrap_err();
                     live(&open_as(&files, &config).0).await.unwrap();

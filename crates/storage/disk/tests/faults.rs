@@ -1,4 +1,4 @@
-//! Rot, failing devices, full devices, devices that go away.
+//! Tests of bit rot, and of failing, full and disappearing devices.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -10,7 +10,7 @@ use disk::{Damage, Disk, DiskConfig, DiskState, Error, Finding, ScrubCursor};
 use env::{Failure, Files, Flip, OpenMode, SimFiles};
 use support::{config, env, extents, formatted, identity, open, open_as, path, payload, run, shard, spilling};
 
-/// A closed disk with shards 0..count of `size` bytes.
+/// Returns a closed disk with shards `0..count` of `size` bytes each.
 fn filled(count: u64, size: usize) -> SimFiles {
     filled_as(&config(), count, size)
 }
@@ -27,7 +27,7 @@ fn filled_as(config: &DiskConfig, count: u64, size: usize) -> SimFiles {
     files
 }
 
-/// Where the bytes of `needle` stand in the extents.
+/// Returns the extent file and the offset at which `needle` is stored.
 fn locate(files: &SimFiles, needle: &[u8]) -> (std::path::PathBuf, u64) {
     for path in extents(files) {
         let file = files.open(&path, OpenMode::Read).unwrap();
@@ -40,7 +40,7 @@ fn locate(files: &SimFiles, needle: &[u8]) -> (std::path::PathBuf, u64) {
     panic!("not in any extent");
 }
 
-/// Rereads everything in small steps.
+/// Scrubs the whole disk in small steps.
 async fn scrub_all(disk: &Disk) -> Vec<Finding> {
     let (mut findings, mut cursor) = (Vec::new(), ScrubCursor::default());
     loop {
@@ -109,7 +109,8 @@ fn scrub_finds_and_quarantines_each_damaged_shard_and_no_other() {
     });
 }
 
-/// I13: what a sealed extent cannot show is damage, whichever byte of a record is hit, with and without checkpoint.
+/// I13: an invalid record in a sealed extent is treated as damage, whichever byte is corrupt, with or without a
+/// checkpoint.
 #[test]
 fn damage_in_a_sealed_extent_never_ends_the_log() {
     // Header, identity, its CRC, checksum table, payload, footer.
@@ -134,7 +135,7 @@ fn damage_in_a_sealed_extent_never_ends_the_log() {
                 let mut found = recovery.findings;
                 found.extend(scrub_all(&disk).await);
                 assert!(is_known == found.iter().any(|finding| finding.identity == Some(identity(4))), "{context}");
-                // A footer is not on the way of a read.
+                // A read does not check the footer.
                 let lost = disk.read_all(&identity(4)).await;
                 assert!(matches!(lost, Err(Error::Corrupt { .. } | Error::NotFound { .. })), "{context}: {lost:?}");
             });
@@ -151,7 +152,7 @@ fn a_damaged_tombstone_is_written_again() {
         disk.append(shard(2, 1, 50_000)).await.unwrap();
         disk.delete(vec![identity(1)]).await.unwrap();
         disk.append(shard(3, 1, 50_000)).await.unwrap();
-        // The tombstone is the last record that names shard 1.
+        // The tombstone is the last record that contains the identity of shard 1.
         let (extent, offset) = extents(&files)
             .into_iter()
             .rev()
@@ -167,7 +168,7 @@ fn a_damaged_tombstone_is_written_again() {
         let findings = scrub_all(&disk).await;
         assert!(findings.iter().all(|finding| finding.identity.is_none()) && !findings.is_empty());
         drop(disk);
-        // Without the checkpoint: only the tombstone keeps the shard away.
+        // Without a checkpoint, only the tombstone keeps the shard deleted.
         let files = files.power_cut(3);
         let (disk, recovery) = open(&files);
         assert!(!recovery.used_checkpoint);
@@ -183,7 +184,7 @@ fn records_behind_damage_in_their_batch_are_not_lost_with_it() {
     run(async {
         disk.append_all((0..6).map(|number| shard(number, 1, 3000)).collect()).await.unwrap();
         disk.delete(vec![identity(4), identity(5)]).await.unwrap();
-        // What shows that the batches before were synced.
+        // This later batch proves that the earlier batches were synced.
         disk.append(shard(6, 1, 3000)).await.unwrap();
     });
     let files = files.kill();
@@ -227,10 +228,10 @@ fn what_the_checkpoint_names_is_not_taken_for_a_torn_tail() {
     });
 }
 
-/// Dead records may rot for long before anything is written behind them.
+/// A dead record may be corrupt for a long time before another batch is written after it.
 #[test]
 fn rot_that_a_scrub_has_seen_is_not_taken_for_a_torn_tail() {
-    // The frame of the record, its payload.
+    // The offsets are in the record's header and in its payload.
     for offset in [2, 1000] {
         let files = formatted(1);
         let (disk, _) = open(&files);
@@ -377,8 +378,8 @@ fn after_a_failed_sync_the_disk_goes_on_in_a_new_extent() {
     });
 }
 
-/// A failed sync, a log of extents that fails too, a new process that sees the bytes in the page cache, a power cut:
-/// what that process took for intact must be intact.
+/// A sync fails, and so does the extent log. A new process then reads the bytes from the page cache, and the power is
+/// cut. Every record that this process accepted must survive.
 #[test]
 fn bytes_that_only_the_page_cache_has_are_made_durable_before_they_count() {
     for seed in 0..40 {
@@ -392,7 +393,7 @@ fn bytes_that_only_the_page_cache_has_are_made_durable_before_they_count() {
             assert!(matches!(disk.state(), DiskState::Failed { .. }));
             let files = files.kill();
             let (disk, seen) = open(&files);
-            // Unless the failed write to the log left its entry behind, whole.
+            // The exception is a failed write to the extent log that still left a complete entry.
             assert!(seen.shards == 2 || seen.open_extents == 0, "seed {seed}: {seen:?}");
             drop(disk);
             let (disk, again) = open(&files.power_cut(seed));
@@ -427,7 +428,7 @@ fn a_disk_that_keeps_failing_is_taken_out_of_service() {
     assert_eq!(run(disk.read_all(&identity(1))).unwrap(), payload(1, 1, 3000));
 }
 
-/// What of a disk under use notices that its directory is gone.
+/// Checks that the operation selected by `way` detects that the disk's directory has disappeared.
 async fn assert_notices(files: &SimFiles, disk: &Disk, way: u32) {
     let result = match way {
         0 => disk.append(shard(50, 1, 100)).await,
@@ -521,7 +522,7 @@ fn a_full_disk_takes_deletions_and_recovers_by_itself() {
         assert_eq!(disk.state(), DiskState::InService, "full is not broken");
         assert_eq!(disk.read_all(&identity(0)).await.unwrap(), payload(0, 1, 20_000));
 
-        // Somebody else takes the rest, to the last byte.
+        // Another user of the file system takes all the remaining space.
         let hog = files.open(&path().join("hog"), OpenMode::CreateNew).unwrap();
         hog.allocate(files.space(path()).unwrap().available).unwrap();
         let deleted: Vec<u64> = (0..stored).step_by(2).collect();
@@ -578,7 +579,7 @@ fn a_read_error_is_reported_and_the_disk_goes_on() {
     let files = filled(3, 9000);
     let (disk, _) = open(&files);
     run(async {
-        // A read looks for the extent, opens it, reads it.
+        // A read makes three calls: it checks that the extent exists, opens it, and reads it.
         files.fail_call(files.calls() + 2, Failure::Io);
         assert!(matches!(disk.read_all(&identity(1)).await, Err(Error::Io { .. })));
         assert_eq!(disk.read_all(&identity(1)).await.unwrap(), payload(1, 1, 9000));

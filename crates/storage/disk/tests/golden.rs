@@ -1,4 +1,4 @@
-//! Disks of every released format, as files: the newest code opens each, and still writes the newest the same way.
+//! Golden disks of every released format. The current code must open each, and must write the newest byte for byte.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -21,7 +21,7 @@ const NAMES: [&str; 8] = [
     "extents/00000004.extent",
 ];
 
-/// Golden files leave out the zeros that these files are allocated with.
+/// Preallocated size of the extent log. The golden files omit its trailing zeros.
 const EXTENT_LOG_SIZE: u64 = 64 << 10;
 
 fn golden(version: u32) -> PathBuf {
@@ -35,8 +35,8 @@ fn content(files: &dyn Files, path: &Path) -> Vec<u8> {
     bytes
 }
 
-/// A disk of two short lives, each of two extents: shards of one and of two blocks, an empty one, an overwritten and a
-/// deleted one.
+/// Writes a disk in two sessions of two extents each. It has shards of one and of two blocks, and an empty, an
+/// overwritten and a deleted shard.
 fn write_newest() -> SimFiles {
     let files = formatted(1);
     for versions in [[1, 2], [3, 4]] {

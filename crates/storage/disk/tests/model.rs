@@ -1,4 +1,5 @@
-//! The disk against a map, over whole lives: operations, dirty reboots, failing calls, rot, compaction.
+//! Model-based test that compares the disk with a map under random operations, crashes, I/O errors, bit rot and
+//! compaction.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -30,7 +31,7 @@ enum Step {
     },
     Check,
     CleanRestart,
-    /// The process is killed after so many further calls; with the power, if `seed` says so.
+    /// Kills the process after `calls` more file system calls. Also cuts the power if `cuts_power` is set.
     DirtyReboot {
         calls: u64,
         seed: u64,
@@ -69,13 +70,13 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..60)
 }
 
-/// A disk in the middle of its life.
+/// The state of one test run: the disk and its oracle.
 struct Life {
     config: DiskConfig,
     files: SimFiles,
     disk: Disk,
     oracle: Oracle,
-    /// Bits have flipped: damage is no surprise any more.
+    /// Whether bits have been flipped, so that damage is expected.
     has_rot: bool,
     cursor: ScrubCursor,
 }
@@ -87,7 +88,7 @@ impl Life {
         Self { config, files, disk, oracle: Oracle::default(), has_rot: false, cursor: ScrubCursor::default() }
     }
 
-    /// Opens the disk again as soon as no planned failure is in the way.
+    /// Reopens the disk. If an injected failure prevents that, restarts the process and tries again.
     fn reopen(&mut self) {
         let opened = Disk::open(&support::env(&self.files), path(), &self.config);
         let (disk, recovery) = opened.unwrap_or_else(|_| {
@@ -104,7 +105,7 @@ impl Life {
 
     async fn step(&mut self, step: &Step) {
         let (disk, oracle) = (&self.disk, &mut self.oracle);
-        // Failures were planned: what an operation answers decides what the oracle believes.
+        // Injected failures may occur. The oracle updates its expectations from each operation's result.
         match step {
             Step::Append { number, size } => drop(oracle.append(disk, *number, *size).await),
             Step::AppendMany { first, count, size } => {
@@ -135,7 +136,8 @@ impl Life {
                 self.reopen();
             }
             Step::FailCall { calls, failure } => {
-                // One at a time: an error that is gone when the call is repeated is no damage.
+                // Only one failure is pending at a time, so that a retry succeeds and the error is not taken for
+                // damage.
                 self.files.cancel_failures();
                 self.files.fail_call(self.files.calls() + calls, *failure);
             }
@@ -152,9 +154,9 @@ impl Life {
         self.reopen();
     }
 
-    /// Compares all shards, on a disk that works.
+    /// Compares all shards with the oracle, after restarting the disk if it is not in service.
     async fn check(&mut self) {
-        // A failure that is still planned would meet the check.
+        // A pending injected failure would disturb the check.
         self.files.cancel_failures();
         if self.disk.state() != DiskState::InService {
             self.restart();

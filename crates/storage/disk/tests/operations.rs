@@ -1,4 +1,4 @@
-//! What a healthy disk does.
+//! Tests of normal operation on a healthy disk.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

@@ -1,4 +1,4 @@
-//! Directories that are not ours, not now, or not any more.
+//! Tests of directories that must be rejected, such as missing, foreign or locked ones.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -16,7 +16,7 @@ fn open_error(files: &SimFiles) -> Error {
     Disk::open(&env(files), path(), &config()).map(drop).unwrap_err()
 }
 
-/// The message names the directory and says what to do.
+/// Checks that the message contains the directory and the remedy.
 fn assert_helps(error: &Error, advice: &str) {
     let message = error.to_string();
     assert!(message.contains("/disk") && message.contains(advice), "{message}");
@@ -68,7 +68,7 @@ fn a_foreign_directory_is_not_formatted() {
 #[test]
 fn what_systems_put_into_directories_is_neither_in_the_way_nor_touched() {
     let files = SimFiles::new(1);
-    // A NAS puts some of them into every directory, ours included.
+    // A NAS creates some of these in every directory, including the extent directory.
     let left = [path().join("@eaDir/index"), path().join("extents/.snapshot/hourly"), path().join(".DS_Store")];
     for file in &left {
         files.create_directories(file.parent().unwrap()).unwrap();
@@ -87,7 +87,7 @@ fn a_formatted_directory_is_not_formatted_again() {
     let error = format(&files).unwrap_err();
     assert!(matches!(error, Error::AlreadyFormatted { .. }));
     assert_helps(&error, "remove its contents");
-    // Not even if both superblocks are gone, as long as there are extents.
+    // Formatting is rejected as long as extents exist, even if both superblocks are gone.
     let (disk, _) = open(&files);
     run(async {
         disk.append(shard(1, 1, 10)).await.unwrap();

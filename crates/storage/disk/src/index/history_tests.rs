@@ -1,4 +1,4 @@
-//! Random histories of an index that has outgrown its memory, against a plain map.
+//! Randomized tests that compare an index that has spilled to the disk with a plain map.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -28,7 +28,7 @@ impl Dice {
     }
 }
 
-/// What the index should say.
+/// The expected contents of the index.
 #[derive(Clone, Default)]
 struct Model(BTreeMap<ShardIdentity, Entry>);
 
@@ -71,7 +71,7 @@ impl Model {
     }
 }
 
-/// An index, the log that it is made of, and what it should say.
+/// An index, the log from which it is built, and its expected contents.
 struct History {
     dice: Dice,
     files: SimFiles,
@@ -81,7 +81,7 @@ struct History {
     log: Vec<Change>,
     standing: BTreeSet<u32>,
     next: Position,
-    /// What was true when the index may have been written, by the place that it covered.
+    /// The expected contents at each log position at which the index may have been persisted.
     kept: Vec<(Position, Model)>,
 }
 
@@ -117,7 +117,7 @@ impl History {
         self.extents.insert(extent(self.next.extent));
     }
 
-    /// Shards of many writes, some of which have several.
+    /// Returns a random shard. Some of the writes have several shards.
     fn any_shard(&self) -> ShardIdentity {
         let write = self.dice.below(40) as u128;
         let stripes = if write.is_multiple_of(8) { 12 } else { 1 };
@@ -136,7 +136,7 @@ impl History {
         changes.iter().for_each(|change| self.model.apply(change));
         self.log.extend(changes);
         self.note();
-        // A failure may be planned: everything stays in memory then.
+        // The spill may hit an injected failure, in which case all entries stay in memory.
         drop(self.index.spill_if_due(&self.extents));
     }
 
@@ -200,7 +200,7 @@ impl History {
         self.note();
     }
 
-    /// Starts anew from what is on the disk, as recovery does.
+    /// Rebuilds the index from the disk, as recovery does.
     fn restart(&mut self, cuts_power: bool) {
         self.files.cancel_failures();
         let lost: BTreeSet<u32> = self.standing.iter().copied().filter(|_| self.dice.one_in(20)).collect();
@@ -219,7 +219,7 @@ impl History {
         let dropped = self.index.drop_extents(&self.standing, &lost).unwrap();
         assert!(dropped.iter().all(|(_, entry)| lost.contains(&entry.position.extent)));
         self.index.gather_if_small().unwrap();
-        // Marks and counts may have been written or not since the place was reached. Either way is right.
+        // Damage marks and record counts that changed after this position may or may not have been persisted.
         let entries = self.entries();
         let is_found = |(kept, model): &(Position, Model)| {
             let mut model = model.clone();
@@ -237,7 +237,7 @@ impl History {
         self.index.select(|_| true).unwrap().into_iter().collect()
     }
 
-    /// Keeps what is true now: the index may be written at any time.
+    /// Records the current model, because the index may be persisted at any time.
     fn note(&mut self) {
         self.kept.push((self.index.applied(), self.model.clone()));
     }
@@ -287,7 +287,7 @@ fn an_index_in_runs_is_a_map_whatever_happens_to_it() {
                 14..18 => history.compact(),
                 18..20 => drop(history.index.merge_next(&history.extents)),
                 20 => history.restart(true),
-                // Before a restart, as when a disk is closed.
+                // A spill as it happens when a disk is closed.
                 21 if history.dice.one_in(2) => drop(history.index.spill(&history.extents)),
                 21 => history.restart(false),
                 22 => {

@@ -1,4 +1,4 @@
-//! Tests of the index: what it says, in memory and in runs.
+//! Tests of index queries, in memory and in sorted runs.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ fn run_directory(files: &SimFiles) -> RunDirectory {
     RunDirectory { files: Arc::new(files.clone()), entropy: Arc::new(SeededEntropy::new(1)), directory, disk_id: 5 }
 }
 
-/// An index that fits into memory.
+/// Returns an index that fits in memory.
 fn in_memory() -> Index {
     in_memory_on(&SimFiles::new(1))
 }
@@ -128,14 +128,14 @@ fn inventories_page_in_order() {
     assert_eq!(seen, expected);
 }
 
-/// An index of `count` shards in some runs, and its files.
+/// Returns an index of `count` shards in several runs, and its file system.
 fn in_runs(count: u32) -> (SimFiles, Index) {
     let files = SimFiles::new(1);
     files.create_directories(Path::new("/extents")).unwrap();
     let index = Index::new(run_directory(&files), Limits { bytes_max: 68 * 1600, runs_max: 4 });
     let extents = Extents::new(Arc::new(files.clone()), "/extents".into(), 4);
     for number in 0..count {
-        // Not in the order of their identities.
+        // Inserts the shards out of key order.
         let number = u64::from(number.wrapping_mul(0x9e37_79b1));
         let position = at(1, 8 * number);
         index.apply(&[put(u128::from(number) << 96, position)], position).unwrap();
@@ -152,7 +152,7 @@ fn find_all(index: &Index, count: u32) -> Result<usize> {
         .try_fold(0, |found, entry| Ok(found + usize::from(entry?.is_some())))
 }
 
-/// The file of a run of the base, and where its own index begins.
+/// Returns the path of a base run, and the file offset of its run index.
 fn part(index: &Index) -> (std::path::PathBuf, u64) {
     let runs = index.map.read().runs.clone();
     assert!(2 < runs.base.len(), "there are several parts");

@@ -21,13 +21,13 @@ pub(crate) fn path() -> &'static Path {
     Path::new("/disk")
 }
 
-/// The world around a disk whose files are `files`.
+/// Returns an environment whose file system is `files`.
 pub(crate) fn env(files: &SimFiles) -> Env {
     let (files, entropy) = (Arc::new(files.clone()), Arc::new(SeededEntropy::new(1)));
     Env { files, entropy, ..Env::real() }
 }
 
-/// Small extents, and nothing that happens by itself.
+/// Returns a configuration with small extents and no background maintenance.
 pub(crate) fn config() -> DiskConfig {
     DiskConfig {
         extent_size_max: 64 << 10,
@@ -37,12 +37,12 @@ pub(crate) fn config() -> DiskConfig {
     }
 }
 
-/// As `config`, with an index that soon outgrows its memory: it lies in many small runs.
+/// Like `config`, but with an index that soon spills into many small runs.
 pub(crate) fn spilling() -> DiskConfig {
     DiskConfig { index_bytes_max: 1000, index_runs_max: 3, ..config() }
 }
 
-/// A machine with a formatted disk.
+/// Returns a simulated file system with a formatted disk.
 pub(crate) fn formatted(seed: u64) -> SimFiles {
     let files = SimFiles::new(seed);
     Disk::format(&env(&files), path(), IDENTITY).unwrap();
@@ -65,7 +65,7 @@ pub(crate) fn identity(number: u64) -> ShardIdentity {
     ShardIdentity { write_id: u128::from(number) << 64 | 7, stripe: 3, index: 1 }
 }
 
-/// Bytes that follow from `number` and `version`.
+/// Returns pseudorandom bytes that are determined by `number` and `version`.
 pub(crate) fn payload(number: u64, version: u64, size: usize) -> Bytes {
     let mut bytes = vec![0; size];
     SeededEntropy::new(number << 32 ^ version).fill(&mut bytes);
@@ -77,7 +77,7 @@ pub(crate) fn shard(number: u64, version: u64, size: usize) -> Shard {
     Shard { framed, group: 5, epoch: 6, intent_epoch: 7 }
 }
 
-/// Paths of the extents, in order.
+/// Returns the paths of the extents, in order.
 pub(crate) fn extents(files: &SimFiles) -> Vec<std::path::PathBuf> {
     let directory = path().join("extents");
     let names = files.list(&directory).unwrap();

@@ -1,4 +1,4 @@
-//! What a disk may hold, given which operations were acknowledged.
+//! A test oracle that tracks the possible contents of a disk, given the acknowledged operations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,16 +6,16 @@ use disk::{Disk, Error};
 
 use super::{identity, payload, shard};
 
-/// A value a shard may have: version and size, or nothing.
+/// A possible value of a shard: its version and size, or `None` if it is absent.
 pub(crate) type Value = Option<(u64, usize)>;
 
-/// For each shard the values it may have. One value: that is certain.
+/// The set of possible values of each shard. A shard with one possible value is known for certain.
 #[derive(Clone, Default)]
 pub(crate) struct Oracle {
     possible: BTreeMap<u64, BTreeSet<Value>>,
     /// All values a shard ever had or may have had.
     past: BTreeMap<u64, BTreeSet<Value>>,
-    /// Shards whose records may have rotted: what is read once may be lost at the next look.
+    /// Shards whose records may be corrupt. A successful read does not guarantee that the next one succeeds.
     rotten: BTreeSet<u64>,
     versions: u64,
 }
@@ -31,7 +31,7 @@ impl Oracle {
         self.past.entry(number).or_default().insert(value);
     }
 
-    /// Appends a new version of shard `number` and notes what is known then.
+    /// Appends a new version of shard `number`, and updates its possible values from the result.
     pub(crate) async fn append(&mut self, disk: &Disk, number: u64, size: usize) -> disk::Result<()> {
         self.versions += 1;
         let version = self.versions;
@@ -60,8 +60,8 @@ impl Oracle {
         result
     }
 
-    /// Bits have flipped: every record may be damaged, and with a tombstone older records may come back. Wrong bytes
-    /// stay impossible.
+    /// Records that bits were flipped. Any shard may be lost, and a damaged tombstone may resurrect an older version.
+    /// Wrong bytes are still not allowed.
     pub(crate) fn expect_rot(&mut self) {
         for (number, possible) in &mut self.possible {
             possible.extend(self.past.get(number).into_iter().flatten());
@@ -70,7 +70,7 @@ impl Oracle {
         }
     }
 
-    /// Checks every shard against what it may be, and from now on takes what was read as certain.
+    /// Checks that every shard has a possible value. That value is then certain, unless the shard may be corrupt.
     pub(crate) async fn check(&mut self, disk: &Disk, context: &str) {
         for (number, possible) in &mut self.possible {
             let found = match disk.read_all(&identity(*number)).await {
@@ -84,7 +84,7 @@ impl Oracle {
                     *value.unwrap_or_else(|| panic!("{context}: shard {number} is not one of {possible:?}"))
                 }
                 Err(Error::NotFound { .. }) => None,
-                // A torn record is never taken for a record (I12): only rot damages.
+                // A torn record is never indexed (I12), so only bit rot can cause `Corrupt`.
                 Err(Error::Corrupt { .. }) if self.rotten.contains(number) => None,
                 Err(error) => panic!("{context}: shard {number}: {error}"),
             };
@@ -99,7 +99,7 @@ impl Oracle {
     }
 }
 
-/// How many times the usual number of cases to run: `STONECROP_TEST_CASES`.
+/// Returns the multiplier for the number of test cases, from `STONECROP_TEST_CASES`.
 #[expect(clippy::disallowed_methods, reason = "how long to test is not configuration")]
 pub(crate) fn case_factor() -> u64 {
     std::env::var("STONECROP_TEST_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(1)
