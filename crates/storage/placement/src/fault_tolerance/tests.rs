@@ -1,4 +1,5 @@
-//! All sets of missing disks of a small cluster against a model that tries out every loss, and single cases by hand.
+//! Compares the calculation with a brute-force model for every set of missing disks in a small cluster, and tests
+//! individual cases.
 
 use super::*;
 use crate::fleet::{DiskSpec, DiskState};
@@ -12,7 +13,7 @@ const DISKS: u32 = NODES * DISKS_PER_NODE;
 /// Nodes 0 to 2 vote, as in every cluster of three or four.
 const VOTERS: u32 = 3;
 
-/// A set of disks: the bit of each.
+/// A set of disks, as a bitmask.
 type Disks = u32;
 
 const ALL: Disks = (1 << DISKS) - 1;
@@ -25,7 +26,7 @@ fn disks_of(node: u32) -> Disks {
     ((1 << DISKS_PER_NODE) - 1) << (node * DISKS_PER_NODE)
 }
 
-/// Two nodes a rack.
+/// Returns the disks of a rack. Each rack has two nodes.
 fn disks_in(rack: u32) -> Disks {
     disks_of(2 * rack) | disks_of(2 * rack + 1)
 }
@@ -55,8 +56,8 @@ fn judge(table: &Table, answering: Disks) -> FaultTolerance {
     FaultTolerance::of(table, &disks, &Voters { count: VOTERS as usize, live: voters.collect() })
 }
 
-/// For every set of disks that answer how many more of `domains` may go, whichever they are, while `is_served` holds;
-/// -1 where it does not. A set is judged by those without one more domain, which are smaller numbers.
+/// For every set of reachable disks, computes how many more `domains` may fail in the worst case while `is_served`
+/// holds, or -1 if it does not hold. Uses dynamic programming: removing a domain gives a smaller bitmask.
 fn bearable_by_trial(domains: &[Disks], is_served: impl Fn(Disks) -> bool) -> Vec<i8> {
     let mut bearable: Vec<i8> = Vec::with_capacity(1 << DISKS);
     for answering in 0..=ALL {
@@ -67,7 +68,7 @@ fn bearable_by_trial(domains: &[Disks], is_served: impl Fn(Disks) -> bool) -> Ve
     bearable
 }
 
-/// The same for disks, nodes and racks.
+/// Runs `bearable_by_trial` for disks, nodes and racks.
 fn losses_by_trial(is_served: impl Fn(Disks) -> bool + Copy) -> [Vec<i8>; 3] {
     [
         bearable_by_trial(&(0..DISKS).map(|disk| 1 << disk).collect::<Vec<_>>(), is_served),

@@ -1,4 +1,4 @@
-//! Properties I10 and I11 (`docs/design.md`) over random fleets, and the small cases by hand.
+//! Tests properties I10 and I11 (`docs/design.md`) on random fleets, and small cases individually.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ fn disk(id: u128, node: u64, weight: u64) -> DiskSpec {
     DiskSpec { id: DiskId(id), node: NodeId(node), rack: RackId(0), weight, state: DiskState::In }
 }
 
-/// `per_node[n]` disks of equal weight on node `n`.
+/// Returns a fleet with `per_node[n]` disks of equal weight on node `n`.
 fn fleet(per_node: &[u64]) -> Vec<DiskSpec> {
     let nodes = per_node.iter().zip(0u64..);
     let disks = nodes
@@ -28,7 +28,7 @@ fn first_table(profile: &str, disks: &[DiskSpec]) -> Table {
     table
 }
 
-/// Whether everything can be read without any one node of `disks`, which all answer.
+/// Returns whether all data stays readable after the loss of any one node. All `disks` are assumed to be reachable.
 fn bears_any_node(table: &Table, disks: &[DiskSpec]) -> bool {
     let live = |disk: &DiskSpec| LiveDisk { node: disk.node, rack: disk.rack, device: 0, takes_shards: true };
     let live = disks.iter().map(|disk| (disk.id, live(disk))).collect();
@@ -36,7 +36,7 @@ fn bears_any_node(table: &Table, disks: &[DiskSpec]) -> bool {
     FaultTolerance::of(table, &live, &voters).reads.is_some_and(|losses| 0 < losses.nodes)
 }
 
-/// Applies a plan and settles everything in flight, as the repair does after its census.
+/// Applies a plan and completes all moves and rebuilds, as repair does after its shard audit.
 fn replan(table: &Table, disks: &[DiskSpec]) -> (Table, Plan) {
     let change = plan(table, disks);
     let mut next = table.clone();
@@ -71,7 +71,7 @@ fn counts(table: &Table) -> BTreeMap<DiskId, u64> {
     counts
 }
 
-/// The largest ratio of slots to the disk's share by weight, and what rounding a share up to whole slots may cost.
+/// Returns the largest ratio of a disk's slots to its weighted share, and the largest ratio that rounding can cause.
 fn imbalance(table: &Table, disks: &[DiskSpec]) -> (f64, f64) {
     let slots = (table.groups().len() * table.profile().shards()) as f64;
     let weights: u64 = disks.iter().map(|disk| disk.weight).sum();
@@ -82,7 +82,7 @@ fn imbalance(table: &Table, disks: &[DiskSpec]) -> (f64, f64) {
     (disks.iter().map(ratio).fold(0.0, f64::max), disks.iter().map(rounding).fold(0.0, f64::max))
 }
 
-/// I10: distinct disks in every group, and at most `m` on a node wherever some placement obeys that.
+/// I10: every group has distinct disks, and at most `m` on one node if any placement can satisfy that.
 fn check_caps(table: &Table, disks: &[DiskSpec]) {
     let node_of: BTreeMap<DiskId, NodeId> = disks.iter().map(|disk| (disk.id, disk.node)).collect();
     let parity = usize::from(table.profile().parity()).max(1);
@@ -284,7 +284,7 @@ fn a_disk_in_doubt_is_replaced_early_where_another_may_take_over() {
     assert!(plan(&table, &disks).is_empty());
     settle(&mut table);
 
-    // With no other disk to take over, the slots stay where they may come back.
+    // With no replacement available, the slots stay on the suspect disk, which may recover.
     let mut disks = fleet(&[2, 2, 2]);
     let table = first_table("4+2", &disks);
     disks[0].state = DiskState::Suspect;
@@ -380,7 +380,7 @@ fn cases() -> u32 {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(cases()))]
 
-    /// I11: movement against the lower bound, and balance, wherever the cap per node leaves space for both.
+    /// I11: data movement is near the lower bound and the disks are balanced, if the node cap allows both.
     #[test]
     fn movement_is_near_the_minimum(
         (nodes, disks_per_node) in (5usize..9, 2u64..6),
@@ -413,7 +413,7 @@ proptest! {
         }
     }
 
-    /// I10 and idempotence on any fleet at all: uneven weights, uneven nodes, too few disks.
+    /// I10 and idempotence hold for any fleet, including uneven weights, uneven nodes and too few disks.
     #[test]
     fn any_fleet_is_placed_legally(
         disks in proptest::collection::vec((0u64..5, 1u64..40, 0u32..2), 1..24),
@@ -452,14 +452,14 @@ proptest! {
     }
 }
 
-/// Whether a node has so many of the disks that a cap of 2 shards in 6 keeps it from its share, or nearly so.
+/// Returns whether one node has so many disks that the cap of 2 shards in 6 limits its share, or nearly does.
 fn largest_node_binds(disks: &[DiskSpec]) -> bool {
     let on_node = |node| disks.iter().filter(|disk| disk.node == node).count();
     let largest = disks.iter().map(|disk| on_node(disk.node)).max().unwrap_or(0);
     9 * disks.len() < 30 * largest
 }
 
-/// What any placement must move: the slots of lost disks, and the share of new ones.
+/// Returns a lower bound on the moves of any placement: the larger of the lost disks' slots and the new disks' share.
 fn lower_bound(table: &Table, before: &[DiskSpec], after: &[DiskSpec], slots: f64) -> f64 {
     let counts = counts(table);
     let lost = before.iter().filter(|old| after.iter().all(|new| new.id != old.id));
@@ -470,7 +470,7 @@ fn lower_bound(table: &Table, before: &[DiskSpec], after: &[DiskSpec], slots: f6
     new.max(lost as f64)
 }
 
-/// A slot whose disk did not change keeps its position: no living disk turns up at another index of its group.
+/// Checks that shard indices are stable: no surviving disk appears at another index of its group.
 fn check_positions(before: &Table, after: &Table) {
     let rows = before.groups().zip(after.groups());
     for ((group, old), (_, new)) in rows {
