@@ -1,11 +1,11 @@
-//! Every kernel against the scalar one, and the scalar one against the field's definition.
+//! Compares every kernel with the scalar kernel, and the scalar kernel with the definition of the field.
 
 use proptest::prelude::*;
 
 use super::*;
 use crate::galois;
 
-/// Bytes that look random and differ from seed to seed (SplitMix64).
+/// Returns pseudorandom bytes for `seed` (SplitMix64).
 fn noise(seed: u64, size: usize) -> Vec<u8> {
     let mut state = seed;
     let words = std::iter::repeat_with(|| {
@@ -21,9 +21,9 @@ fn matrix(row_count: usize, column_count: usize) -> Matrix {
     Matrix::from_fn(row_count, column_count, |row, column| cells[row * column_count + column])
 }
 
-/// Runs `kernel` on byte strings that start `offset` bytes into their allocations, each at a distance of its own.
+/// Runs `kernel` on slices that start about `offset` bytes into their allocations, with varying alignment.
 ///
-/// Returns the outputs with their surroundings, to show that nothing outside them is written.
+/// Returns the whole output buffers, so that the caller can detect out-of-bounds writes.
 fn product(kernel: Kernel, matrix: &Matrix, offset: usize, size: usize) -> Vec<Vec<u8>> {
     let place = |shard: usize| offset + shard % 3..offset + shard % 3 + size;
     let inputs: Vec<Vec<u8>> = (0..matrix.column_count()).map(|c| noise(2 + c as u64, size + 64)).collect();
