@@ -1,4 +1,4 @@
-//! What is encrypted, byte by byte: it has to be readable for as long as its keys are known.
+//! Golden tests of the encrypted formats. Encrypted data must stay readable for as long as its keys exist.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ fn golden_ciphers() {
         let cipher = SegmentCipher::new(&keys, segment).unwrap();
         let mut encrypted = vec![0; CHUNK_SIZE + 100];
         let size = cipher.encrypt(0, whole, Ending::Final, &mut encrypted);
-        // The tag of a chunk depends on all of it.
+        // The tag depends on the whole chunk, so the sample can omit the chunk's contents.
         let tail = cipher.format().encrypted_chunk_size() - 16;
         samples.add(1, name, &encrypted[tail..size]);
     }
@@ -68,7 +68,7 @@ fn golden_ciphers() {
     samples.check();
 }
 
-/// Envelopes in every kind of protection, each of which can be unwrapped with the keys of their time.
+/// The stored envelopes of every kind of protection can still be unwrapped with their original keys.
 #[tokio::test]
 async fn golden_wrapped_keys() {
     let env = Env { entropy: Arc::new(SeededEntropy::new(1)), ..Env::real() };

@@ -1,4 +1,4 @@
-//! [`Vault`] against a small server that answers as the transit engine does.
+//! Tests [`Vault`] against a mock of the transit engine.
 
 #![expect(clippy::unwrap_used, reason = "a test fails where it panics")]
 
@@ -14,9 +14,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const TOKEN: &str = "s.token";
-/// A token that the server knows and that may use no key.
+/// A valid token that has no permission for any key.
 const POWERLESS: &str = "s.powerless";
-/// A token of which the server says that it is none, as Vault does from 1.17 on.
+/// A token that the server reports as invalid, as Vault does since 1.17.
 const REVOKED: &str = "s.revoked";
 const TOKEN_FILE: &str = "/token";
 
@@ -26,7 +26,7 @@ async fn listen(env: &Env) -> (Box<dyn Listener>, SocketAddr) {
     (listener, address)
 }
 
-/// Answers every request on every connection that `listener` takes.
+/// Serves one request on each connection that `listener` accepts.
 fn serve(env: &Env, mut listener: Box<dyn Listener>) -> env::Task {
     env.spawn.task(
         "vault",
@@ -61,7 +61,7 @@ async fn answer_one(stream: &mut Box<dyn Stream>) {
     stream.write_all(text.as_bytes()).await.unwrap();
 }
 
-/// "Encrypts" by putting key, context and plaintext side by side, which is all that the caller can tell.
+/// Simulates encryption by concatenating key, context and plaintext. The client treats the result as opaque.
 fn respond(head: &str, question: &Value) -> (u16, Value) {
     let path = head.split(' ').nth(1).unwrap();
     let has_token =
@@ -95,7 +95,7 @@ fn respond(head: &str, question: &Value) -> (u16, Value) {
     }
 }
 
-/// The real machine with files of its own.
+/// Returns the real environment with a simulated file system.
 fn machine() -> Env {
     Env { files: Arc::new(SimFiles::new(1)), ..Env::real() }
 }
@@ -167,7 +167,7 @@ async fn a_renewed_token_is_used_at_once() {
     assert!(vault.wrap(&name("a"), &key, b"").await.is_err());
     write_token(&env, TOKEN);
     vault.wrap(&name("a"), &key, b"").await.unwrap();
-    // Who renews it may remove the file first, or write it in two steps.
+    // The process that renews the token may delete the file first, or write it in two steps.
     write_token(&env, "");
     vault.wrap(&name("a"), &key, b"").await.unwrap();
     env.files.remove(Path::new(TOKEN_FILE)).unwrap();
