@@ -1,7 +1,7 @@
-//! [`Certificates`]: what a server shows its clients, by the name that they ask for.
+//! [`Certificates`]: the TLS server certificates, selected by server name indication (SNI).
 //!
-//! What it relies on, read in rustls 0.23.46: the certificate is chosen in each full handshake, so that connections
-//! begun before an exchange go on with the former one; a resumed session needs none.
+//! This module relies on behaviour checked in the source of rustls 0.23.46. The certificate is selected in each full
+//! handshake, so replacing it does not affect existing connections. A resumed session needs no certificate.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,10 +21,10 @@ use crate::clock::Time;
 use crate::pem::{invalid, tidy};
 use crate::{Roots, x509};
 
-/// What an ACME server speaks that only looks at the certificate (RFC 8737 §6.2).
+/// The ALPN protocol of the ACME TLS-ALPN-01 challenge (RFC 8737 §6.2).
 const ACME_PROTOCOL: &[u8] = b"acme-tls/1";
 
-/// A certificate with its private key, and those of the authorities that lead from it to one that clients trust.
+/// A certificate with its private key and its chain of intermediate CA certificates.
 #[derive(Clone, Debug)]
 pub struct Certificate {
     key: Arc<CertifiedKey>,
@@ -33,11 +33,11 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// Reads the chain and the key of its first certificate, both PEM.
+    /// Parses a certificate chain and the private key of its first certificate, both in PEM.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::InvalidData`] with what is wrong, if they cannot be used together.
+    /// [`io::ErrorKind::InvalidData`] if either is invalid, or if the key does not match the certificate.
     pub fn read(chain: &[u8], key: &[u8]) -> io::Result<Self> {
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&tidy(chain)?).collect();
         let chain = chain.map_err(|error| invalid(format!("the certificate cannot be read: {error}")))?;
@@ -52,24 +52,24 @@ impl Certificate {
         })?)
     }
 
-    /// One whose key is known to be its own.
+    /// Wraps a certificate and a key that are known to match.
     pub(crate) fn of(key: CertifiedKey) -> io::Result<Self> {
         let fields = key.cert.first().and_then(|certificate| x509::read(certificate));
         let fields = fields.ok_or_else(|| invalid("the certificate does not say how long it is valid"))?;
         Ok(Self { key: Arc::new(key), begins: fields.begins, expires: fields.expires })
     }
 
-    /// When it expires.
+    /// Returns the expiry time.
     pub fn expires(&self) -> UnixMillis {
         self.expires
     }
 
-    /// When a third of its time is left: whoever can have another one asks for it then.
+    /// Returns the time at which to renew the certificate, which is when a third of its validity period remains.
     pub fn renewal_due(&self) -> UnixMillis {
         UnixMillis(self.expires.0 - self.expires.0.saturating_sub(self.begins.0) / 3)
     }
 
-    /// The DNS names that it is for, or else its common name.
+    /// Returns the certificate's DNS names, or its common name if it has none.
     pub fn subjects(&self) -> Vec<String> {
         let Some(own) = self.key.cert.first() else { return Vec::new() };
         let parsed = EndEntityCert::try_from(own);
@@ -77,7 +77,7 @@ impl Certificate {
         if names.is_empty() { x509::read(own).and_then(|own| own.common_name).into_iter().collect() } else { names }
     }
 
-    /// Whether it is for a server of this name.
+    /// Returns whether the certificate is valid for the name `server`.
     pub fn is_for(&self, server: &str) -> bool {
         ServerName::try_from(server).is_ok_and(|server| self.names(&server))
     }
@@ -100,41 +100,41 @@ fn read_key(text: &[u8]) -> io::Result<PrivateKeyDer<'static>> {
     })
 }
 
-/// The certificates of a running server, which may be exchanged at any time.
+/// The certificates of a running server. They can be replaced at any time.
 #[derive(Debug)]
 pub struct Certificates {
     shown: RwLock<Vec<Certificate>>,
-    /// By name in lower case, what an ACME server is shown that asks for it.
+    /// The TLS-ALPN-01 challenge certificates, by lowercase server name.
     acme_answers: RwLock<BTreeMap<String, Certificate>>,
 }
 
 impl Certificates {
-    /// A client that names no server, or one that no certificate is for, is shown the first.
+    /// Creates the set. The first certificate is the default for clients whose SNI is absent or matches no certificate.
     pub fn new(certificates: Vec<Certificate>) -> Self {
         Self { shown: RwLock::new(certificates), acme_answers: RwLock::default() }
     }
 
-    /// Those that are shown now.
+    /// Returns the current certificates.
     pub fn shown(&self) -> Vec<Certificate> {
         self.shown.read().clone()
     }
 
-    /// Shows others from the next handshake on.
+    /// Replaces the certificates, starting with the next handshake.
     pub fn replace(&self, certificates: Vec<Certificate>) {
         *self.shown.write() = certificates;
     }
 
-    /// Shows an ACME server `answers` from the next handshake on, by the name that each is for.
+    /// Replaces the ACME challenge certificates with `answers`, keyed by server name, starting with the next handshake.
     pub fn answer_acme(&self, answers: BTreeMap<String, Certificate>) {
         *self.acme_answers.write() = answers;
     }
 
-    /// How a server greets clients with TLS 1.2 or 1.3 and these certificates. Clients may show one of theirs that
-    /// `clients` vouch for, if there are any.
+    /// Builds a server configuration for TLS 1.2 and 1.3 with these certificates. If `clients` is given, a client may
+    /// optionally present a certificate signed by one of those CAs.
     ///
     /// # Errors
     ///
-    /// When the system gives no random numbers.
+    /// Fails if `clients` has no trust anchor, or if the system provides no random numbers.
     pub fn config(self: Arc<Self>, clock: Arc<dyn Clock>, clients: Option<&Roots>) -> io::Result<Arc<ServerConfig>> {
         let provider = Arc::new(ring::default_provider());
         let builder = ServerConfig::builder_with_details(provider.clone(), Arc::new(Time(clock)));
@@ -149,7 +149,7 @@ impl Certificates {
         };
         let mut config = greeting.with_cert_resolver(self);
         config.alpn_protocols = vec![b"http/1.1".to_vec(), ACME_PROTOCOL.to_vec()];
-        // Clients that open a connection for each request need a signature for the first one only.
+        // With session tickets, a client that opens a connection per request needs only one full handshake.
         config.ticketer = ring::Ticketer::new().map_err(io::Error::other)?;
         Ok(Arc::new(config))
     }
@@ -162,7 +162,7 @@ impl ResolvesServerCert for Certificates {
             return self.acme_answers.read().get(&name).map(|one| one.key.clone());
         }
         let certificates = self.shown.read();
-        // The client may know nothing of the one kind of keys.
+        // The client may not support every key type.
         let mut usable =
             certificates.iter().filter(|one| one.key.key.choose_scheme(hello.signature_schemes()).is_some());
         let server = hello.server_name().and_then(|name| ServerName::try_from(name).ok());
@@ -177,7 +177,7 @@ mod tests {
 
     use super::*;
 
-    /// Certificate and key for `names`, valid until `year`.
+    /// Returns a certificate and key for `names`, valid until `year`.
     fn issue(names: &[&str], year: i32) -> (String, String) {
         let key = KeyPair::generate().unwrap();
         let mut params =
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn the_end_of_a_certificate_is_read_before_and_after_2050() {
-        // Until then dates have two digits for the year.
+        // Dates before 2050 are encoded with a two-digit year.
         assert_eq!(read(&issue(&["a"], 2049)).expires(), UnixMillis(2_493_072_000_000));
         assert_eq!(read(&issue(&["a"], 2051)).expires(), UnixMillis(2_556_144_000_000));
     }

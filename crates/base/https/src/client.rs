@@ -1,12 +1,12 @@
-//! [`Client`]: connections and questions.
+//! [`Client`]: outgoing HTTP connections and requests.
 //!
-//! What it relies on, read in hyper 1.12, hyper-util 0.1.21 and hyper-rustls 0.27.10:
+//! This module relies on behaviour checked in the sources of hyper 1.12, hyper-util 0.1.21 and hyper-rustls 0.27.10:
 //!
-//! * A connection of `hyper::client::conn` is one connection: there is no pool whose idle connections could have been
-//!   closed by the other end, nothing is sent again, and no redirection is followed. It sets no deadline, keeps the
-//!   connection for the next request unless an answer says otherwise, and takes 100 headers and 400 KiB of them.
-//! * `HttpsConnector` sets no deadline either. It speaks TLS exactly if the address begins with `https`, and expects a
-//!   certificate for the host that the address names, whatever that resolves to.
+//! * `hyper::client::conn` manages a single connection. It has no pool with possibly stale connections, never retries,
+//!   follows no redirects and sets no timeout. It keeps the connection alive unless a response says otherwise. It
+//!   accepts up to 100 headers, totalling 400 KiB.
+//! * `HttpsConnector` sets no timeout either. It uses TLS if and only if the URL's scheme is `https`. It validates the
+//!   certificate against the URL's host name, regardless of the address that the name resolves to.
 
 use std::io;
 use std::pin::pin;
@@ -27,19 +27,19 @@ use tower::{ServiceExt, service_fn};
 use crate::dial::{self, Socket};
 use crate::{Reach, Roots};
 
-/// For a connection, from the name of the server to the end of the TLS handshake.
+/// Connection timeout, from name resolution to the end of the TLS handshake.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// What one question may take.
+/// The timeout and the size limit of one request.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// From the name of the server to the last byte of the answer.
+    /// Timeout, from name resolution to the last byte of the response.
     pub time: Duration,
-    /// Size of the answer's body, in bytes.
+    /// Maximum size of the response body, in bytes.
     pub size: usize,
 }
 
-/// Asks servers over HTTP/1.1, with TLS where the address begins with `https`. Clones share everything.
+/// An HTTP/1.1 client that uses TLS for `https` URLs. Clones share all state.
 #[derive(Clone)]
 pub struct Client {
     env: Env,
@@ -48,18 +48,18 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client for the servers within `reach`, which show certificates of `roots`.
+    /// Creates a client that connects only to servers within `reach`, and validates their certificates against `roots`.
     pub fn new(env: &Env, reach: Reach, roots: &Roots) -> Self {
         Self { env: env.clone(), reach, tls: Arc::new(roots.config(env.clock.clone())) }
     }
 
-    /// Connects to `server`, an address with scheme and host, for requests that name path and `Host` themselves. Wait
-    /// for [`SendRequest::ready`] before each. The connection ends once the result is dropped.
+    /// Connects to `server`, a URL with a scheme and a host. Each request must set its own path and `Host` header, and
+    /// must wait for [`SendRequest::ready`]. Dropping the result closes the connection.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::PermissionDenied`] for a server out of reach, [`io::ErrorKind::TimedOut`] after 30 seconds, and
-    /// whatever network and TLS say.
+    /// [`io::ErrorKind::PermissionDenied`] if the address is not allowed, [`io::ErrorKind::TimedOut`] after 30 seconds,
+    /// and any network or TLS error.
     pub async fn connect(&self, server: &Uri) -> io::Result<SendRequest<Full<Bytes>>> {
         self.connect_for(server).await
     }
@@ -74,26 +74,26 @@ impl Client {
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
     {
         let (sender, connection) = self.within(CONNECT_TIME_MAX, self.open(server)).await?;
-        // What goes wrong with the connection reaches the request under way.
+        // Connection errors are reported through the request in progress.
         self.env.spawn.task("https-connection", Box::pin(async move { drop(connection.await) }));
         Ok(sender)
     }
 
-    /// Sends `request`, which names the whole address, on a connection of its own, and takes the whole answer, whatever
-    /// its status is.
+    /// Sends `request`, which must have an absolute URL, on a new connection. Returns the complete response, regardless
+    /// of its status.
     ///
     /// # Errors
     ///
-    /// As [`Client::connect`], and when the answer exceeds `limits`.
+    /// As [`Client::connect`], and if the response exceeds `limits`.
     pub async fn ask(&self, request: Request<Bytes>, limits: Limits) -> io::Result<Response<Bytes>> {
         self.within(limits.time, async {
             let (sender, connection) = self.open(request.uri()).await?;
             let mut answered = pin!(exchange(sender, request, limits.size));
-            // Driven here and not by a task, the connection ends with the question, also if the other end went silent.
+            // Polling the connection here instead of in a task closes it with the request, even if the peer hangs.
             tokio::select! {
                 biased;
                 answer = &mut answered => answer,
-                // The connection may end before the answer has been taken.
+                // The connection may finish before the response has been consumed.
                 _ = connection => answered.await,
             }
         })
@@ -125,24 +125,24 @@ impl Client {
     }
 }
 
-/// Whether a connection failed because nobody who is trusted vouches for the server.
+/// Returns whether a connection failed because the server's certificate did not pass validation.
 pub fn is_untrusted(error: &io::Error) -> bool {
     let mut cause: Option<&(dyn std::error::Error + 'static)> = error.get_ref().map(|inner| inner as _);
     while let Some(error) = cause {
         if matches!(error.downcast_ref(), Some(rustls::Error::InvalidCertificate(_))) {
             return true;
         }
-        // What an I/O error wraps is not its source, but itself.
+        // `io::Error::source` skips the wrapped error, so `get_ref` is needed to reach it.
         let wrapped = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         cause = wrapped.map(|inner| inner as _).or_else(|| error.source());
     }
     false
 }
 
-/// What a connection runs over.
+/// The transport of a connection: a socket, with or without TLS.
 type Wire = MaybeHttpsStream<Socket>;
 
-/// Sends one request and takes its answer.
+/// Sends one request and reads the response.
 async fn exchange(
     mut sender: SendRequest<Full<Bytes>>,
     request: Request<Bytes>,
@@ -150,7 +150,7 @@ async fn exchange(
 ) -> io::Result<Response<Bytes>> {
     let (mut head, body) = request.into_parts();
     let host = head.uri.authority().map_or("", |authority| authority.as_str());
-    // Credentials before the host are nobody else's business.
+    // Credentials in the URL must not appear in the `Host` header.
     let host = host.rsplit('@').next().unwrap_or_default();
     head.headers.insert(HOST, HeaderValue::try_from(host).map_err(io::Error::other)?);
     head.uri = head.uri.path_and_query().map_or(Uri::from_static("/"), |path| path.clone().into());

@@ -1,20 +1,20 @@
-//! [`ClientCertificate`]: who a client has proved to be.
+//! [`ClientCertificate`]: the identity that a client has proved with a TLS certificate.
 
 use env::UnixMillis;
 
 use crate::x509;
 
-/// What is known of a client from its certificate.
+/// The fields of a client's certificate that are used for authentication.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientCertificate {
     /// The common name of its subject.
     pub name: String,
-    /// When it expires.
+    /// The expiry time of the certificate.
     pub expires: UnixMillis,
 }
 
 impl ClientCertificate {
-    /// Reads a certificate (DER) that was verified before. `None` if it does not have exactly one common name.
+    /// Parses an already verified certificate (DER). Returns `None` unless it has exactly one common name.
     pub fn read(certificate: &[u8]) -> Option<Self> {
         let fields = x509::read(certificate)?;
         Some(Self { name: fields.common_name?, expires: fields.expires })

@@ -1,4 +1,4 @@
-//! The environment's wall clock, as rustls asks for it.
+//! Adapts the environment's wall clock to the time provider interface of rustls.
 
 use std::fmt;
 use std::sync::Arc;

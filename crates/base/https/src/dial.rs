@@ -1,4 +1,4 @@
-//! Finding a server and connecting to it, if it may be asked.
+//! Name resolution and connection setup, restricted to the addresses that `Reach` allows.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use hyper_util::rt::TokioIo;
 
 use crate::Reach;
 
-/// Connects to the first address of `server` that is within `reach` and answers.
+/// Connects to the first address of `server` that `reach` allows and that accepts the connection.
 pub(crate) async fn connect(net: Arc<dyn Net>, reach: Reach, server: Uri) -> io::Result<Socket> {
     let is_encrypted = server.scheme_str() == Some("https");
     if reach == Reach::Public && !is_encrypted {
@@ -26,11 +26,11 @@ pub(crate) async fn connect(net: Arc<dyn Net>, reach: Reach, server: Uri) -> io:
 }
 
 impl Reach {
-    /// The addresses of `host` that are within reach.
+    /// Resolves `host`, and returns the allowed addresses.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::PermissionDenied`] if there is none, and what the resolver says.
+    /// [`io::ErrorKind::PermissionDenied`] if no address is allowed, and any resolver error.
     pub async fn resolve(self, net: &dyn Net, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         let mut addresses = net.resolve(host.to_owned(), port).await?;
         addresses.retain(|address| self.includes(address.ip()));
@@ -41,12 +41,12 @@ impl Reach {
         }
     }
 
-    /// Connects to the first of these addresses that answers. What was checked is what is connected to: a name that
-    /// means something else a moment later cannot lead elsewhere.
+    /// Connects to the first allowed address of `host` that accepts the connection. The name is resolved only once,
+    /// which prevents DNS rebinding between the check and the connection.
     ///
     /// # Errors
     ///
-    /// As [`Reach::resolve`], and what the network says.
+    /// As [`Reach::resolve`], and any network error.
     pub async fn connect(self, net: &dyn Net, host: &str, port: u16) -> io::Result<Box<dyn Stream>> {
         let mut outcome = Err(io::ErrorKind::NotConnected.into());
         for address in self.resolve(net, host, port).await? {
@@ -63,16 +63,16 @@ fn refused(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, reason)
 }
 
-/// Host of `server` without the brackets of IPv6, and its port, which is `default` if the address has none.
+/// Returns the host of `server` without IPv6 brackets, and its port, or `default` if the URL has none.
 fn host_and_port(server: &Uri, default: u16) -> Option<(String, u16)> {
     let host = server.host().filter(|host| !host.is_empty())?;
     let port = server.authority()?.as_str().rsplit('@').next()?.strip_prefix(host)?;
-    // `Uri` takes a port that is no number of 16 bits for none.
+    // `Uri` reports an invalid port as absent, so the port is parsed here.
     let port = if port.is_empty() { default } else { port.strip_prefix(':')?.parse().ok()? };
     Some((host.trim_matches(['[', ']']).to_owned(), port))
 }
 
-/// A connection of `env` as hyper-util wants it: with a word on what is connected, which is nothing special.
+/// Adapts an `env` stream to hyper-util's `Connection` trait, with default connection metadata.
 pub(crate) struct Socket(TokioIo<Box<dyn Stream>>);
 
 impl Connection for Socket {

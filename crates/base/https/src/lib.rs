@@ -1,13 +1,12 @@
-//! HTTPS at both ends: the client that asks servers which are no nodes of the cluster, and the certificates that the
-//! server shows its own clients.
+//! HTTPS support: the client for servers outside the cluster, and the certificates that this server presents.
 //!
-//! A [`Client`] knows who may be asked ([`Reach`]) and whose certificates count ([`Roots`]). [`Client::ask`] puts one
-//! question and takes the whole answer within [`Limits`]; [`Client::connect`] opens a connection for many questions.
-//! Both look names up and connect in `dial`. [`Certificates`] are chosen by name, and exchanged while they are shown;
-//! meanwhile they may answer an ACME server that wants to know whose the names are.
+//! A [`Client`] has an address policy ([`Reach`]) and a set of trust anchors ([`Roots`]). [`Client::ask`] sends one
+//! request and reads the whole response within [`Limits`]. [`Client::connect`] opens a connection for many requests.
+//! Both resolve names and connect through `dial`. [`Certificates`] selects the server certificate by SNI, supports
+//! replacement at run time, and responds to ACME TLS-ALPN-01 challenges.
 //!
-//! Invariants: the address that was checked is the one connected to, every answer to [`Client::ask`] has its limits,
-//! and no redirection is followed. This crate knows nothing of what is asked.
+//! Invariants: the client connects only to addresses that it has checked, every [`Client::ask`] has a timeout and a
+//! size limit, and redirects are never followed. This crate does not interpret requests or responses.
 
 mod certificates;
 mod client;

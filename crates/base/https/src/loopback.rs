@@ -1,10 +1,10 @@
-//! Where secrets may go without TLS.
+//! Detects loopback addresses, to which secrets may be sent without TLS.
 
 use std::net::IpAddr;
 
 use http::uri::Authority;
 
-/// Whether `authority`, a host with or without a port, leads whoever uses it to their own machine.
+/// Returns whether `authority`, a host with an optional port, is `localhost` or a loopback address.
 pub fn is_loopback(authority: &str) -> bool {
     let Ok(authority) = authority.parse::<Authority>() else { return false };
     let host = authority.host().trim_matches(['[', ']']);

@@ -1,11 +1,11 @@
-//! PEM files as people save them.
+//! Normalizes hand-edited PEM files.
 
 use std::io;
 
 use zeroize::Zeroizing;
 
-/// `text` without the byte-order mark, the ends of lines and the spaces that editors and web pages add, which a reader
-/// of PEM would take for something else. It may be a private key.
+/// Removes the byte-order mark, blank lines and surrounding whitespace that editors and web pages add, and normalizes
+/// line endings, for the PEM parser. The result is zeroized on drop, because it may contain a private key.
 pub(crate) fn tidy(text: &[u8]) -> io::Result<Zeroizing<Vec<u8>>> {
     if matches!(text, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [_, 0, ..] | [0, _, ..]) {
         return Err(invalid("it is in UTF-16: save it as UTF-8"));

@@ -1,21 +1,21 @@
-//! [`Reach`]: which servers may be asked.
+//! [`Reach`]: the address policy for outgoing connections, which guards against server-side request forgery (SSRF).
 
 use std::net::{IpAddr, Ipv6Addr};
 
-/// Which servers may be asked.
+/// The set of addresses that a client may connect to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// Those of the public internet, by TLS.
+    /// Public internet addresses only, and only with TLS.
     Public,
-    /// Those of private networks and of this machine, too, also without TLS: what an operator may name. Not link-local
-    /// addresses, nor the others at which clouds hand out the credentials of a machine.
+    /// Public, private and loopback addresses, with or without TLS. Intended for addresses that an operator configures.
+    /// Excludes link-local addresses and the cloud metadata services, which hand out a machine's credentials.
     Private,
-    /// Any, also without TLS.
+    /// Any address, with or without TLS.
     Everywhere,
 }
 
 impl Reach {
-    /// Whether the server at `address` may be asked.
+    /// Returns whether connections to `address` are allowed.
     pub(crate) fn includes(self, address: IpAddr) -> bool {
         match self {
             Self::Public => is_public(address),
@@ -25,11 +25,11 @@ impl Reach {
     }
 }
 
-/// Metadata services that are not link-local: of Alibaba Cloud, Oracle Cloud, Azure; of AWS and Google Cloud.
+/// Metadata services that are not link-local. IPv4: Alibaba Cloud, Oracle Cloud, Azure. IPv6: AWS, Google Cloud.
 const METADATA_V4: [[u8; 4]; 3] = [[100, 100, 100, 200], [192, 0, 0, 192], [168, 63, 129, 16]];
 const METADATA_V6_PREFIXES: [[u16; 2]; 2] = [[0xfd00, 0x0ec2], [0xfd20, 0x00ce]];
 
-/// Whether an address can be that of somebody's server.
+/// Returns whether `address` is a unicast address that is neither link-local nor a metadata service.
 fn is_server(address: IpAddr) -> bool {
     let is_special = match address {
         IpAddr::V4(address) => {
@@ -43,7 +43,7 @@ fn is_server(address: IpAddr) -> bool {
     !(is_special || address.is_unspecified() || address.is_multicast())
 }
 
-/// Whether an address is one of the public internet, where nothing behind a firewall answers.
+/// Returns whether `address` is on the public internet, as opposed to a private, local or reserved range.
 fn is_public(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => {
@@ -61,13 +61,13 @@ fn is_public(address: IpAddr) -> bool {
         }
         IpAddr::V6(address) => match embedded(address) {
             Some(inner) => is_public(inner),
-            // Unique local and link-local ones, and all but the unicast space, lie outside of this.
+            // Only global unicast (2000::/3) is public, which excludes unique local and link-local addresses.
             None => address.segments()[0] & 0xe000 == 0x2000 && address.segments()[..2] != [0x2001, 0x0db8],
         },
     }
 }
 
-/// The address of version 4 within one of version 6 (RFC 4291 §2.5.5.2; RFC 6052; RFC 3056).
+/// Returns the IPv4 address embedded in an IPv6 address (RFC 4291 §2.5.5.2; RFC 6052; RFC 3056).
 fn embedded(address: Ipv6Addr) -> Option<IpAddr> {
     let segments = address.segments();
     let v4 = |high: u16, low: u16| {

@@ -1,4 +1,4 @@
-//! [`Roots`]: whose certificates count.
+//! [`Roots`]: the trusted certificate authorities (CAs).
 
 use std::io;
 use std::sync::Arc;
@@ -22,25 +22,25 @@ pub struct Roots {
 }
 
 impl Roots {
-    /// No authority: no server with TLS will do.
+    /// Returns an empty set, with which every TLS server is rejected.
     pub fn none() -> Self {
         Self { anchors: Arc::new(RootCertStore::empty()), certificates: Arc::default(), accepts_any: false }
     }
 
-    /// Accepts every certificate, as `--insecure` asks. The connection is encrypted, but anybody may be its other end.
+    /// Accepts every certificate, for `--insecure`. The connection is encrypted, but the server is not authenticated.
     pub fn insecure() -> Self {
         Self { accepts_any: true, ..Self::none() }
     }
 
-    /// Those that the machine trusts, or the ones in `SSL_CERT_FILE` and `SSL_CERT_DIR` if these are set: so
-    /// `rustls-native-certs` does it. Blocks to read them, 300 KB usually.
+    /// Loads the system's trust store with `rustls-native-certs`. `SSL_CERT_FILE` and `SSL_CERT_DIR` replace it if they
+    /// are set. Blocks while reading, typically 300 KB.
     pub fn of_system() -> Self {
         let (mut anchors, certificates) = (RootCertStore::empty(), rustls_native_certs::load_native_certs().certs);
         anchors.add_parsable_certificates(certificates.iter().cloned());
         Self { anchors: Arc::new(anchors), certificates: certificates.into(), accepts_any: false }
     }
 
-    /// These and the ones in `certificates` (PEM).
+    /// Returns a copy that also trusts `certificates` (PEM).
     ///
     /// # Errors
     ///
@@ -62,7 +62,7 @@ impl Roots {
         self.anchors.clone()
     }
 
-    /// How a client greets servers with TLS 1.2 or 1.3 whose certificates are valid by `clock`.
+    /// Builds a client configuration for TLS 1.2 and 1.3 that checks certificate validity against `clock`.
     pub fn config(&self, clock: Arc<dyn Clock>) -> ClientConfig {
         let provider = ring::default_provider();
         let algorithms = provider.signature_verification_algorithms;

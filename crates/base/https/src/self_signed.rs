@@ -1,4 +1,4 @@
-//! Certificates that vouch for themselves: for servers that have no other yet, and as answers to an ACME server.
+//! Self-signed certificates: for servers that have no certificate yet, and for ACME challenges.
 
 use std::io;
 
@@ -11,21 +11,21 @@ use crate::certificates::Certificate;
 use crate::pem::invalid;
 
 impl Certificate {
-    /// One for servers of these names. No client trusts it on its own.
+    /// Generates a self-signed certificate for `names`. Clients do not trust it by default.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::InvalidData`] for a name that is none.
+    /// [`io::ErrorKind::InvalidData`] if a name is invalid.
     pub fn self_signed(names: &[String]) -> io::Result<Self> {
         sign(CertificateParams::new(names).map_err(invalid)?)
     }
 
-    /// What proves to an ACME server that it has reached the server called `name`: `digest` is the SHA-256 of the key
-    /// authorization (RFC 8737 §3).
+    /// Generates the TLS-ALPN-01 challenge certificate for `name`. `digest` is the SHA-256 of the key authorization
+    /// (RFC 8737 §3).
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::InvalidData`] for a name or a digest that is none.
+    /// [`io::ErrorKind::InvalidData`] if the name is invalid or the digest is not 32 bytes long.
     pub fn acme_answer(name: &str, digest: &[u8]) -> io::Result<Self> {
         if digest.len() != 32 {
             return Err(invalid("a SHA-256 has 32 bytes"));
@@ -41,7 +41,7 @@ fn sign(params: CertificateParams) -> io::Result<Certificate> {
     let signed = params.self_signed(&key).map_err(invalid)?;
     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
     let key = any_supported_type(&key).map_err(invalid)?;
-    // Not checked against each other: webpki does not know the extension of RFC 8737, which is a critical one.
+    // The key is not checked against the certificate, because webpki rejects the critical extension of RFC 8737.
     Certificate::of(CertifiedKey::new(vec![signed.der().clone()], key))
 }
 

@@ -1,7 +1,8 @@
-//! [`ServerVerifier`]: validates a server's certificate chain, or accepts a certificate that the operator has named.
+//! [`ServerVerifier`]: validates a server's certificate chain, or accepts a certificate that the operator trusts
+//! directly.
 //!
-//! `openssl req -x509` and MinIO's `certgen` mark a self-signed server certificate as an authority (`CA:TRUE`). webpki
-//! refuses such a certificate for a server, even if it is a trust anchor. OpenSSL and Go accept it.
+//! `openssl req -x509` and MinIO's `certgen` mark a self-signed server certificate as a CA (`CA:TRUE`). webpki rejects
+//! such a server certificate, even if it is a trust anchor. OpenSSL and Go accept it.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, Sign
 
 use crate::x509;
 
-/// Checks the name, the validity period and the handshake signature of every certificate, also of a named one.
+/// Checks the name, the validity period and the handshake signature, even for a directly trusted certificate.
 #[derive(Debug)]
 pub(crate) struct ServerVerifier {
     pub(crate) anchors: Arc<RootCertStore>,
@@ -72,7 +73,7 @@ impl ServerCertVerifier for ServerVerifier {
     }
 }
 
-/// Reports a self-signed authority like any other certificate that nobody has named. rustls has no variant for it.
+/// Reports an untrusted self-signed CA certificate as `UnknownIssuer`. rustls has no error variant for this case.
 fn as_unknown_issuer(error: Error) -> Error {
     let is_authority = error.to_string().contains("CaUsedAsEndEntity");
     if is_authority { CertificateError::UnknownIssuer.into() } else { error }
@@ -94,7 +95,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns a self-signed authority for `store.test` that is valid during 2030.
+    /// Returns a self-signed CA certificate for `store.test` that is valid during 2030.
     fn certificate() -> CertificateDer<'static> {
         let mut parameters = CertificateParams::new(["store.test".to_owned()]).unwrap();
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

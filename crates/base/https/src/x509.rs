@@ -1,4 +1,4 @@
-//! The few fields of a certificate that are asked for here (RFC 5280 §4.1).
+//! Parses the validity period and the common name of an X.509 certificate (RFC 5280 §4.1).
 
 use std::time::Duration;
 
@@ -9,19 +9,19 @@ use env::UnixMillis;
 /// The object identifier 2.5.4.3.
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 
-/// What a certificate says of itself.
+/// The parsed fields of a certificate.
 pub(crate) struct Fields {
     pub(crate) begins: UnixMillis,
     pub(crate) expires: UnixMillis,
-    /// `None` without one, and with several.
+    /// `None` unless the subject has exactly one common name.
     pub(crate) common_name: Option<String>,
 }
 
-/// Reads a certificate (DER).
+/// Parses a certificate (DER). Returns `None` if it is malformed.
 pub(crate) fn read(certificate: &[u8]) -> Option<Fields> {
     let signed = *parts(AnyRef::from_der(certificate).ok()?)?.first()?;
     let fields = parts(signed)?;
-    // The version may be missing; then come serial number, algorithm and issuer.
+    // The version is optional. The serial number, the algorithm and the issuer follow, then the validity period.
     let version = usize::from(fields.first()?.tag() != Tag::Integer);
     let [begins, expires] = parts(*fields.get(version + 3)?)?[..] else { return None };
     let common_name = common_name(*fields.get(version + 4)?);

@@ -1,4 +1,4 @@
-//! [`Client`] against servers of its own, and a network that only notes who was to be connected to.
+//! Tests [`Client`] against local servers, and against a mock network that records connection attempts.
 
 #![expect(clippy::unwrap_used, reason = "a test fails where it panics")]
 
@@ -21,7 +21,7 @@ async fn listen(env: &Env) -> (Box<dyn Listener>, SocketAddr) {
     (listener, address)
 }
 
-/// Takes one request and answers it with `answer`; returns the request.
+/// Accepts one request and responds with `answer`. Returns the request.
 async fn answer_one(mut listener: Box<dyn Listener>, answer: &str) -> String {
     let (mut stream, _) = listener.accept().await.unwrap();
     let mut request = Vec::new();
@@ -58,14 +58,14 @@ async fn an_answer_has_its_limits() {
     let (_, answer) = tokio::join!(answer_one(listener, long), ask(&env, Reach::Everywhere, &url));
     assert!(answer.is_err());
 
-    // All its waits are over at once.
+    // With this clock, every timeout expires immediately.
     let impatient = Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..env.clone() };
     let (_silent, address) = listen(&env).await;
     let answer = ask(&impatient, Reach::Everywhere, &format!("http://{address}/")).await;
     assert_eq!(answer.unwrap_err().kind(), io::ErrorKind::TimedOut);
 }
 
-/// Knows one name, and connects to nobody.
+/// A mock network that resolves every name to `addresses`, and records connection attempts without connecting.
 struct Notes {
     addresses: Vec<SocketAddr>,
     connected: Mutex<Vec<String>>,
@@ -88,7 +88,7 @@ impl Net for Notes {
 
 #[tokio::test]
 async fn only_addresses_within_reach_are_connected_to() {
-    // Nobody has the second one either: its block is not in use.
+    // The public address is in an unallocated block, so it belongs to no real host.
     let (private, public) = ("[fd00::1]:443", "[3000::1]:443");
     let cases = [
         (Reach::Public, "https://name/", vec![public]),
