@@ -1,11 +1,11 @@
-//! Requests to accelerated hosts.
+//! Checks for requests to S3 Transfer Acceleration endpoints.
 
 use bucket_config::Acceleration;
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::operation::Operation;
 
-/// Whether a bucket of which `configured` is set may be asked for `operation` by its accelerated host.
+/// Checks that `operation` is allowed on the accelerated endpoint of a bucket with the setting `configured`.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! What it takes besides the permission for an operation: what single headers ask for.
+//! Additional IAM actions that a request needs because of its headers.
 
 use iam::Action;
 
@@ -6,19 +6,19 @@ use crate::header::acl;
 use crate::operation::Operation;
 use crate::request::Request;
 
-/// Headers that need a permission of their own, and that permission.
+/// Headers that need their own permission, with the action of each.
 const HEADER_ACTIONS: [(&str, Action); 3] = [
     ("x-amz-tagging", Action::PutObjectTagging),
     ("x-amz-object-lock-mode", Action::PutObjectRetention),
     ("x-amz-object-lock-legal-hold", Action::PutObjectLegalHold),
 ];
 
-/// The actions that the headers of `request` add to that of its operation.
+/// Returns the actions that `request` needs in addition to that of its operation.
 pub(super) fn more_actions(request: &Request) -> Vec<Action> {
     match request.operation {
         Operation::PutObject | Operation::CopyObject | Operation::CreateMultipartUpload => {
             let named = HEADER_ACTIONS.iter().filter(|(name, _)| request.headers.contains_key(*name));
-            // Who will own an object may share it; others need to be told so.
+            // The account that owns the bucket may set an ACL on a new object. Other accounts need `s3:PutObjectAcl`.
             let own = request.caller.account.canonical_id() != request.access().bucket.owner;
             let shares = acl::is_requested(&request.headers) && !own;
             named.map(|(_, action)| *action).chain(shares.then_some(Action::PutObjectAcl)).collect()
@@ -29,8 +29,8 @@ pub(super) fn more_actions(request: &Request) -> Vec<Action> {
     }
 }
 
-/// The actions that the headers and tags of a CreateBucket add to its own: what they set could be set later only with
-/// these.
+/// Returns the additional actions that the headers and tags of a CreateBucket need. These are the actions that would be
+/// required to apply the same settings later.
 pub(super) fn creation_actions(request: &Request) -> Vec<Action> {
     let headers = &request.headers;
     let says = |name: &str, value: &str| {

@@ -1,4 +1,4 @@
-//! Values of condition keys, taken from a request only when a policy asks for them.
+//! Values of policy condition keys. Each is computed from the request only when a policy uses it.
 
 use std::collections::BTreeMap;
 
@@ -15,22 +15,22 @@ use crate::caller::Proof;
 use crate::operation::Operation;
 use crate::request::Request;
 
-/// A request as policies see it, but for its sender.
+/// The request context for policy conditions, excluding the principal.
 pub(super) struct ConditionContext<'a> {
     pub(super) request: &'a Request,
     pub(super) region: &'a str,
     pub(super) now: UnixMillis,
-    /// What a listing would ask for, where the question is whether the sender may list one key.
+    /// Overrides `s3:prefix` when checking whether the caller may list one key.
     pub(super) prefix: Option<&'a str>,
     /// Canonical id of the account that owns the bucket.
     pub(super) owner: Option<&'a str>,
-    /// The tags of the object as it is, when a policy needs them.
+    /// The current tags of the object, if a policy needs them.
     pub(super) object_tags: Option<&'a BTreeMap<String, String>>,
-    /// The tags of the bucket, where policies may decide by them.
+    /// The tags of the bucket, if attribute-based access control is enabled.
     pub(super) bucket_tags: Option<&'a BTreeMap<String, String>>,
 }
 
-/// The header that a condition key repeats.
+/// Returns the header that supplies the value of a condition key.
 pub(crate) fn header_of(key: &ConditionKey) -> Option<HeaderName> {
     use ConditionKey as Key;
     let name = match key {
@@ -67,20 +67,20 @@ impl ConditionContext<'_> {
         self.request.headers.get(name).and_then(|value| value.to_str().ok())
     }
 
-    /// `bucket/key`, whatever the client has escaped and however it begins.
+    /// Returns the copy source as `bucket/key`, percent-decoded and without a leading slash.
     fn copy_source(&self) -> Option<String> {
         let source = self.header(&HeaderName::from_static("x-amz-copy-source"))?;
         let source = uri::decode(source.split("?versionId=").next()?).ok()?;
         Some(source.strip_prefix('/').unwrap_or(&source).to_owned())
     }
 
-    /// The tags that the request gives to an object.
+    /// Returns the object tags that the request sets.
     fn new_tags(&self) -> BTreeMap<String, String> {
         let sent = self.header(&HeaderName::from_static("x-amz-tagging"));
         sent.and_then(|text| tags::of_header(text).ok()).unwrap_or_default()
     }
 
-    /// How many whole days an object is to be retained from now on.
+    /// Returns the requested retention period in whole days from now.
     fn retention_days(&self) -> Option<i64> {
         const DAY_MILLIS: i64 = 24 * 3600 * 1000;
         let until = timestamp::parse_any(self.header(&HeaderName::from_static(RETAIN_UNTIL))?)?;
@@ -104,7 +104,7 @@ impl ConditionContext<'_> {
         }
     }
 
-    /// The names of the tags that the request gives to a bucket, or takes from it.
+    /// Returns the keys of the bucket tags that the request sets or removes.
     fn tag_keys(&self) -> Values<'_> {
         let text = |name: &str| Value::Text(name.to_owned().into());
         if self.request.operation == Operation::UntagResource {
@@ -124,7 +124,7 @@ impl ConditionContext<'_> {
     }
 }
 
-/// The value of a tag whose name stands in a condition key, in which letter case means nothing.
+/// Returns the value of the tag `name`, ignoring case, because condition keys are case-insensitive.
 fn tag_in_any_case<'a>(tags: Option<&'a BTreeMap<String, String>>, name: &str) -> Values<'a> {
     let found = tags.and_then(|tags| tags.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)));
     Values::of_text(found.map(|(_, value)| value.as_str()))

@@ -1,7 +1,7 @@
 //! Explicit denials of S3 actions that also apply to the `stonecrop:` actions with the same effect.
 //!
-//! Without these checks, a `Deny` of `s3:PutObject` would not stop a merge from writing, nor a `Deny` of
-//! `s3:ListBucket` the change feed from listing keys. An `Allow` of the S3 action is not required.
+//! Without these checks, a `Deny` of `s3:PutObject` would not stop a merge from writing, and a `Deny` of
+//! `s3:ListBucket` would not stop the change feed from listing keys. An `Allow` of the S3 action is not required.
 
 use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
 use encryption::Method;
@@ -35,16 +35,16 @@ const SETTING_ANNOTATIONS: &[Action] = &[
 ];
 const SETTING_ENCRYPTION: &[Action] = &[Action::UpdateObjectEncryption];
 
-/// The conditions of a request, as if it were the S3 operation that `effect` is equivalent to.
+/// The condition context of a request, as if it were the S3 operation that `effect` is equivalent to.
 struct EffectContext<'a> {
     request: &'a ConditionContext<'a>,
     effect: &'a EffectKind,
-    /// The canned ACL. A copied object belongs to the bucket's owner alone, which a PUT can say in several ways.
+    /// The canned ACL. A copied object is private to the bucket owner, which a PUT can express in several ways.
     acl: Option<&'static str>,
 }
 
-/// Refuses an action that reveals keys if listing the bucket is explicitly denied. An export also reveals the
-/// metadata of objects, so a denial of reading all of them refuses it too. The error is the reason, in words.
+/// Rejects an action that reveals keys if listing the bucket is explicitly denied. An export also reveals object
+/// metadata, so it is also rejected if reading all objects is denied. The error is a human-readable reason.
 pub(super) fn decide_listing(
     frontend: &Frontend,
     request: &Request,
@@ -93,7 +93,7 @@ pub(crate) fn check_effects(frontend: &Frontend, request: &Request, effects: &[E
     Ok(())
 }
 
-/// Whether a policy or the public access block may forbid an attribute that an atomic restore would set.
+/// Returns whether a policy or the public access block may forbid an attribute that an atomic restore would set.
 pub(crate) fn may_deny_attributes(frontend: &Frontend, request: &Request, effects: &[Effect]) -> bool {
     let [acl, tags, annotations, encryption] = [SETTING_ACL, SETTING_TAGS, SETTING_ANNOTATIONS, SETTING_ENCRYPTION]
         .map(|actions| may_deny(frontend, request, actions));
@@ -106,13 +106,13 @@ pub(crate) fn may_deny_attributes(frontend: &Frontend, request: &Request, effect
     })
 }
 
-/// Whether [`check_effects`] or [`may_deny_attributes`] may object to any effect in the bucket of `request`.
+/// Returns whether [`check_effects`] or [`may_deny_attributes`] may reject any effect in the bucket of `request`.
 pub(crate) fn may_deny_effects(frontend: &Frontend, request: &Request) -> bool {
     let all = [&CHANGING[..], SETTING_ACL, SETTING_TAGS, SETTING_ANNOTATIONS, SETTING_ENCRYPTION];
     blocks_effective_acls(request) || all.into_iter().any(|actions| may_deny(frontend, request, actions))
 }
 
-/// Whether a policy may deny one of `actions` on any object. In doubt it says yes.
+/// Returns whether a policy may deny one of `actions` on any object. Returns `true` if this cannot be determined.
 fn may_deny(frontend: &Frontend, request: &Request, actions: &[Action]) -> bool {
     let policy = request.access().policies().policy;
     actions.iter().any(|&action| {
@@ -122,7 +122,7 @@ fn may_deny(frontend: &Frontend, request: &Request, actions: &[Action]) -> bool 
     })
 }
 
-/// Whether the bucket refuses new public ACLs, but would obey one.
+/// Returns whether the bucket rejects new public ACLs but would honour an existing one.
 fn blocks_effective_acls(request: &Request) -> bool {
     let policies = request.access().policies();
     policies.ownership.has_acls() && policies.block.block_public_acls && !policies.block.ignore_public_acls
@@ -143,7 +143,7 @@ pub(crate) fn check_removal(frontend: &Frontend, request: &Request) -> Result<()
     Ok(())
 }
 
-/// Whether a policy explicitly denies `action` on the bucket of `request`.
+/// Returns whether a policy explicitly denies `action` on the bucket of `request`.
 pub(crate) fn is_denied(frontend: &Frontend, request: &Request, action: Action) -> bool {
     denial(request, request.access(), action, None, &bucket_context(frontend, request, request.access())).is_some()
 }
@@ -156,7 +156,7 @@ fn may_exclude(frontend: &Frontend, request: &Request, action: Action) -> bool {
     may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
 }
 
-/// Returns the conditions of a request that is about a whole bucket.
+/// Returns the condition context of a request that addresses a whole bucket.
 pub(super) fn bucket_context<'a>(
     frontend: &'a Frontend,
     request: &'a Request,
@@ -196,7 +196,7 @@ fn refuse_denied(request: &Request, action: Action, key: Option<&str>, context: 
     Err(Error::with_message(ErrorCode::AccessDenied, message))
 }
 
-/// Whether the value of `key` depends on the object that is written. The sender's own headers must not supply it.
+/// Returns whether the value of `key` depends on the written object. The caller's headers must not supply such a value.
 fn describes_object(key: &ConditionKey) -> bool {
     use ConditionKey as Key;
     match key {

@@ -1,9 +1,9 @@
-//! Whether a request may happen: its action, what it acts on, and what `iam` says about both.
+//! Authorization: determines the action and resource of a request, and evaluates them with `iam`.
 //!
-//! [`Frontend::authorize`] runs before every operation. It reads the bucket's record and settings, once for the whole
-//! request, and asks for the action that the operation names, and for those that single headers add. DeleteObjects asks
-//! for each of its keys itself, copies ask for their source, and the few operations whose body policies may depend on
-//! ask once they have read it.
+//! [`Frontend::authorize`] runs before every operation. It reads the bucket's record and settings once per request. It
+//! checks the operation's action and any additional actions that headers require. DeleteObjects authorizes each key
+//! itself, and copies authorize their source. The few operations whose body affects policy conditions are authorized
+//! after the body is read.
 
 mod acceleration;
 mod added_actions;
@@ -36,23 +36,23 @@ use condition_context::ConditionContext;
 pub(crate) use condition_context::header_of;
 use object_facts::ObjectFacts;
 
-/// The bucket that a request is about, as it was when the request came in.
+/// The addressed bucket and its settings, as of the start of the request.
 #[derive(Clone)]
 pub(crate) struct BucketAccess {
-    /// Its record.
+    /// The bucket's metadata record.
     pub(crate) bucket: Bucket,
-    /// What is configured for it.
+    /// The bucket's configuration.
     pub(crate) settings: Arc<Settings>,
 }
 
 impl BucketAccess {
-    /// What its owner says about who may do what.
+    /// Returns the bucket's resource policies: its policy, ACL, ownership controls and public access block.
     pub(crate) fn policies(&self) -> ResourcePolicies<'_> {
         let Self { bucket, settings } = self;
         ResourcePolicies {
             owner: &bucket.owner,
             policy: settings.policy.as_ref().map(|document| document.policy()),
-            // It opens what is there, not what was.
+            // The bucket ACL grants access to current objects only, not to snapshots.
             acl: settings.acl.as_ref().filter(|_| bucket.snapshot_of.is_none()),
             object_acl: None,
             ownership: settings.ownership(),
@@ -61,15 +61,15 @@ impl BucketAccess {
     }
 }
 
-/// What let a request in, as far as logs tell it.
+/// The source of a request's permission, for the access log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GrantedBy {
-    /// An ACL, and nothing else would have.
+    /// Only an ACL allowed the request.
     AclAlone,
     Other,
 }
 
-/// What a request is about, as far as it is there and matters.
+/// The bucket and object of an authorization check, if they exist and are relevant.
 #[derive(Clone, Copy, Default)]
 struct ResourceContext<'a> {
     access: Option<&'a BucketAccess>,
@@ -83,22 +83,22 @@ impl<'a> ResourceContext<'a> {
         Self { access: Some(access), object, prefix: None }
     }
 
-    /// The context of an action on the bucket that is needed for `key` alone.
+    /// Returns the context for a bucket action that is needed only for `key`.
     fn for_key(access: &'a BucketAccess, key: &'a str) -> Self {
         Self { access: Some(access), object: None, prefix: Some(key) }
     }
 }
 
-/// What deciding about a request has shown besides that it may happen.
+/// Additional results of a successful authorization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Authorization {
-    /// Whether the sender may know which keys there are. Who may not is told that access is denied where there is none.
+    /// Whether the caller may list the bucket. Other callers get `AccessDenied` instead of `NoSuchKey`.
     pub(crate) may_list: bool,
-    /// Whether the sender pays.
+    /// Whether the caller is charged (Requester Pays).
     pub(crate) charged: bool,
 }
 
-/// What a copy may take along besides the bytes and the metadata.
+/// An attribute that a copy can take from its source, other than data and metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CopiedAttribute {
     Annotations,
@@ -106,7 +106,7 @@ pub(crate) enum CopiedAttribute {
 }
 
 impl CopiedAttribute {
-    /// What it takes to read it, to read that of a version, and to write it.
+    /// Returns the actions to read the attribute, to read it from a version, and to write it.
     fn actions(self) -> (Action, Action, Action) {
         match self {
             Self::Annotations => {
@@ -118,7 +118,7 @@ impl CopiedAttribute {
 }
 
 impl Frontend {
-    /// The bucket called `name` with its settings.
+    /// Looks up the bucket `name` and its settings.
     ///
     /// # Errors
     ///
@@ -127,7 +127,7 @@ impl Frontend {
         self.with_settings(self.store.buckets().find(name).await?).await
     }
 
-    /// As [`Frontend::bucket_access`], in a state not older than `seen_at` for a request that has read that one.
+    /// Like [`Frontend::bucket_access`], but accepts any state at least as new as the log index `seen_at`, if given.
     async fn bucket_access_since(&self, name: &str, seen_at: Option<u64>) -> Result<BucketAccess> {
         let Some(index) = seen_at else { return self.bucket_access(name).await };
         self.with_settings(self.store.buckets().find_since(name, index).await?).await
@@ -142,7 +142,7 @@ impl Frontend {
         Ok(BucketAccess { bucket, settings })
     }
 
-    /// Decides whether `request` may happen, and notes the bucket it is about.
+    /// Authorizes `request`, and stores the addressed bucket in it.
     ///
     /// # Errors
     ///
@@ -157,7 +157,7 @@ impl Frontend {
             if request.is_accelerated {
                 acceleration::check(operation, None)?;
             }
-            // Only its body says what tags a new bucket is to have, by which policies may decide.
+            // CreateBucket is authorized later, because policies may depend on the tags in its body.
             if operation == Operation::CreateBucket {
                 return Ok(Authorization { may_list: true, charged: false });
             }
@@ -178,7 +178,7 @@ impl Frontend {
         let resource_context = ResourceContext::new(request.access(), object.as_ref());
         let may_list = self.decide(request, resource_context, Action::ListBucket, request.bucket()).is_ok();
         if let Err(denied) = self.check_all(request, resource_context, action) {
-            // The old store of a shadow is not asked for somebody who is refused.
+            // A denied request must not cause a request to the migration source of a shadow bucket.
             let hidden = !may_list || !operation.reads_object() || request.found().shadow.is_some();
             return Err(if hidden { denied } else { self.denied_or_missing(request, denied).await });
         }
@@ -191,7 +191,7 @@ impl Frontend {
         Ok(Authorization { may_list, charged })
     }
 
-    /// Whether `request` may create its bucket, now that its body is read.
+    /// Authorizes a CreateBucket after its body has been read.
     ///
     /// # Errors
     ///
@@ -203,7 +203,7 @@ impl Frontend {
             .try_for_each(|action| self.check(request, ResourceContext::default(), action, request.bucket()))
     }
 
-    /// Whether `request` may do `action`, now that it tells what its body says.
+    /// Authorizes `action` after the condition values from the body have been added to `request`.
     ///
     /// # Errors
     ///
@@ -214,7 +214,7 @@ impl Frontend {
         self.check(request, resource_context, action, &resource_name(request.bucket(), request.target.key()))
     }
 
-    /// Whether `request` may read the parts of its upload, or of the object that this has become.
+    /// Authorizes reading the parts of the request's upload, or of the object that the upload was completed into.
     ///
     /// # Errors
     ///
@@ -222,7 +222,7 @@ impl Frontend {
     pub(crate) async fn authorize_upload(&self, request: &mut Request) -> Result<()> {
         let source = match self.store.uploads().part_source(request.found(), &upload_id(request)).await {
             Ok(source) => Some(source),
-            // The operation itself will say that it is not there, to who may ask.
+            // The operation itself reports a missing upload to authorized callers.
             Err(store::Error::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
@@ -240,10 +240,10 @@ impl Frontend {
         actions.try_for_each(|action| self.check(request, resource_context, action, &resource))
     }
 
-    /// Whether `request` may do everything that its operation and its headers ask for.
+    /// Checks all actions that the operation and the headers of `request` need.
     fn check_all(&self, request: &Request, resource_context: ResourceContext<'_>, action: Action) -> Result<()> {
         if request.operation == Operation::DeleteObjects {
-            // Without a policy it does not depend on the key what strangers may do: their body need not be read.
+            // Without a bucket policy, anonymous access does not depend on the key, so the body need not be read.
             let is_settled = request.caller.principal.is_anonymous() && request.access().settings.policy.is_none();
             let any_key = resource_name(request.bucket(), Some("*"));
             return if is_settled { self.check(request, resource_context, action, &any_key) } else { Ok(()) };
@@ -256,7 +256,8 @@ impl Frontend {
         actions.into_iter().try_for_each(|action| self.check(request, resource_context, action, &resource))
     }
 
-    /// Who may list, but not read, is told of a key that is not there as those are who may do both.
+    /// Returns `NoSuchKey` if the key does not exist, and `denied` otherwise. Used for callers who may list but not
+    /// read.
     async fn denied_or_missing(&self, request: &mut Request, denied: Error) -> Error {
         let (bucket, key) = (request.found().clone(), request.key().to_owned());
         match self.store.head_object(&bucket, &key, None).await {
@@ -265,7 +266,7 @@ impl Frontend {
         }
     }
 
-    /// Whether `request` may read the source of a copy, which is in the bucket that this returns.
+    /// Authorizes reading the source of a copy. Returns the source bucket.
     ///
     /// # Errors
     ///
@@ -289,7 +290,7 @@ impl Frontend {
         Ok(access.bucket)
     }
 
-    /// Whether `request` may take along what else the source of its copy has.
+    /// Authorizes reading `attribute` from the source of a copy and writing it to the destination.
     ///
     /// # Errors
     ///
@@ -310,7 +311,7 @@ impl Frontend {
         self.check_object(request, write, request.key())
     }
 
-    /// Whether `request`, which has found `object`, may do `action` to it, too.
+    /// Returns whether `request` may also perform `action` on `object`, which it has already read.
     pub(crate) fn permits(&self, request: &Request, object: &Object, action: Action) -> bool {
         let Ok(acl) = object.acl.as_deref().map(bucket_config::acl::of_object).transpose() else { return false };
         let facts = ObjectFacts::new(acl, object.tags.clone());
@@ -318,7 +319,7 @@ impl Frontend {
         self.decide(request, resource_context, action, &resource_name(request.bucket(), request.target.key())).is_ok()
     }
 
-    /// Whether `request` may do `action` to an object of its bucket.
+    /// Authorizes `action` on the object `key` in the request's bucket.
     ///
     /// # Errors
     ///
@@ -328,7 +329,7 @@ impl Frontend {
         self.check(request, resource_context, action, &resource_name(request.bucket(), Some(key)))
     }
 
-    /// Refuses what is not permitted, and tells why those who may know.
+    /// Authorizes `action` on `resource`. A denial includes the reason only for callers in the bucket owner's account.
     fn check(
         &self,
         request: &Request,
@@ -346,7 +347,7 @@ impl Frontend {
             let at_home =
                 resource_context.access.is_none_or(|access| principal.canonical_id() == Some(&access.bucket.owner));
             match principal.caller_arn().filter(|_| at_home) {
-                // Only the own account is told why: others must not learn how a bucket is guarded.
+                // Other accounts must not learn how the bucket is protected.
                 Some(arn) => {
                     let (action, resource) = (action.name(), Resource::S3(resource).arn());
                     let message = format!(
@@ -359,7 +360,7 @@ impl Frontend {
         })
     }
 
-    /// Asks the evaluator. The error is its reason, in words.
+    /// Evaluates the policies. The error is a human-readable reason for the denial.
     fn decide(
         &self,
         request: &Request,
@@ -385,7 +386,7 @@ impl Frontend {
         let in_snapshot =
             access.map(|access| &access.bucket).filter(|bucket| bucket.snapshot_of.is_some() || bucket.is_deleted());
         if let Some(deleted) = in_snapshot.filter(|bucket| bucket.is_deleted() && action != Action::ForkBucket) {
-            // Its policy is gone, and with it what that denied.
+            // The policy of a deleted bucket no longer exists, so its denials cannot be enforced.
             self.decide(request, resource_context, Action::ForkBucket, &deleted.name)?;
         }
         let in_bucket = in_snapshot.map(|bucket| (snapshot::action(action), snapshot::resource(bucket, resource)));
@@ -410,7 +411,7 @@ impl Frontend {
     }
 }
 
-/// What policies call the bucket, or an object in it.
+/// Returns the resource name of a bucket, or of an object in it, for policy evaluation.
 fn resource_name(bucket: &str, key: Option<&str>) -> String {
     match key {
         Some(key) => format!("{bucket}/{key}"),
@@ -418,14 +419,14 @@ fn resource_name(bucket: &str, key: Option<&str>) -> String {
     }
 }
 
-/// Compares the owner that the client expects with the one that the bucket has.
+/// Checks the expected bucket owner in the header `name` against the actual owner.
 fn check_owner(headers: &HeaderMap, name: &'static str, access: &BucketAccess) -> Result<()> {
     let Some(expected) = single(headers, name)? else { return Ok(()) };
     let owner = iam::Account::account_id_of(&access.bucket.owner);
     if owner.as_deref() == Some(expected) { Ok(()) } else { Err(ErrorCode::AccessDenied.into()) }
 }
 
-/// Whether the sender pays, who must have said so.
+/// Returns whether the caller is charged (Requester Pays). Such a caller must send `x-amz-request-payer`.
 fn check_payer(request: &Request, access: &BucketAccess) -> Result<bool> {
     let own = request.caller.account.canonical_id() == access.bucket.owner;
     if own || access.settings.payer != Some(Payer::Requester) {

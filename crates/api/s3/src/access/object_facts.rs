@@ -17,10 +17,10 @@ use crate::request::Request;
 
 /// The attributes of an object that authorization depends on.
 pub(super) struct ObjectFacts {
-    /// Its ACL, unless it is the bucket's owner's alone.
+    /// The object's ACL, or `None` if it is private to the bucket owner.
     pub(super) acl: Option<Acl>,
     pub(super) tags: BTreeMap<String, String>,
-    /// For an object in a snapshot: what has become of it, if that can change the decision.
+    /// For an object in a snapshot: its state in the live bucket, if that can change the decision.
     pub(super) today: Option<Today>,
 }
 
@@ -54,7 +54,7 @@ impl Frontend {
         }
         let acl = match self.store.uploads().list_parts(&bucket, &upload_id(request), 0, 1).await {
             Ok(page) => page.upload.acl.as_deref().map(bucket_config::acl::of_object).transpose()?,
-            // The operation itself will say that it is not there, to who may ask.
+            // The operation itself reports a missing upload to authorized callers.
             Err(store::Error::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
@@ -71,11 +71,11 @@ impl Frontend {
         version: Option<VersionName>,
     ) -> Result<Option<ObjectFacts>> {
         let BucketAccess { bucket, settings } = access;
-        // Nobody else has ever been let into a bucket that was never configured: its objects are all its owner's.
+        // A bucket that was never configured has never admitted another account, so its owner owns all objects.
         let untouched = bucket.configured == Hlc::ZERO && request.caller.account.canonical_id() == bucket.owner;
         let by_tags = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
         let own = request.caller.policies();
-        // In a snapshot, policies are asked about the action on current objects and about that on versions.
+        // In a snapshot, policies are evaluated for both the action on current objects and the action on versions.
         let of_versions = actions.iter().filter(|_| bucket.snapshot_of.is_some()).map(|it| snapshot::action(*it));
         let in_snapshot = of_versions.flat_map(|action| snapshot::also_deniable(action).into_iter().chain([action]));
         let tags_count = actions.iter().copied().chain(in_snapshot).any(|action| {
@@ -85,7 +85,7 @@ impl Frontend {
         if !tags_count && (untouched || !settings.ownership().has_acls()) {
             return Ok(None);
         }
-        // What a shadow copies has no ACL: only tags are a reason to ask its old store.
+        // Objects copied from a migration source have no ACL, so the source is queried only if tags are needed.
         let bucket = if tags_count { bucket } else { &bucket.without_shadow() };
         // The operation itself reports a missing object.
         let Some(object) = self.object_if_present(bucket, key, version).await? else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! What no policy decides: the operator replicates, backs up and restores the buckets of all accounts.
+//! Access that bypasses policies: the operator may replicate, back up and restore the buckets of all accounts.
 
 use super::snapshot;
 use crate::error::Result;
@@ -7,11 +7,11 @@ use crate::operation::Operation;
 use crate::request::Request;
 
 impl Frontend {
-    /// Whether `request` is let in without asking any policy.
+    /// Returns whether `request` is authorized without evaluating any policy.
     ///
     /// # Errors
     ///
-    /// `AccessDenied` for what only the operator may do; `NoSuchBucket`.
+    /// `AccessDenied` if the operation is reserved for the operator; `NoSuchBucket`.
     pub(super) async fn authorize_operator(&self, request: &mut Request) -> Result<bool> {
         let operation = request.operation;
         if operation.needs_operator() {

@@ -1,4 +1,4 @@
-//! Permissions of requests that are about a second bucket: snapshots, forks, comparisons and merges.
+//! Authorization of requests that involve a second bucket: snapshots, forks, diffs and merges.
 
 use iam::{AccessRequest, Action, Resource, may_exclude_objects};
 
@@ -7,11 +7,11 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// Keys that have nothing in common: a pattern that matches both is one for all keys.
+/// Two keys that have nothing in common. A pattern that matches both is taken to match all keys.
 pub(super) const UNLIKE_KEYS: [&str; 2] = ["*", "any/other key"];
 
 impl Frontend {
-    /// Whether `request` may do `action` to the bucket or snapshot called `name`.
+    /// Authorizes `action` on the bucket or snapshot `name`, and returns that bucket.
     ///
     /// # Errors
     ///
@@ -28,7 +28,7 @@ impl Frontend {
         Ok(access)
     }
 
-    /// Whether `request` may do `action` to a bucket.
+    /// Authorizes `action` on a bucket.
     ///
     /// # Errors
     ///
@@ -37,7 +37,7 @@ impl Frontend {
         self.check(request, ResourceContext::new(access, None), action, &access.bucket.name)
     }
 
-    /// Whether `request` may create a bucket called `name`.
+    /// Authorizes the creation of the bucket `name`.
     ///
     /// # Errors
     ///
@@ -46,8 +46,8 @@ impl Frontend {
         self.check(request, ResourceContext::default(), Action::CreateBucket, name)
     }
 
-    /// Whether `request` may read every object of a bucket or snapshot: forks and merges take them to where the policy
-    /// of this one does not guard them.
+    /// Checks that `request` may read every object of a bucket or snapshot. Forks and merges need this, because they
+    /// copy objects to a bucket where the source's policy does not apply.
     ///
     /// # Errors
     ///

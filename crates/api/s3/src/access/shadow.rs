@@ -1,12 +1,12 @@
-//! Requests that the shadow of another bucket sends.
+//! Loop detection for requests that a shadow bucket sends to its migration source.
 
 use s3_wire::replica::SHADOW;
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::request::Request;
 
-/// Refuses to be the old store of a shadow with a bucket that has one itself, or that is the one which asks. So no
-/// request is passed on twice, whatever addresses lead where.
+/// Rejects a request from a shadow bucket if the addressed bucket has a shadow itself or is the sender. A request is
+/// therefore never forwarded twice, regardless of how addresses resolve.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Who may look into a snapshot: who may read the versions of its bucket, by what is configured there today.
+//! Authorization for snapshots. Reading one requires permission to read versions under the bucket's current settings.
 
 use iam::Action;
 use store::bucket::Bucket;
@@ -19,16 +19,16 @@ const OF_VERSIONS: [(Action, Action); 6] = [
     (Action::ListObjectAnnotations, Action::ListObjectVersionAnnotations),
 ];
 
-/// What has become of a snapshot's version in the bucket itself.
+/// The current state of a snapshot's version in the live bucket.
 pub(super) enum Today {
-    /// It has other tags.
+    /// The version has different tags.
     Retagged(Box<ObjectFacts>),
-    /// It was removed or overwritten, so its last tags are unknown.
+    /// The version was removed or overwritten, so its last tags are unknown.
     Gone,
 }
 
-/// What has to be permitted on the bucket itself for `action` on a snapshot of it. `s3:*` has no right to delete one: a
-/// key that may write objects must not thereby take the way back.
+/// Returns the action on the live bucket that is required for `action` on its snapshot. `s3:*` does not allow deleting
+/// a snapshot, so that a key with write access cannot also destroy the means of recovery.
 pub(super) fn action(action: Action) -> Action {
     match action {
         Action::ListBucket => Action::ListBucketVersions,
@@ -44,8 +44,8 @@ pub(super) fn also_deniable(action: Action) -> Option<Action> {
 }
 
 impl Frontend {
-    /// Requires `s3:ListBucketVersions` for an object in a snapshot. Its key alone names it, so `s3:Get*` would expose
-    /// deleted objects. In the bucket itself, those can be read only by a version id.
+    /// Requires `s3:ListBucketVersions` for an object in a snapshot. Such an object is addressed by its key alone, so
+    /// `s3:Get*` would expose deleted objects. In the live bucket, those can be read only with a version ID.
     ///
     /// # Errors
     ///
@@ -57,7 +57,7 @@ impl Frontend {
         self.check(request, ResourceContext::for_key(access, key), Action::ListBucket, &access.bucket.name)
     }
 
-    /// Returns what has become of `object` of `snapshot`, unless the bucket itself still has it with the same tags.
+    /// Returns the state of `object` of `snapshot` in the live bucket, or `None` if it still exists with the same tags.
     pub(super) async fn today(&self, snapshot: &Bucket, key: &str, object: &Object) -> Result<Option<Today>> {
         if snapshot.snapshot_of.is_none() || snapshot.is_deleted() {
             return Ok(None);
@@ -71,8 +71,8 @@ impl Frontend {
         })
     }
 
-    /// Refuses `action` on an object in a snapshot unless its current tags permit it. A version that is gone has none.
-    /// It is open only to a caller who may restore it, because a restore brings back the tags of the snapshot too.
+    /// Rejects `action` on an object in a snapshot unless the object's current tags permit it. A removed version has no
+    /// current tags. Only a caller who may restore it can access it, because a restore also restores its old tags.
     pub(super) fn decide_by_today(
         &self,
         request: &Request,
@@ -99,13 +99,13 @@ impl Frontend {
     }
 }
 
-/// What policies call something in `snapshot`: as they call it in its bucket.
+/// Maps a resource name in `snapshot` to the corresponding name in the live bucket, which policies use.
 pub(super) fn resource(snapshot: &Bucket, resource: &str) -> String {
     let inside = resource.strip_prefix(&snapshot.name).unwrap_or_default();
     format!("{}{inside}", snapshot.plain_name())
 }
 
-/// Refuses what would change a snapshot, before its body is read.
+/// Rejects an action that would modify a snapshot, before the body is read.
 ///
 /// # Errors
 ///

@@ -1,22 +1,22 @@
-//! The two ways of signing by version 4.
+//! The two signing algorithms of Signature Version 4.
 
-/// How the text that is signed becomes a signature.
+/// The algorithm that computes the signature from the string to sign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Algorithm {
-    /// HMAC-SHA256 with a key for a day, a region and a service.
+    /// HMAC-SHA256, with a key that is derived for one day, region and service.
     Hmac,
-    /// ECDSA on P-256 (version 4A) with a key for all of them: the text names the day and the service, and a header or
-    /// parameter of its own the regions.
+    /// ECDSA on P-256 (Version 4A), with one key for all days, regions and services. The string to sign contains the
+    /// day and the service. A separate header or query parameter lists the regions.
     Ecdsa,
 }
 
 impl Algorithm {
-    /// The algorithm called `name`.
+    /// Parses the name of an algorithm.
     pub(super) fn parse(name: &str) -> Option<Self> {
         [Self::Hmac, Self::Ecdsa].into_iter().find(|algorithm| algorithm.name() == name)
     }
 
-    /// What requests and signed texts call it.
+    /// Returns the name that is used in requests and in the string to sign.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Hmac => "AWS4-HMAC-SHA256",
@@ -24,7 +24,7 @@ impl Algorithm {
         }
     }
 
-    /// What its credentials look like.
+    /// Returns the format of a credential, for error messages.
     pub(super) const fn credential_form(self) -> &'static str {
         match self {
             Self::Hmac => "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request",

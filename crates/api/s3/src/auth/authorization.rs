@@ -11,10 +11,10 @@ use crate::auth::scope::{self, Scope};
 use crate::auth::{Location, Version4, unsupported_version};
 use crate::error::{Error, ErrorCode, Result};
 
-/// For which regions a signature of version 4A holds.
+/// The header that lists the regions in which a Version 4A signature is valid.
 pub(super) const REGION_SET: &str = "x-amz-region-set";
 
-/// The `Authorization` header; an empty one counts as none, as AWS treats it.
+/// Returns the `Authorization` header. An empty header is treated as absent, as on AWS.
 pub(super) fn header(head: &Parts) -> Result<Option<&str>> {
     let mut values = head.headers.get_all(AUTHORIZATION).iter();
     let Some(first) = values.next() else { return Ok(None) };
@@ -25,7 +25,7 @@ pub(super) fn header(head: &Parts) -> Result<Option<&str>> {
     Ok(Some(value.trim()).filter(|value| !value.is_empty()))
 }
 
-/// Reads the claim that the header makes.
+/// Parses the unverified signature in the `Authorization` header.
 pub(super) fn claim(value: &str, head: &Parts) -> Result<Version4> {
     let malformed = |reason: &str| scope::refuse(Location::Header, reason);
     let (algorithm, fields) = value.split_once(char::is_whitespace).unwrap_or((value, ""));
@@ -55,7 +55,7 @@ pub(super) fn claim(value: &str, head: &Parts) -> Result<Version4> {
     Ok(Version4 { scope, signed_headers, signature, signed_at, location: Location::Header })
 }
 
-/// The list of signed headers, sorted: the order in which it must have been signed.
+/// Parses the list of signed headers and sorts it into canonical order.
 pub(super) fn parse_signed_headers(list: &str) -> Vec<String> {
     let mut names: Vec<String> = list.split(';').map(str::to_owned).collect();
     names.sort_unstable();
@@ -70,14 +70,14 @@ fn refuse_algorithm(algorithm: &str, value: &str) -> Error {
     Error::invalid_argument("Unsupported Authorization Type", "Authorization", value)
 }
 
-/// The value of a header that is there once.
+/// Returns the value of a header that occurs exactly once.
 fn single<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let mut values = headers.get_all(name).iter();
     let value = values.next()?.to_str().ok()?;
     values.next().is_none().then_some(value)
 }
 
-/// `x-amz-date`, else `Date`.
+/// Returns the signing time from `x-amz-date`, or otherwise from `Date`.
 fn signing_time(headers: &HeaderMap) -> Result<UnixMillis> {
     let text = single(headers, "x-amz-date").or_else(|| single(headers, DATE.as_str()));
     text.and_then(|text| timestamp::parse_iso_8601_basic(text).or_else(|| timestamp::parse_http_date(text))).ok_or_else(

@@ -1,5 +1,5 @@
-//! The canonical request: the one text that client and server derive from the same request (S3's flavour: the path is
-//! encoded once and not normalised).
+//! The canonical request, which client and server each derive from the same request. In the S3 variant, the path is
+//! encoded once and is not normalised.
 
 use std::fmt::Write;
 
@@ -15,9 +15,9 @@ use crate::auth::payload::CONTENT_SHA256;
 use crate::auth::scope::Scope;
 use crate::error::{Error, ErrorCode, Result};
 
-/// Refuses a signature that leaves out `host` or a header that operations act on. Otherwise somebody who holds a
-/// presigned URL could add metadata, conditions or a copy source to it. `x-amz-content-sha256` may be left out, as on
-/// AWS: its value ends the canonical request and thus is signed in any case.
+/// Rejects a signature that omits `host` or an `x-amz-*` header. Otherwise the holder of a presigned URL could add
+/// metadata, conditions or a copy source to it. `x-amz-content-sha256` may be omitted, as on AWS, because its value is
+/// the last line of the canonical request and is therefore always signed.
 pub(super) fn check_signed_headers(signed: &[String], headers: &HeaderMap) -> Result<()> {
     let is_signed = |name: &str| signed.binary_search_by(|other| other.as_str().cmp(name)).is_ok();
     let must_be_signed = |name: &str| name == HOST.as_str() || (name.starts_with("x-amz-") && name != CONTENT_SHA256);
@@ -31,7 +31,7 @@ pub(super) fn check_signed_headers(signed: &[String], headers: &HeaderMap) -> Re
     Err(Error::with_message(ErrorCode::AccessDenied, message).detail("HeadersNotSigned", unsigned))
 }
 
-/// The canonical form of a request. Header values may hold bytes that are not text, hence bytes.
+/// The canonical form of a request. It is stored as bytes because header values need not be UTF-8.
 pub(super) struct CanonicalRequest(Vec<u8>);
 
 impl CanonicalRequest {
@@ -60,7 +60,7 @@ impl CanonicalRequest {
         &self.0
     }
 
-    /// What the signature is one of.
+    /// Returns the string to sign.
     pub(super) fn string_to_sign(&self, signed_at: UnixMillis, scope: &Scope) -> String {
         let digest = hex::encode(Sha256::digest(&self.0));
         let signed_at = timestamp::iso_8601_basic(signed_at);
@@ -68,8 +68,8 @@ impl CanonicalRequest {
     }
 }
 
-/// The path, decoded and encoded again, since clients differ in what they escape on the wire. A path that cannot be
-/// decoded stands for itself: the request is refused for it once its sender is known.
+/// Decodes and re-encodes the path, because clients differ in which characters they escape. A path that cannot be
+/// decoded is returned unchanged. Such a request is rejected after authentication.
 fn canonical_path(path: &str) -> String {
     match uri::decode(path) {
         Ok(decoded) => uri::encode_path(&decoded).to_string(),
@@ -77,7 +77,7 @@ fn canonical_path(path: &str) -> String {
     }
 }
 
-/// All parameters but the signature itself, encoded, then sorted.
+/// Encodes and then sorts all query parameters except the signature itself.
 fn canonical_query(query: &Query) -> String {
     let mut pairs: Vec<(String, String)> = query
         .pairs()
@@ -95,11 +95,11 @@ fn canonical_query(query: &Query) -> String {
     text
 }
 
-/// Appends the values of a header: each with its spaces collapsed, joined by commas. A missing header is empty.
+/// Appends the values of a header, with whitespace collapsed and joined by commas. A missing header appends nothing.
 fn push_values(text: &mut Vec<u8>, name: &str, head: &Parts) {
     let mut values = head.headers.get_all(name).iter().map(|value| value.as_bytes()).peekable();
     if name == HOST.as_str() && values.peek().is_none() {
-        // An absolute request target carries the host instead.
+        // An absolute request target contains the host instead.
         text.extend_from_slice(head.uri.authority().map_or("", |authority| authority.as_str()).as_bytes());
         return;
     }

@@ -1,4 +1,4 @@
-//! Signatures of forms: what is signed is the policy, as the form holds it.
+//! Signatures of POST forms. The signature covers the base64-encoded policy, exactly as it appears in the form.
 
 use iam::Credential;
 
@@ -7,9 +7,9 @@ use super::scope::{self, Scope, Service};
 use super::{Authenticator, Location, version_2};
 use crate::error::{Error, ErrorCode, Result};
 
-/// How the policy of a form is signed, and by whom it claims to be.
+/// The unverified signature of a form's policy, and the claimed signer.
 pub(crate) enum FormClaim<'a> {
-    /// HMAC-SHA256 with a key for a day, a region and a service.
+    /// HMAC-SHA256, with a key that is derived for one day, region and service.
     Version4 {
         /// `X-Amz-Algorithm`.
         algorithm: &'a str,
@@ -20,7 +20,7 @@ pub(crate) enum FormClaim<'a> {
         /// `X-Amz-Signature`, hexadecimal.
         signature: &'a str,
     },
-    /// HMAC-SHA1 with the secret itself, where the server allows it.
+    /// HMAC-SHA1, keyed with the secret key itself. It is accepted only if the server enables Version 2.
     Version2 {
         /// `AWSAccessKeyId`.
         access_key: &'a str,
@@ -30,11 +30,11 @@ pub(crate) enum FormClaim<'a> {
 }
 
 impl Authenticator {
-    /// The access key that the signature of a form names.
+    /// Returns the access key that the form claims to be signed with.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for a malformed claim; `InvalidRequest` for a version that is not allowed.
+    /// `InvalidArgument` for a malformed claim; `InvalidRequest` for a signature version that is not enabled.
     pub(crate) fn form_access_key(&self, claim: &FormClaim<'_>) -> Result<String> {
         match *claim {
             FormClaim::Version4 { algorithm, credential, date, .. } => {
@@ -47,11 +47,11 @@ impl Authenticator {
         }
     }
 
-    /// Checks that `credential` signed `policy`, which is still in base64.
+    /// Verifies that `credential` signed `policy`, which is still base64-encoded.
     ///
     /// # Errors
     ///
-    /// `SignatureDoesNotMatch`, and as [`Authenticator::form_access_key`].
+    /// `SignatureDoesNotMatch`, and the errors of [`Authenticator::form_access_key`].
     pub(crate) fn verify_form(&self, policy: &str, claim: &FormClaim<'_>, credential: &Credential) -> Result<()> {
         let matches = match *claim {
             FormClaim::Version4 { algorithm, credential: claimed, date, signature } => {

@@ -1,4 +1,4 @@
-//! Any request and its signature, against the documentation written down a second time.
+//! Differential fuzzing of signature verification against a second implementation of the AWS documentation.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) const SCOPE: &str = "20130524/us-east-1/s3/aws4_request";
 pub(crate) const ACCESS_KEY: &str = "AKIAIOSFODNN7EXAMPLE";
 pub(crate) const SECRET_KEY: &str = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";
 
-/// Whose requests these are.
+/// Returns a credential of the root account.
 pub(crate) fn credential(access_key: &str, secret_key: &str) -> Credential {
     Credential {
         access_key: AccessKey::parse(access_key).expect("keys of tests are well-formed"),
@@ -44,7 +44,7 @@ fn hmac(key: &[u8], text: &[u8]) -> Vec<u8> {
     mac.finalize().into_bytes().to_vec()
 }
 
-/// The SHA-256 of `bytes`, in hexadecimal.
+/// Returns the SHA-256 of `bytes`, in hexadecimal.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
     hex::encode(Sha256::digest(bytes))
 }
@@ -56,7 +56,7 @@ pub(crate) fn sign(text: &str) -> String {
     hex::encode(hmac(&key, text.as_bytes()))
 }
 
-/// Continues the signature `seed` of a head, for the chunks of its body.
+/// Returns a chunk signer whose chain starts with `seed`, the signature of the request head.
 pub(crate) fn chunk_signer(seed: &str) -> ChunkSigner {
     let scope =
         Scope::parse(Algorithm::Hmac, &format!("{ACCESS_KEY}/{SCOPE}"), None).expect("the scope is well-formed");
@@ -64,16 +64,16 @@ pub(crate) fn chunk_signer(seed: &str) -> ChunkSigner {
     ChunkSigner::new(key, NOW, &scope, seed.to_owned())
 }
 
-/// As [`sign`], by version 4A.
+/// Like [`sign`], but with Version 4A.
 fn sign_asymmetrically(text: &str) -> String {
     v4a::calculate_signature(v4a::generate_signing_key(ACCESS_KEY, SECRET_KEY), text.as_bytes())
 }
 
-/// A way of signing.
+/// A signing algorithm with its scope.
 struct Signer {
     algorithm: &'static str,
     scope: &'static str,
-    /// For which regions the signature holds, where that is said.
+    /// The regions in which the signature is valid (Version 4A only).
     regions: Option<&'static str>,
     sign: fn(&str) -> String,
 }
@@ -88,10 +88,10 @@ const SIGNERS: [Signer; 2] = [
     },
 ];
 
-/// A request: a line of method and target, then its headers.
+/// Fuzzes signature verification. `input` is a line with the method and target, followed by header lines.
 ///
-/// The canonical form is that of the documentation, whatever the order and the spelling of the request; a request that
-/// is signed so is let in, and one that was changed after that is not.
+/// The canonical request must match the documentation, regardless of the order and escaping of the input. A correctly
+/// signed request must be accepted, and must be rejected if it is modified after signing.
 pub fn signature(input: &[u8]) {
     let Some(head) = parse_head(input) else { return };
     let Ok(query) = Query::parse(head.uri.query().unwrap_or_default()) else { return };
@@ -99,7 +99,7 @@ pub fn signature(input: &[u8]) {
         .map(|version_2_signatures| Config { version_2_signatures, ..Config::default() });
     let [plain, lenient] = [plain, lenient].map(|config| Authenticator::new(&config, Arc::new(ManualClock::new(NOW))));
     for authenticator in [&plain, &lenient] {
-        // Whatever it claims by itself.
+        // Any signature in the input itself must not cause a panic.
         let _ = is_permitted(&head, authenticator);
     }
     check_canonical(&head, &query);
@@ -137,7 +137,7 @@ fn is_permitted(head: &Parts, authenticator: &Authenticator) -> bool {
     authenticator.verify(claim, head, &query, Arc::new(known)).is_ok()
 }
 
-/// The names of all headers, and `host`.
+/// Returns the sorted names of all headers, including `host`.
 fn names(head: &Parts) -> Vec<String> {
     let names: BTreeSet<&str> = head.headers.keys().map(|name| name.as_str()).chain([HOST.as_str()]).collect();
     names.into_iter().map(str::to_owned).collect()
@@ -155,7 +155,7 @@ fn check_canonical(head: &Parts, query: &Query) {
     }
 }
 
-/// The same request with its headers and parameters in another order, and escaped as the canonical form has them.
+/// Returns the same request with its headers and parameters in reverse order, and with canonical escaping.
 fn respelled(head: &Parts, query: &Query) -> Option<Parts> {
     let path = head.uri.path();
     if head.uri.scheme().is_some() || !path.starts_with('/') {
@@ -175,7 +175,7 @@ fn respelled(head: &Parts, query: &Query) -> Option<Parts> {
     Some(request.body(()).ok()?.into_parts().0)
 }
 
-/// The canonical request, byte by byte.
+/// Builds the canonical request. This is the reference implementation.
 fn reference(head: &Parts, names: &[String], payload_hash: &str) -> Vec<u8> {
     let mut lines = vec![head.method.as_str().as_bytes().to_vec(), canonical_path(head.uri.path()).into_bytes()];
     let segments = head.uri.query().unwrap_or_default().split('&').filter(|segment| !segment.is_empty());
@@ -251,7 +251,7 @@ impl Signer {
         (self.sign)(&format!("{}\n{SIGNED_AT}\n{}\n{canonical}", self.algorithm, self.scope))
     }
 
-    /// `head`, signed in a header.
+    /// Returns `head` signed in the `Authorization` header.
     fn in_header(&self, mut head: Parts) -> Parts {
         let Self { algorithm, scope, regions, .. } = self;
         head.headers.insert("x-amz-date", HeaderValue::from_static(SIGNED_AT));
@@ -267,7 +267,7 @@ impl Signer {
         head
     }
 
-    /// `head`, signed in the query; `None` where there can be none.
+    /// Returns `head` signed in the query, or `None` if its target cannot have a query.
     fn in_query(&self, head: &Parts) -> Option<Parts> {
         let Self { algorithm, scope, regions, .. } = self;
         let names = names(head);
@@ -285,7 +285,7 @@ impl Signer {
     }
 }
 
-/// `head` with more in its query.
+/// Returns `head` with `more` appended to its query.
 fn with_query(head: &Parts, more: &str) -> Option<Parts> {
     let path = head.uri.path();
     let target = format!("{path}?{}&{more}", head.uri.query().unwrap_or_default());

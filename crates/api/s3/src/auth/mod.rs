@@ -1,16 +1,16 @@
-//! Signature Version 4 and 4A: who sent a request, and whether they signed all of it.
+//! Authentication with Signature Version 4 and 4A.
 //!
-//! [`Authenticator::claim`] reads the claim from the `Authorization` header (`authorization`) or from the query
-//! (`presigned`) and checks its scope and its time. The caller looks up whose key it names; [`Authenticator::verify`]
-//! then rebuilds what the client must have signed (`canonical`) and compares the signatures in constant time. It also
-//! says how the body is protected (`payload`); whoever reads the body must go through [`Payload`], which is the only
-//! way to the bytes, so that no path forgets the check.
+//! [`Authenticator::claim`] parses the unverified signature (the claim) from the `Authorization` header
+//! (`authorization`) or from the query (`presigned`), and checks its scope and timestamp. The caller then looks up the
+//! access key. [`Authenticator::verify`] rebuilds the canonical request (`canonical`) and compares the signatures in
+//! constant time. It also determines how the body is protected (`payload`). The body can be read only through
+//! [`Payload`], so that no code path can skip its verification.
 //!
-//! Older clients may sign by version 2 (`version_2`) where the server allows it, and the policies of forms are signed
-//! too (`form`).
+//! Older clients may use Signature Version 2 (`version_2`) if the server allows it. `form` verifies the signed policies
+//! of POST forms.
 //!
-//! Invariants: nothing here asks whether a bucket exists; every `x-amz-*` header that an operation may act on is
-//! covered by the signature.
+//! Invariants: this module never checks whether a bucket exists. The signature covers every `x-amz-*` header that an
+//! operation may act on.
 
 mod algorithm;
 mod authorization;
@@ -48,25 +48,25 @@ use canonical::CanonicalRequest;
 use scope::Scope;
 use signing_key::{SigningKey, SigningKeys};
 
-/// How far a client's clock may be off in either direction.
+/// The maximum clock skew of a client, in either direction.
 const SKEW_MAX: Duration = Duration::from_secs(15 * 60);
 
-/// The header, and the parameter, that holds the token of temporary credentials.
+/// The name of the header and the query parameter that contain the session token of temporary credentials.
 const SECURITY_TOKEN: &str = "x-amz-security-token";
 
-/// What a request says about its sender, not yet believed.
+/// The signature and session token of a request, before verification.
 pub(crate) struct Claim<'a> {
     signature: ClaimedSignature<'a>,
     token: Option<&'a str>,
 }
 
-/// By which version it is signed.
+/// An unverified signature, by signature version.
 enum ClaimedSignature<'a> {
     Version4(Version4),
     Version2(version_2::Claim<'a>),
 }
 
-/// A claim by version 4.
+/// An unverified signature of Version 4 or 4A.
 struct Version4 {
     scope: Scope,
     /// Names of the headers that the signature covers, in lower case and sorted.
@@ -79,7 +79,7 @@ struct Version4 {
 }
 
 impl Claim<'_> {
-    /// The access key that it names.
+    /// Returns the claimed access key.
     pub(crate) fn access_key(&self) -> &str {
         match &self.signature {
             ClaimedSignature::Version4(claim) => &claim.scope.access_key,
@@ -87,12 +87,12 @@ impl Claim<'_> {
         }
     }
 
-    /// The token that comes with temporary credentials.
+    /// Returns the session token of temporary credentials.
     pub(crate) fn token(&self) -> Option<&str> {
         self.token
     }
 
-    /// The service that it was signed for.
+    /// Returns the service that the request was signed for.
     pub(crate) fn service(&self) -> Option<Service> {
         match &self.signature {
             ClaimedSignature::Version4(claim) => Service::parse(&claim.scope.service),
@@ -100,7 +100,7 @@ impl Claim<'_> {
         }
     }
 
-    /// The region that it was signed for.
+    /// Returns the region that the request was signed for. It is empty for Version 2.
     pub(crate) fn region(&self) -> &str {
         match &self.signature {
             ClaimedSignature::Version4(claim) => &claim.scope.region,
@@ -109,18 +109,18 @@ impl Claim<'_> {
     }
 }
 
-/// Where the credentials are.
+/// The part of the request that contains the signature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Location {
     /// In the `Authorization` header.
     Header,
-    /// In the query; valid for so long after the signing.
+    /// In the query (a presigned URL). The signature is valid for `expires` after the signing time.
     Query { expires: Duration },
 }
 
-/// A request whose signature is right, or one without any.
+/// The result of authenticating a request that is correctly signed or anonymous.
 pub(crate) struct Authenticated {
-    /// Who has proven to hold a secret key, and how; `None` for an anonymous request.
+    /// The verified signature, or `None` for an anonymous request.
     pub(crate) signature: Option<Signature>,
     /// How the body is protected.
     pub(crate) payload: Payload,
@@ -128,7 +128,7 @@ pub(crate) struct Authenticated {
 
 /// A signature that has been verified.
 pub(crate) struct Signature {
-    /// Whose request it is.
+    /// The identity that signed the request.
     pub(crate) known: Arc<Known>,
     /// Whether it came in a query that it covers as a whole.
     pub(crate) presigned: bool,
@@ -144,29 +144,29 @@ impl Signature {
 
 /// Verifies signatures.
 pub(crate) struct Authenticator {
-    /// The region that clients must sign for; `None` is any.
+    /// The region that clients must sign for. `None` accepts any region.
     region: Option<String>,
     clock: Arc<dyn Clock>,
     signing_keys: SigningKeys,
     version_2: Version2,
-    /// Below which a host names a bucket, which version 2 signs as part of the path.
+    /// The base domains for virtual-hosted-style requests. Version 2 signs the bucket in the host as part of the path.
     domains: Vec<String>,
 }
 
 impl Authenticator {
-    /// Accepts requests that are signed for the region of `config`.
+    /// Creates an authenticator that accepts requests signed for the region of `config`.
     pub(crate) fn new(config: &Config, clock: Arc<dyn Clock>) -> Self {
         let region = config.own_region().map(str::to_owned);
         let Config { domains, version_2_signatures, .. } = config.clone();
         Self { region, clock, signing_keys: SigningKeys::default(), version_2: version_2_signatures, domains }
     }
 
-    /// What the request with this head says about its sender; `None` when it says nothing. `target` is what it is
-    /// about, where that is a part of S3.
+    /// Parses the unverified signature of a request. Returns `None` for an anonymous request. `target` is the addressed
+    /// S3 resource, if any.
     ///
     /// # Errors
     ///
-    /// What AWS answers to each way of being wrong on the face of it.
+    /// The error that AWS returns for each defect that can be detected without the secret key.
     pub(crate) fn claim<'a>(
         &self,
         head: &'a Parts,
@@ -199,11 +199,11 @@ impl Authenticator {
         Ok(Some(Claim { signature: ClaimedSignature::Version4(claim), token }))
     }
 
-    /// Checks the claim of a request, whose key is that of `known`.
+    /// Verifies the claim of a request against `known`, the identity that owns the claimed access key.
     ///
     /// # Errors
     ///
-    /// `SignatureDoesNotMatch`, and what is wrong with how the body is protected.
+    /// `SignatureDoesNotMatch`, or an error for an invalid payload hash declaration.
     pub(crate) fn verify(
         &self,
         claim: Claim<'_>,
@@ -223,11 +223,11 @@ impl Authenticator {
         Ok(Authenticated { signature: Some(Signature::version_4(known, presigned, claim.signed_at)), payload })
     }
 
-    /// Checks the claim of a request whose body is here already, with this hash.
+    /// Verifies the claim of a request whose body has already been read and has the hash `body_hash`.
     ///
     /// # Errors
     ///
-    /// `SignatureDoesNotMatch`; `AccessDenied` for a signature of version 2, which covers no body.
+    /// `SignatureDoesNotMatch`; `InvalidRequest` for a Version 2 signature, which does not cover the body.
     pub(crate) fn verify_whole(
         &self,
         claim: Claim<'_>,
@@ -324,7 +324,7 @@ impl Authenticator {
     }
 }
 
-/// `None` when the request claims nothing.
+/// Parses a Version 4 claim. Returns `None` for an anonymous request.
 fn read_claim(head: &Parts, query: &Query) -> Result<Option<Version4>> {
     let header = authorization::header(head)?;
     let presigned = presigned::is_presigned(query);
@@ -341,7 +341,7 @@ fn read_claim(head: &Parts, query: &Query) -> Result<Option<Version4>> {
     }
 }
 
-/// The error for a signature of a version that this server does not take.
+/// Returns the error for a signature version that this server does not accept.
 fn unsupported_version() -> Error {
     Error::with_message(
         ErrorCode::InvalidRequest,
@@ -349,17 +349,17 @@ fn unsupported_version() -> Error {
     )
 }
 
-/// What a request without signature says about its body.
+/// Returns the authentication result of an anonymous request, with its declared payload protection.
 ///
 /// # Errors
 ///
-/// What is wrong with that.
+/// Fails if the payload hash declaration is invalid.
 pub(crate) fn unsigned(head: &Parts, query: &Query) -> Result<Authenticated> {
     let payload_hash = payload::declared_hash(head, query, None)?;
     Ok(Authenticated { signature: None, payload: Payload::from_declared(&payload_hash, None, head)? })
 }
 
-/// The token of temporary credentials in the headers.
+/// Returns the session token from the headers.
 fn token_header(head: &Parts) -> Result<Option<&str>> {
     let mut values = head.headers.get_all(SECURITY_TOKEN).iter();
     let Some(token) = values.next() else { return Ok(None) };

@@ -12,7 +12,7 @@ use crate::auth::scope::Scope;
 use crate::auth::signing_key::SigningKey;
 use crate::error::{Error, ErrorCode, Result};
 
-/// Names the hash of the body, or the way in which the body is sent.
+/// The header that contains the hash of the body, or a special value that selects the body's encoding.
 pub(super) const CONTENT_SHA256: &str = "x-amz-content-sha256";
 
 const UNSIGNED: &str = "UNSIGNED-PAYLOAD";
@@ -20,34 +20,34 @@ const SIGNED_CHUNKS: [(Algorithm, &str); 2] = [
     (Algorithm::Hmac, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"),
     (Algorithm::Ecdsa, "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD"),
 ];
-/// What these end in when trailers follow the chunks.
+/// The suffix of these values when trailers follow the chunks.
 const TRAILER: &str = "-TRAILER";
 const UNSIGNED_CHUNKS_TRAILER: &str = "STREAMING-UNSIGNED-PAYLOAD-TRAILER";
 
 /// How the body of an authenticated request is protected.
 pub(crate) enum Payload {
-    /// Not at all.
+    /// The body is not signed.
     Unsigned,
-    /// By the SHA-256 that the signature covers.
+    /// The signature covers this SHA-256 of the body.
     Sha256([u8; 32]),
-    /// Cut into chunks (`aws-chunked`), each signed when there is a signer, possibly with trailers behind them.
+    /// The body is `aws-chunked`, optionally with signed chunks and with trailers.
     Chunked {
-        /// Continues the chain of signatures; `None` for unsigned chunks.
+        /// Verifies the chain of chunk signatures. `None` for unsigned chunks.
         signer: Option<ChunkSigner>,
-        /// Whether headers may follow the last chunk.
+        /// Whether trailers may follow the last chunk.
         trailers: bool,
-        /// Number of bytes in all chunks together.
+        /// The total size of the chunk data, in bytes.
         decoded_size: u64,
     },
 }
 
 impl Payload {
-    /// Interprets the declared hash of a request whose signature, which `signer` continues, has been verified; nobody
-    /// has signed when there is none.
+    /// Interprets the declared payload hash. `signer` continues the verified signature of the request, and is `None`
+    /// for an anonymous request.
     pub(super) fn from_declared(declared: &str, signer: Option<ChunkSigner>, head: &Parts) -> Result<Self> {
         let chunked = |signer, trailers| Ok(Self::Chunked { signer, trailers, decoded_size: decoded_size(head)? });
         if let Some((algorithm, trailers)) = signed_chunks(declared) {
-            // Nobody signs chunks in another way than what begins their chain.
+            // Chunks must be signed with the same algorithm as the seed signature.
             let signer = signer.filter(|signer| signer.algorithm == algorithm);
             return chunked(Some(signer.ok_or(ErrorCode::AccessDenied)?), trailers);
         }
@@ -59,7 +59,8 @@ impl Payload {
     }
 }
 
-/// What the client put in the place of the payload's hash when it signed; whoever has not signed need not say anything.
+/// Returns the payload hash, or the special value, that the client signed. Anonymous and presigned requests default to
+/// `UNSIGNED-PAYLOAD`.
 pub(super) fn declared_hash(head: &Parts, query: &Query, location: Option<Location>) -> Result<String> {
     let mut values = head.headers.get_all(CONTENT_SHA256).iter();
     let header = values.next();
@@ -81,7 +82,7 @@ pub(super) fn declared_hash(head: &Parts, query: &Query, location: Option<Locati
     if known || parse_sha256(declared).is_some() { Ok(declared.to_owned()) } else { Err(refuse_hash(declared)) }
 }
 
-/// How the chunks of a body are signed that is declared like this, and whether trailers follow them.
+/// Returns the algorithm of the chunk signatures and whether trailers follow, if `declared` selects signed chunks.
 fn signed_chunks(declared: &str) -> Option<(Algorithm, bool)> {
     let (name, trailers) = match declared.strip_suffix(TRAILER) {
         Some(name) => (name, true),
@@ -108,7 +109,7 @@ fn refuse_hash(value: &str) -> Error {
     )
 }
 
-/// `x-amz-decoded-content-length`, without which a chunked body is refused.
+/// Parses `x-amz-decoded-content-length`, which a chunked body requires.
 fn decoded_size(head: &Parts) -> Result<u64> {
     let mut values = head.headers.get_all("x-amz-decoded-content-length").iter();
     let value = values.next().and_then(|value| value.to_str().ok()).filter(|_| values.next().is_none());
@@ -132,7 +133,7 @@ impl ChunkSigner {
         Self { algorithm: scope.algorithm, key, signed_at, scope: scope.to_signed_text(), previous: seed }
     }
 
-    /// Whether `signature` is that of a chunk with the SHA-256 `content`, in this place of the chain.
+    /// Returns whether `signature` is valid for the next chunk, whose SHA-256 is `content`, and advances the chain.
     pub(crate) fn verify_chunk(&mut self, content: &[u8; 32], signature: &str) -> bool {
         let empty = hex::encode(Sha256::digest(b""));
         let Self { algorithm, signed_at, scope, previous, .. } = self;
@@ -141,7 +142,7 @@ impl ChunkSigner {
         self.advance(&text, signature)
     }
 
-    /// Whether `signature` is that of trailers with the SHA-256 `content`, which end the chain.
+    /// Returns whether `signature` is valid for the trailers, whose SHA-256 is `content`. Trailers end the chain.
     pub(crate) fn verify_trailers(&mut self, content: &[u8; 32], signature: &str) -> bool {
         let Self { algorithm, signed_at, scope, previous, .. } = self;
         let (algorithm, content) = (algorithm.name(), hex::encode(content));
@@ -150,7 +151,7 @@ impl ChunkSigner {
     }
 
     fn advance(&mut self, text: &str, signature: &str) -> bool {
-        // Those of version 4A have no one length, and are filled up to the longest.
+        // Version 4A signatures vary in length, so clients pad them with `*` to the maximum.
         let signature = signature.trim_end_matches('*');
         let valid = self.key.verify(text.as_bytes(), signature);
         signature.clone_into(&mut self.previous);

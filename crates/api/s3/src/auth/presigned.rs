@@ -11,10 +11,10 @@ use crate::auth::scope::{self, Scope};
 use crate::auth::{Location, Version4, unsupported_version};
 use crate::error::{Error, ErrorCode, Result};
 
-/// Longest time for which a URL may be presigned.
+/// The maximum validity period of a presigned URL.
 const EXPIRES_MAX_SECONDS: i64 = 7 * 24 * 60 * 60;
 
-/// Whether the query claims to carry credentials, of this or of the older kind.
+/// Returns whether the query contains a signature of Version 4 or Version 2.
 pub(super) fn is_presigned(query: &Query) -> bool {
     let version_4 = ["X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Signature"].iter().any(|name| query.has(name));
     version_4 || is_version_2(query)
@@ -24,7 +24,7 @@ fn is_version_2(query: &Query) -> bool {
     query.has("AWSAccessKeyId") && query.has("Signature")
 }
 
-/// Reads the claim that the query makes.
+/// Parses the unverified signature in the query.
 pub(super) fn claim(query: &Query) -> Result<Version4> {
     if is_version_2(query) {
         return Err(unsupported_version());
@@ -53,7 +53,7 @@ pub(super) fn claim(query: &Query) -> Result<Version4> {
     Ok(Version4 { scope, signed_headers, signature: signature.to_owned(), signed_at, location })
 }
 
-/// The six parameters, each of which must occur exactly once.
+/// Returns the six required parameters, each of which must occur exactly once.
 fn parameters(query: &Query) -> Result<[&str; 6]> {
     let names = [
         "X-Amz-Algorithm",
@@ -73,7 +73,7 @@ fn parameters(query: &Query) -> Result<[&str; 6]> {
     Ok(values.map(Option::unwrap_or_default))
 }
 
-/// Amazon S3 answers 400 to a validity outside the range. The public s3-tests expect 403.
+/// Parses `X-Amz-Expires`. Amazon S3 returns 400 for a value outside the range. The public s3-tests expect 403.
 fn parse_expires(text: &str) -> Result<Duration> {
     let seconds: i64 = text.parse().map_err(|_| refuse("X-Amz-Expires should be a number"))?;
     if seconds < 0 {

@@ -1,17 +1,17 @@
-//! What proxies change in a request that is signed already.
+//! Tolerance for proxies that rewrite `Accept-Encoding` after the client has signed it.
 
 use http::HeaderValue;
 use http::header::ACCEPT_ENCODING;
 use http::request::Parts;
 
-/// What proxies put in the place of `Accept-Encoding`: Cloudflare does, whatever it is told.
+/// The values that proxies substitute for `Accept-Encoding`. Cloudflare does so regardless of its configuration.
 const REPLACEMENTS: [&str; 3] = ["gzip", "gzip, br", "br, gzip"];
 
-/// What clients sign there: those on version 2 of the SDK for Go the first, rclone the second.
+/// The values that clients sign: the AWS SDK for Go v2 signs `identity`, and rclone signs `gzip`.
 const ORIGINALS: [&str; 2] = ["identity", "gzip"];
 
-/// The heads that clients may have signed where this one came in with an `Accept-Encoding` of a proxy. Nothing is ever
-/// encoded here, so the header says nothing that a signature would have to protect.
+/// Returns the request heads that the client may have signed, if a proxy may have rewritten `Accept-Encoding`. This
+/// server never compresses responses, so the header does not need the signature's protection.
 pub(super) fn as_sent(head: &Parts, signed_headers: &[String]) -> impl Iterator<Item = Parts> {
     let is_signed = signed_headers.iter().any(|name| name == ACCEPT_ENCODING.as_str());
     let is_replaced = match head.headers.get(ACCEPT_ENCODING) {

@@ -1,16 +1,16 @@
-//! The credential scope: for whom, for which day, region and service a signature holds.
+//! The credential scope: the access key, day, region and service for which a signature is valid.
 
 use crate::auth::Location;
 use crate::auth::algorithm::Algorithm;
 use crate::error::{Error, ErrorCode, Result};
 
-/// What ends every scope.
+/// The last component of every scope.
 const TERMINATOR: &str = "aws4_request";
 
-/// Where AWS has its services that know no regions.
+/// The region that AWS uses for its global services.
 const REGION_GLOBAL: &str = "us-east-1";
 
-/// A service that this server is.
+/// An AWS service that this server implements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Service {
     /// Buckets and objects.
@@ -22,12 +22,12 @@ pub(crate) enum Service {
 }
 
 impl Service {
-    /// The service that scopes call `name`.
+    /// Parses the service name of a credential scope.
     pub(super) fn parse(name: &str) -> Option<Self> {
         [Self::S3, Self::Iam, Self::Sts].into_iter().find(|service| service.name() == name)
     }
 
-    /// What scopes call it.
+    /// Returns the name that is used in credential scopes.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::S3 => "s3",
@@ -37,21 +37,21 @@ impl Service {
     }
 }
 
-/// `<access key>/<date>/<region>/<service>/aws4_request`, in version 4A without the region.
+/// A credential scope: `<access key>/<date>/<region>/<service>/aws4_request`. Version 4A omits the region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Scope {
     pub(super) algorithm: Algorithm,
     pub(super) access_key: String,
     pub(super) date: String,
-    /// In version 4A the set of regions, patterns with commas in between.
+    /// The region. In Version 4A, a comma-separated set of region patterns.
     pub(super) region: String,
     pub(super) service: String,
     terminator: String,
 }
 
 impl Scope {
-    /// Splits a credential; `None` unless it has five parts, the last four without slashes. In version 4A there are
-    /// four, and the region is what `region_set` says.
+    /// Parses a credential. Returns `None` unless it has five components, of which only the access key may contain
+    /// slashes. Version 4A has four components and takes the region from `region_set`.
     pub(super) fn parse(algorithm: Algorithm, credential: &str, region_set: Option<&str>) -> Option<Self> {
         let part_count = if algorithm == Algorithm::Ecdsa { 4 } else { 5 };
         let mut parts = credential.rsplitn(part_count, '/').map(str::to_owned);
@@ -66,19 +66,20 @@ impl Scope {
         date_valid.then_some(Self { algorithm, access_key, date, region, service, terminator })
     }
 
-    /// Whether the signature is one for `region`.
+    /// Returns whether the signature is valid in `region`.
     fn holds_in(&self, region: &str) -> bool {
         match self.algorithm {
-            // Clients that were told no region sign for none.
+            // Clients without a configured region sign with an empty one.
             Algorithm::Hmac => self.region == region || self.region.is_empty(),
             Algorithm::Ecdsa => self.region.split(',').any(|pattern| matches(pattern.trim(), region)),
         }
     }
 
-    /// Checks region, service and terminator. A signature holds for one of `services`, and without a `region` for any.
+    /// Checks the region, service and terminator. The service must be one of `services`. If `region` is `None`, any
+    /// region is accepted.
     pub(super) fn check_names(&self, region: Option<&str>, services: &[Service], location: Location) -> Result<()> {
         let Self { service, terminator, .. } = self;
-        // Or for the region of services that know none.
+        // IAM and STS also accept the region of AWS's global services.
         let everywhere = !services.contains(&Service::S3) && self.holds_in(REGION_GLOBAL);
         if let Some(region) = region.filter(|region| !self.holds_in(region) && !everywhere) {
             let reason = format!("the region '{}' is wrong; expecting '{region}'", self.region);
@@ -96,7 +97,7 @@ impl Scope {
         Ok(())
     }
 
-    /// The scope as strings to sign contain it: without the access key.
+    /// Formats the scope for the string to sign, which omits the access key.
     pub(super) fn to_signed_text(&self) -> String {
         let Self { algorithm, date, region, service, terminator, .. } = self;
         match algorithm {
@@ -106,8 +107,8 @@ impl Scope {
     }
 }
 
-/// Whether `pattern`, in which `*` stands for any characters, is that of `region`. What is between two of them may as
-/// well be where it comes first: nobody who has not signed yet has others try every place.
+/// Returns whether `region` matches `pattern`, in which `*` matches any characters. Each literal between two wildcards
+/// is matched at its first occurrence. There is no backtracking that an unauthenticated client could exploit.
 fn matches(pattern: &str, region: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == region };
     let (between, end) = rest.rsplit_once('*').unwrap_or(("", rest));
@@ -116,7 +117,7 @@ fn matches(pattern: &str, region: &str) -> bool {
     left.flatten().is_some()
 }
 
-/// The error for a malformed credential at `location`.
+/// Returns the error for a malformed credential at `location`.
 pub(super) fn refuse(location: Location, reason: &str) -> Error {
     match location {
         Location::Header => Error::with_message(

@@ -1,4 +1,4 @@
-//! Keys derived from secrets, kept while they are in use.
+//! Derivation and caching of signing keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,20 +16,21 @@ use crate::auth::algorithm::Algorithm;
 use crate::auth::scope::Scope;
 use crate::auth::verifying_key::VerifyingKey;
 
-/// More keys than clients of a week use with one credential; beyond that the oldest days are derived again.
+/// The capacity of the cache. It exceeds the number of keys that one credential uses in a week. The keys of the oldest
+/// day are evicted first.
 const CACHED_MAX: usize = 256;
 
-/// Tells the signatures of one access key from others.
+/// A key that verifies the signatures of one access key.
 #[derive(Clone)]
 pub(crate) enum SigningKey {
-    /// Those of a day, a region and a service.
+    /// The HMAC key for one day, region and service.
     Hmac(Zeroizing<[u8; 32]>),
-    /// Those of version 4A.
+    /// The public key for Version 4A.
     Ecdsa(Arc<VerifyingKey>),
 }
 
 impl SigningKey {
-    /// Whether `signature`, hexadecimal, is one of `text`. Takes as long whatever is wrong with it.
+    /// Returns whether the hexadecimal `signature` is valid for `text`. HMACs are compared in constant time.
     pub(crate) fn verify(&self, text: &[u8], signature: &str) -> bool {
         match self {
             Self::Hmac(key) => {
@@ -44,20 +45,20 @@ impl SigningKey {
     }
 }
 
-/// What a signing key depends on besides the secret.
+/// The inputs of a signing key other than the secret: date, algorithm, access key, region and service.
 type CacheKey = (String, Algorithm, String, String, String);
 
-/// Derives signing keys and remembers them: four HMACs are saved with every request.
+/// A cache of derived signing keys. It saves four HMAC computations per request.
 #[derive(Default)]
 pub(super) struct SigningKeys {
     cached: Mutex<BTreeMap<CacheKey, (SecretKey, SigningKey)>>,
 }
 
 impl SigningKeys {
-    /// The key that `credential` signs with in `scope`.
+    /// Returns the signing key of `credential` for `scope`.
     pub(super) fn derive(&self, credential: &Credential, scope: &Scope) -> SigningKey {
         let Scope { algorithm, access_key, date, region, service, .. } = scope;
-        // The date comes first, so that the first entry of a full cache is of the oldest day.
+        // The date comes first, so that eviction of the first entry removes the oldest day.
         let cache_key = match algorithm {
             Algorithm::Hmac => (date.clone(), *algorithm, access_key.clone(), region.clone(), service.clone()),
             Algorithm::Ecdsa => (date.clone(), *algorithm, access_key.clone(), String::new(), String::new()),
@@ -81,7 +82,7 @@ impl SigningKeys {
 }
 
 fn derive(secret: &SecretKey, scope: &Scope) -> SigningKey {
-    // The library wants a moment and uses its date alone.
+    // The library takes a timestamp but uses only its date.
     let midnight = timestamp::parse_iso_8601_basic(&format!("{}T000000Z", scope.date)).unwrap_or_default();
     let midnight = UNIX_EPOCH + Duration::from_millis(midnight.0);
     let derived = generate_signing_key(secret.expose(), midnight, &scope.region, &scope.service);

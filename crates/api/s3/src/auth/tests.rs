@@ -1,4 +1,4 @@
-//! The examples of the S3 documentation, the signatures of an independent signer, and every way of failing.
+//! Tests with the examples of the S3 documentation, with an independent signer, and of every failure case.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -17,14 +17,14 @@ use super::*;
 
 const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
-/// An authenticator that knows the documentation's credential, `seconds` after the examples were signed.
+/// Returns an authenticator whose clock is `seconds` past the signing time of the documentation's examples.
 fn authenticator(seconds: i64) -> Authenticator {
     let now = NOW.0.checked_add_signed(seconds * 1000).unwrap();
     let clock = Arc::new(ManualClock::new(UnixMillis(now)));
     Authenticator::new(&Config::default(), clock)
 }
 
-/// What the front door does, for a server that knows this key alone.
+/// Authenticates a request as the frontend does, for a server that has only this key.
 pub(crate) fn authenticate_with(
     authenticator: &Authenticator,
     (access_key, secret_key): (&str, &str),

@@ -1,4 +1,4 @@
-//! Version 4A: key pairs on P-256 that follow from secrets.
+//! Derivation of P-256 key pairs from secret keys, for Signature Version 4A.
 
 use aws_sigv4::sign::v4a::generate_signing_key;
 use iam::SecretKey;
@@ -9,7 +9,7 @@ use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 pub(crate) struct VerifyingKey([u8; 65]);
 
 impl VerifyingKey {
-    /// The key of the pair that `secret` and its access key stand for.
+    /// Derives the public key from `secret` and its access key.
     pub(super) fn derive(access_key: &str, secret: &SecretKey) -> Self {
         let private = generate_signing_key(access_key, secret.expose());
         let private = p256::SecretKey::from_slice(private.as_ref()).expect("the number is below the order");
@@ -17,7 +17,7 @@ impl VerifyingKey {
         Self(point.as_bytes().try_into().expect("an uncompressed point has 65 bytes"))
     }
 
-    /// Whether `signature`, in DER, is one of `text`.
+    /// Returns whether the DER-encoded `signature` is valid for `text`.
     pub(super) fn verify(&self, text: &[u8], signature: &[u8]) -> bool {
         UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, &self.0).verify(text, signature).is_ok()
     }

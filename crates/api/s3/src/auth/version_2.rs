@@ -1,9 +1,9 @@
-//! Signature Version 2, which older clients speak: HMAC-SHA1 over the method, a few headers, the path and some of the
-//! query (Amazon S3 developer guide, "Signing and authenticating REST requests"). By default links to one object are
-//! accepted, which several clients sign so, and nothing else.
+//! Signature Version 2, for older clients: HMAC-SHA1 over the method, a few headers, the path and part of the query
+//! (Amazon S3 developer guide, "Signing and authenticating REST requests"). By default it is accepted only for reading
+//! a single object, because several clients presign URLs this way.
 //!
-//! It covers no body and not the whole query. A parameter that it does not cover and that could change what is asked is
-//! refused, so that whoever holds a link cannot turn it into another request.
+//! The signature covers neither the body nor the whole query. An unsigned parameter that could change the meaning of
+//! the request is rejected, so that the holder of a presigned URL cannot turn it into another request.
 
 use std::borrow::Cow;
 
@@ -23,7 +23,7 @@ use super::{SECURITY_TOKEN, SKEW_MAX, authorization, payload};
 use crate::error::{Error, ErrorCode, Result};
 use crate::target::Target;
 
-/// Query parameters that the signature covers, in the order in which it does.
+/// The query parameters that the signature covers, in signing order.
 const COVERED: [&str; 33] = [
     "accelerate",
     "acl",
@@ -60,7 +60,7 @@ const COVERED: [&str; 33] = [
     "website",
 ];
 
-/// Parameters that it need not cover: they only say which part of a listing is wanted, or are those of the signature.
+/// The parameters that may be unsigned. They only select a part of a listing, or belong to the signature itself.
 const HARMLESS: [&str; 20] = [
     "AWSAccessKeyId",
     "Expires",
@@ -84,7 +84,7 @@ const HARMLESS: [&str; 20] = [
     "x-id",
 ];
 
-/// Parameters of a GET or HEAD of one object. The signature covers all that change what is answered.
+/// The parameters of a GET or HEAD of one object. The signature covers all of them that affect the response.
 const READS: [&str; 13] = [
     "AWSAccessKeyId",
     "Expires",
@@ -101,26 +101,26 @@ const READS: [&str; 13] = [
     "x-id",
 ];
 
-/// Whether a request for `target` reads one object, and nothing else about it.
+/// Returns whether the request is a plain GET or HEAD of one object, without a subresource.
 pub(super) fn reads_object(head: &Parts, query: &Query, target: Option<&Target>) -> bool {
     let is_read = head.method == Method::GET || head.method == Method::HEAD;
     let is_object = matches!(target, Some(Target::Object { .. }));
     is_read && is_object && query.pairs().iter().all(|(name, _)| READS.contains(&name.as_str()))
 }
 
-/// What a request says about its sender, not yet believed.
+/// An unverified signature of Version 2.
 pub(super) struct Claim<'a> {
     pub(super) access_key: &'a str,
     signature: &'a str,
-    /// When a link ends, in seconds since 1970 as the client wrote it; `None` when the claim is in a header.
+    /// The expiry of a presigned URL, in Unix seconds as the client wrote it. `None` if the signature is in a header.
     expires: Option<&'a str>,
 }
 
-/// Reads the claim of this version, if the request makes one.
+/// Parses the Version 2 signature of a request, if it has one.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` for a malformed header.
+/// `InvalidArgument` for a malformed header; `AccessDenied` for incomplete query parameters.
 pub(super) fn claim<'a>(head: &'a Parts, query: &'a Query) -> Result<Option<Claim<'a>>> {
     if let Some(value) = authorization::header(head)? {
         let Some(("AWS", credential)) = value.split_once(' ') else { return Ok(None) };
@@ -148,11 +148,11 @@ pub(super) fn claim<'a>(head: &'a Parts, query: &'a Query) -> Result<Option<Clai
 }
 
 impl Claim<'_> {
-    /// Checks that the request is of now, and holds nothing that its signature could not cover.
+    /// Checks the timestamp or expiry, and that the request contains nothing that the signature cannot cover.
     ///
     /// # Errors
     ///
-    /// `AccessDenied`, for bodies in chunks too; `RequestTimeTooSkewed`.
+    /// `AccessDenied`, also for chunked bodies; `RequestTimeTooSkewed`.
     pub(super) fn check(&self, head: &Parts, query: &Query, now: UnixMillis) -> Result<()> {
         if let Some((name, _)) = query.pairs().iter().find(|(name, _)| !is_known(name)) {
             let message = format!("Signature version 2 does not cover the parameter '{name}': use AWS4-HMAC-SHA256.");
@@ -169,11 +169,10 @@ impl Claim<'_> {
         }
     }
 
-    /// Compares the signature with that of `secret` in constant time. `bucket` is the one that the host names, if it
-    /// does.
+    /// Verifies the signature with `secret`, in constant time. `bucket` is the bucket in the host name, if any.
     pub(super) fn is_signed_by(&self, secret: &SecretKey, head: &Parts, query: &Query, bucket: Option<&str>) -> bool {
         let path = resource(head, bucket);
-        // A bucket's resource ends in a slash for some clients, whether its address does or not.
+        // Some clients sign a bucket's resource with a trailing slash, even if the URL has none.
         let is_bucket = path.rfind('/') == Some(0) && 1 < path.len();
         let with_slash = format!("{path}/");
         [Some(&path), is_bucket.then_some(&with_slash)]
@@ -182,7 +181,7 @@ impl Claim<'_> {
             .any(|path| verify(secret, &self.text(head, query, path), self.signature))
     }
 
-    /// What the signature is the HMAC of.
+    /// Returns the string to sign.
     pub(super) fn string_to_sign(&self, head: &Parts, query: &Query, bucket: Option<&str>) -> Vec<u8> {
         self.text(head, query, &resource(head, bucket))
     }
@@ -207,13 +206,13 @@ impl Claim<'_> {
     }
 }
 
-/// The path as it would be in path style, as the client has escaped it.
+/// Returns the path in path style, with the client's own escaping.
 fn resource(head: &Parts, bucket: Option<&str>) -> String {
     let path = head.uri.path();
     bucket.map_or_else(|| path.to_owned(), |bucket| format!("/{bucket}{path}"))
 }
 
-/// Compares the signature of `text`, in base64, with that of `secret` in constant time.
+/// Verifies the base64-encoded `signature` of `text` with `secret`, in constant time.
 pub(super) fn verify(secret: &SecretKey, text: &[u8], signature: &str) -> bool {
     let mut mac = Hmac::<Sha1>::new_from_slice(secret.expose().as_bytes()).expect("HMAC takes keys of any length");
     mac.update(text);
@@ -224,7 +223,7 @@ fn is_known(name: &str) -> bool {
     COVERED.contains(&name) || HARMLESS.contains(&name) || name == SECURITY_TOKEN
 }
 
-/// The headers, among them the token of temporary credentials that a link has in its query, where it is signed as one.
+/// Returns the headers plus the session token from the query. A presigned URL signs that token as a header.
 fn with_token<'a>(headers: &'a HeaderMap, query: &Query) -> Cow<'a, HeaderMap> {
     let token = query.get_single(SECURITY_TOKEN).and_then(|token| HeaderValue::try_from(token).ok());
     let Some(token) = token.filter(|_| !headers.contains_key(SECURITY_TOKEN)) else { return Cow::Borrowed(headers) };
@@ -233,7 +232,7 @@ fn with_token<'a>(headers: &'a HeaderMap, query: &Query) -> Cow<'a, HeaderMap> {
     Cow::Owned(headers)
 }
 
-/// All `x-amz-*` headers by name, the values of one name as a list.
+/// Appends all `x-amz-*` headers sorted by name. Multiple values of a header are joined by commas.
 fn push_amz_headers(text: &mut Vec<u8>, headers: &HeaderMap) {
     let mut names: Vec<&str> =
         headers.keys().map(|name| name.as_str()).filter(|name| name.starts_with("x-amz-")).collect();

@@ -41,7 +41,7 @@ pub(super) async fn put_bucket_acl(frontend: &Frontend, mut request: Request) ->
     Ok(response::empty(StatusCode::OK))
 }
 
-/// Refuses an ACL in the body beside one in the headers: only one of them could count.
+/// Rejects a request that has an ACL in the body as well as in the headers.
 async fn refuse_document(frontend: &Frontend, request: &mut Request) -> Result<()> {
     let body = request.body.read_whole(&frontend.buffered_bodies, Acl::SIZE_MAX).await?;
     digest::check_declared(&request.headers, &mut request.body, &body)?;
@@ -78,24 +78,24 @@ pub(super) async fn put_object_acl(frontend: &Frontend, mut request: Request) ->
     Ok(response::empty(StatusCode::OK))
 }
 
-/// The ACL of an object as it is kept, in a bucket of `bucket_owner`.
+/// Returns the ACL of `object`, which is stored in a bucket of `bucket_owner`.
 fn of_object(object: &Object, bucket_owner: &str) -> Result<Acl> {
     let own = object.acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
     Ok(own.unwrap_or_else(|| Acl::private(bucket_owner)))
 }
 
-/// What is kept of an ACL: nothing of the one that every object has.
+/// Serializes an ACL for storage. Returns `None` for the default ACL, which is private to the bucket owner.
 fn stored(acl: &Acl, bucket_owner: &str) -> Option<String> {
     (*acl != Acl::private(bucket_owner)).then(|| acl.write())
 }
 
-/// The ACL that `request` gives to a new object, as the store keeps it. It names the object's owner: who writes it,
-/// unless the bucket's ownership controls say otherwise.
+/// Returns the stored form of the ACL that `request` gives to a new object. The ACL includes the object's owner, which
+/// is the writer unless the bucket's ownership controls specify otherwise.
 ///
 /// # Errors
 ///
-/// `AccessControlListNotSupported` where ACLs are off, `AccessDenied` for public ones where they are blocked, and what
-/// is wrong with the headers.
+/// `AccessControlListNotSupported` if ACLs are disabled, `AccessDenied` for a public ACL if those are blocked, and
+/// errors for invalid headers.
 pub(super) async fn of_new_object(frontend: &Frontend, request: &mut Request) -> Result<Option<String>> {
     let Some(acl) = requested_for_object(request)? else { return Ok(None) };
     let bucket_owner = request.access().bucket.owner.clone();
@@ -120,7 +120,7 @@ fn requested_for_object(request: &Request) -> Result<Option<Acl>> {
     Ok(Some(acl))
 }
 
-/// Whether `acl` may be set on something of `owner` in the bucket.
+/// Checks that `acl` may be set on a bucket or object that belongs to `owner`.
 fn check(access: &BucketAccess, acl: &Acl, owner: &str) -> Result<()> {
     if !access.settings.ownership().has_acls() {
         return Err(ErrorCode::AccessControlListNotSupported.into());
@@ -132,11 +132,11 @@ fn check(access: &BucketAccess, acl: &Acl, owner: &str) -> Result<()> {
     Ok(())
 }
 
-/// The same ACL with accounts in the place of their mail addresses, once all of them are known to exist.
+/// Replaces the email addresses in `acl` with canonical IDs, and checks that all granted accounts exist.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` with the account that does not, `UnresolvableGrantByEmailAddress`.
+/// `InvalidArgument` for an unknown account, `UnresolvableGrantByEmailAddress`.
 pub(super) async fn resolve(frontend: &Frontend, mut acl: Acl) -> Result<Acl> {
     for grant in &mut acl.grants {
         match &grant.grantee {
@@ -154,7 +154,7 @@ pub(super) async fn resolve(frontend: &Frontend, mut acl: Acl) -> Result<Acl> {
     Ok(acl)
 }
 
-/// The document of an ACL, with the names of the accounts in it.
+/// Serializes an ACL as XML, including the display names of its accounts.
 async fn write(frontend: &Frontend, acl: &Acl) -> Result<String> {
     let mut accounts = BTreeMap::new();
     let granted = acl.grants.iter().filter_map(|grant| match &grant.grantee {
@@ -171,7 +171,7 @@ async fn write(frontend: &Frontend, acl: &Acl) -> Result<String> {
     Ok(bucket_config::acl::write(acl, |id| accounts.get(id)))
 }
 
-/// Writes who owns, or started, something.
+/// Writes an owner or initiator element.
 pub(super) fn write_owner(document: &mut Writer, element: &'static str, account: &Account) {
     document.open(element);
     document.text("ID", account.canonical_id());

@@ -1,5 +1,5 @@
-//! PutObjectAnnotation, GetObjectAnnotation, ListObjectAnnotations, DeleteObjectAnnotation; and what a copy does with
-//! them.
+//! PutObjectAnnotation, GetObjectAnnotation, ListObjectAnnotations and DeleteObjectAnnotation, and the handling of
+//! annotations in copies.
 
 use ::encryption::Protection;
 use axum::body::Body;
@@ -26,14 +26,14 @@ use crate::response::{self, Response};
 /// The version that an annotation belongs to.
 const OBJECT_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-object-version-id");
 
-/// What names begin with that are Amazon's own, in any case of letters.
+/// The name prefixes that Amazon reserves, compared case-insensitively.
 const RESERVED_PREFIXES: [&str; 2] = ["aws", "s3"];
 
 /// PutObjectAnnotation.
 pub(super) async fn put_object_annotation(frontend: &Frontend, request: Request) -> Result<Response> {
     let target = target(&request)?;
     let put = AnnotationRequest {
-        // What Amazon does where the object is not encrypted.
+        // Amazon uses SSE-S3 for the annotations of an unencrypted object.
         protection: Some(Protection::S3),
         if_match: if_match(&request.headers)?,
         expected: put_object::expected_body(&request)?,
@@ -125,7 +125,7 @@ fn write_entry(document: &mut Writer, annotation: &Annotation) {
     document.close();
 }
 
-/// DeleteObjectAnnotation. Succeeds when there is none of that name.
+/// DeleteObjectAnnotation. Succeeds if the annotation does not exist.
 pub(super) async fn delete_object_annotation(frontend: &Frontend, request: Request) -> Result<Response> {
     let target = target(&request)?;
     let if_match = if_match(&request.headers)?;
@@ -136,8 +136,8 @@ pub(super) async fn delete_object_annotation(frontend: &Frontend, request: Reque
     Ok(deleted)
 }
 
-/// What a copy does with the annotations of `source`, which is `found`: who may not take them along may copy only what
-/// has none, unless the request excludes them.
+/// Determines how a copy handles the annotations of `source`, whose object is `found`. A caller without permission to
+/// copy annotations can copy the object only if it has none or the request excludes them.
 pub(super) async fn directive(
     frontend: &Frontend,
     request: &mut Request,
@@ -157,14 +157,14 @@ pub(super) async fn directive(
     Ok(AnnotationDirective::Absent)
 }
 
-/// Which annotation a request is about.
+/// Returns the annotation that the request addresses.
 fn target(request: &Request) -> Result<AnnotationTarget> {
     let name = request.query.get("annotationName").unwrap_or_default();
     check_name(name)?;
     Ok(AnnotationTarget { key: request.key().to_owned(), version: request.version()?, name: name.to_owned() })
 }
 
-/// Refuses what no annotation can be called.
+/// Validates an annotation name.
 fn check_name(name: &str) -> Result<()> {
     if NAME_SIZE_MAX < name.len() {
         return Err(ErrorCode::AnnotationNameTooLong.into());
@@ -172,24 +172,24 @@ fn check_name(name: &str) -> Result<()> {
     if name.is_empty() || !is_possible(name) { Err(ErrorCode::InvalidAnnotationName.into()) } else { Ok(()) }
 }
 
-/// Refuses what no name of an annotation can begin with.
+/// Validates a prefix of annotation names.
 fn check_prefix(prefix: &str) -> Result<()> {
     let valid = prefix.len() <= NAME_SIZE_MAX && is_possible(prefix);
     if valid { Ok(()) } else { Err(ErrorCode::InvalidPrefix.into()) }
 }
 
-/// Whether names can begin like this: with nothing that is reserved, nor that listings could not tell.
+/// Returns whether a name can start with `text`: it has no reserved prefix, and XML can represent its characters.
 fn is_possible(text: &str) -> bool {
     let begins = |prefix: &str| text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
     text.chars().all(is_writable) && !RESERVED_PREFIXES.into_iter().any(begins)
 }
 
-/// The condition on the object.
+/// Parses the condition on the object's ETag.
 fn if_match(headers: &HeaderMap) -> Result<Option<EtagCondition>> {
     Ok(single(headers, "x-amz-object-if-match")?.map(condition::parse_etags))
 }
 
-/// Reads how many entries are asked for, from 1; more than all count as all.
+/// Parses the page size, which must be at least 1 and is capped at the maximum number of annotations.
 fn limit(request: &Request) -> Result<u16> {
     const NAME: &str = "max-annotation-results";
     let max = u16::try_from(COUNT_MAX).unwrap_or(u16::MAX);

@@ -20,10 +20,10 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::kind;
 
-/// Largest CreateBucketConfiguration.
+/// The maximum size of a CreateBucketConfiguration, in bytes.
 const CONFIGURATION_SIZE_MAX: usize = 64 * 1024;
 
-/// The region whose location is written as nothing, and where creating one's own bucket again succeeds.
+/// The region whose location constraint is empty, and in which recreating one's own bucket succeeds.
 const REGION_CLASSIC: &str = "us-east-1";
 
 /// CreateBucket.
@@ -73,13 +73,14 @@ pub(super) async fn create_bucket(frontend: &Frontend, mut request: Request) -> 
     Ok(created)
 }
 
-/// Creates a bucket that exists: its owner may in one region, and replaces its ACL then.
+/// Handles CreateBucket for an existing bucket. Its owner may do this in `us-east-1`, which applies the requested ACL
+/// and ownership controls.
 async fn recreate(frontend: &Frontend, name: &str, owner: &str, wanted: &Wanted) -> Result<()> {
     let access = frontend.bucket_access(name).await?;
     if access.bucket.owner != owner {
         return Err(ErrorCode::BucketAlreadyExists.into());
     }
-    // Nobody must believe that a bucket has a lock, or tags, that it has not.
+    // Success would wrongly suggest that the bucket has the requested Object Lock or tags.
     let lacks_lock = wanted.has_lock && access.bucket.lock.is_none();
     let lacks_tags = !wanted.tags.is_empty() && access.settings.tags.as_ref() != Some(&Tags(wanted.tags.clone()));
     if frontend.config.region != REGION_CLASSIC || lacks_lock || lacks_tags {
@@ -94,7 +95,7 @@ async fn recreate(frontend: &Frontend, name: &str, owner: &str, wanted: &Wanted)
     Ok(())
 }
 
-/// What a CreateBucket asks for.
+/// The settings that a CreateBucket requests.
 struct Wanted {
     tags: BTreeMap<String, String>,
     has_lock: bool,
@@ -106,7 +107,7 @@ impl Wanted {
     fn decode(request: &Request) -> Result<Self> {
         const LOCK: &str = "x-amz-bucket-object-lock-enabled";
         const OWNERSHIP: &str = "x-amz-object-ownership";
-        // Names are unique in the whole cluster, whoever's buckets they are.
+        // Only the global namespace is supported: bucket names are unique across all accounts.
         const NAMESPACE: &str = "x-amz-bucket-namespace";
         if single(&request.headers, NAMESPACE)?.is_some_and(|namespace| namespace != "global") {
             return Err(Error::header_not_implemented(NAMESPACE));
@@ -131,7 +132,7 @@ impl Wanted {
         Ok(Self { tags: BTreeMap::new(), has_lock, ownership, acl })
     }
 
-    /// What the bucket is configured with from the beginning.
+    /// Returns the initial configurations of the bucket.
     fn configurations(&self) -> BTreeMap<ConfigurationKind, Vec<u8>> {
         let ownership = self.ownership.as_ref().map(stored);
         let tags = Some(Tags(self.tags.clone())).filter(|Tags(tags)| !tags.is_empty());
@@ -139,15 +140,15 @@ impl Wanted {
     }
 }
 
-/// A configuration as it is kept.
+/// Returns the kind and the serialized form of a configuration.
 pub(super) fn stored<D: Document>(document: &D) -> (ConfigurationKind, Vec<u8>) {
     (kind::<D>(), document.write().into_bytes())
 }
 
-/// What the body of a CreateBucket asks for.
+/// The parsed body of a CreateBucket.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Configuration {
-    /// Which can only be that of this server, if it has one.
+    /// The location constraint. It must be the server's region, if one is configured.
     region: Option<String>,
     tags: BTreeMap<String, String>,
 }
@@ -179,12 +180,12 @@ pub(super) fn read_configuration(body: &[u8], region: Option<&str>) -> Result<Co
     Ok(Configuration { region, tags })
 }
 
-/// Whether a region can be called so.
+/// Returns whether `name` is a valid region name.
 fn is_region(name: &str) -> bool {
     name.len() <= 64 && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
 }
 
-/// The region that `bucket` was created for.
+/// Returns the region that `bucket` was created in.
 pub(super) fn region_of<'a>(frontend: &'a Frontend, bucket: &'a Bucket) -> &'a str {
     bucket.region.as_deref().unwrap_or(&frontend.config.region)
 }
@@ -210,7 +211,7 @@ pub(super) async fn delete_bucket(frontend: &Frontend, request: Request) -> Resu
 /// GetBucketLocation.
 pub(super) async fn get_bucket_location(frontend: &Frontend, request: Request) -> Result<Response> {
     let bucket = &request.access().bucket;
-    // Amazon takes no `us-east-1` for a location; who gave it here gets it back.
+    // Amazon rejects `us-east-1` as a location constraint. This server accepts it and returns it as given.
     let given = bucket.region.as_deref();
     let own = Some(frontend.config.region.as_str()).filter(|region| *region != REGION_CLASSIC);
     Ok(response::xml(Writer::leaf("LocationConstraint", given.or(own).unwrap_or_default())))

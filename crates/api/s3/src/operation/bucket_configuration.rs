@@ -1,6 +1,7 @@
-//! Configurations of a bucket: one way to set, read and remove those that act here, and for those that cannot be set
-//! the answer that AWS gives for a bucket that never had one, which SDKs and tools ask for before they do anything
-//! else.
+//! Put, Get and Delete operations for bucket configurations.
+//!
+//! For unsupported configurations, reads return the response that AWS gives for a bucket that never had one. SDKs and
+//! tools often request these before anything else.
 
 use bucket_config::{
     Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Payer, Website,
@@ -19,7 +20,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::kind;
 
-/// Reads a configuration from the body, has `check` compare it with what else is configured, and sets it.
+/// Parses a configuration from the body, validates it against the bucket's other settings with `check`, and stores it.
 pub(super) async fn put<D: Document>(
     frontend: &Frontend,
     request: &mut Request,
@@ -43,7 +44,7 @@ pub(super) async fn set<D: Document>(frontend: &Frontend, access: &BucketAccess,
     Ok(frontend.store.buckets().set_configuration(&access.bucket, kind::<D>(), value).await?)
 }
 
-/// The answer with a configuration, or the error that says that there is none.
+/// Builds the response with `document`, or returns the error `missing` if there is none.
 pub(super) fn found<D: Document>(document: Option<&D>, missing: ErrorCode) -> Result<Response> {
     let document = document.ok_or(missing)?;
     Ok(response::xml_text(document.write()))
@@ -71,7 +72,7 @@ pub(super) async fn delete_bucket_policy(frontend: &Frontend, request: Request) 
     remove::<BucketPolicy>(frontend, request.access()).await
 }
 
-/// GetBucketPolicyStatus: whether the policy, or the list, lets the public in.
+/// GetBucketPolicyStatus. Reports whether the policy or the ACL grants public access.
 pub(super) async fn get_bucket_policy_status(_: &Frontend, request: Request) -> Result<Response> {
     let mut document = Writer::new("PolicyStatus");
     document.value("IsPublic", request.settings().is_public());
@@ -99,7 +100,7 @@ pub(super) async fn get_bucket_ownership_controls(_: &Frontend, request: Request
     found(request.settings().ownership.as_ref(), ErrorCode::OwnershipControlsNotFound)
 }
 
-/// PutBucketOwnershipControls. Lists can only be switched off while they grant nothing to others.
+/// PutBucketOwnershipControls. ACLs can be disabled only if the bucket ACL grants nothing to other accounts.
 pub(super) async fn put_bucket_ownership_controls(frontend: &Frontend, mut request: Request) -> Result<Response> {
     put::<ObjectOwnership>(frontend, &mut request, |access, ownership| {
         let shared = access.settings.acl.as_ref().is_some_and(|acl| acl.shares());
@@ -159,7 +160,7 @@ pub(super) async fn put_bucket_request_payment(frontend: &Frontend, mut request:
     Ok(response::empty(StatusCode::OK))
 }
 
-/// GetBucketAccelerateConfiguration. Where it never was set, there is no status.
+/// GetBucketAccelerateConfiguration. The response has no status if acceleration was never configured.
 pub(super) async fn get_bucket_accelerate(_: &Frontend, request: Request) -> Result<Response> {
     let unset = || Writer::new("AccelerateConfiguration").finish();
     Ok(response::xml_text(request.settings().acceleration.as_ref().map_or_else(unset, Acceleration::write)))
@@ -198,7 +199,7 @@ pub(super) async fn get_bucket_website(_: &Frontend, request: Request) -> Result
     found(request.settings().website.as_ref(), ErrorCode::NoSuchWebsiteConfiguration)
 }
 
-/// PutBucketWebsite. A server that has no domain for websites keeps none.
+/// PutBucketWebsite. Fails if the server has no website domain.
 pub(super) async fn put_bucket_website(frontend: &Frontend, mut request: Request) -> Result<Response> {
     if frontend.config.website_domains.is_empty() {
         let message = "This server serves no websites: it was started without --website-domain.";
@@ -219,7 +220,7 @@ pub(super) async fn remove<D: Document>(frontend: &Frontend, access: &BucketAcce
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-/// Lists the configurations of a kind that cannot be set: none. Who names one is told so.
+/// Returns an empty list for an unsupported kind of configuration, or `NoSuchConfiguration` if an ID is requested.
 pub(super) async fn get_unset(_: &Frontend, request: Request) -> Result<Response> {
     if request.query.has("id") {
         return Err(ErrorCode::NoSuchConfiguration.into());

@@ -1,5 +1,6 @@
-//! Tags of buckets: GetBucketTagging, PutBucketTagging, DeleteBucketTagging, and ListTagsForResource, TagResource,
-//! UntagResource of S3 Control, which alone change them where policies decide by them.
+//! Bucket tags: GetBucketTagging, PutBucketTagging and DeleteBucketTagging, and the S3 Control operations
+//! ListTagsForResource, TagResource and UntagResource. With attribute-based access control (ABAC) enabled, only the S3
+//! Control operations can change tags.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +21,7 @@ use crate::settings::kind;
 /// The namespace of S3 Control.
 const NAMESPACE: &str = "http://awss3control.amazonaws.com/doc/2018-08-20/";
 
-/// Somebody else changing the bucket's configurations again and again is no way of life.
+/// The maximum number of attempts to update the tags while the bucket's configuration changes concurrently.
 const ATTEMPTS_MAX: usize = 16;
 
 pub(super) type TagSet = BTreeMap<String, String>;
@@ -42,7 +43,7 @@ pub(super) async fn delete_bucket_tagging(frontend: &Frontend, request: Request)
     remove::<Tags>(frontend, request.access()).await
 }
 
-/// Whether the tags may be replaced as a whole: not where policies decide by them.
+/// Rejects replacing or deleting the whole tag set if attribute-based access control is enabled.
 fn check_replaceable(access: &BucketAccess) -> Result<()> {
     if access.settings.abac != Some(Abac::Enabled) {
         return Ok(());
@@ -59,7 +60,7 @@ pub(super) async fn list_tags_for_resource(_: &Frontend, request: Request) -> Re
     Ok(response::xml(document))
 }
 
-/// TagResource: adds tags, and gives those that are there other values.
+/// TagResource: adds tags and overwrites the values of existing ones.
 pub(super) async fn tag_resource(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let body = request.body.read_whole(&frontend.buffered_bodies, Tags::SIZE_MAX).await?;
     digest::check_declared(&request.headers, &mut request.body, &body)?;
@@ -70,11 +71,11 @@ pub(super) async fn tag_resource(frontend: &Frontend, mut request: Request) -> R
     change(frontend, request, |own| Ok(tags::with_more(own, more.clone())?)).await
 }
 
-/// Reads the tags that are added.
+/// Parses the tags to add.
 ///
 /// # Errors
 ///
-/// `MalformedXML`, and as the tags of a bucket are checked.
+/// `MalformedXML`, and the validation errors of bucket tags.
 pub(super) fn read_more(body: &[u8]) -> Result<TagSet> {
     let document = Element::parse(body, "TagResourceRequest")?;
     Ok(tags::of_bucket(document.child("Tags")?.ok_or(ErrorCode::MalformedXml)?)?)
@@ -87,7 +88,7 @@ pub(super) async fn untag_resource(frontend: &Frontend, request: Request) -> Res
     change(frontend, request, |own| Ok(own.into_iter().filter(|(key, _)| !gone.contains(key)).collect())).await
 }
 
-/// Has the tags be what `next` makes of them, whoever else changes them meanwhile.
+/// Updates the tags with `next`, using compare-and-swap with retries.
 async fn change(
     frontend: &Frontend,
     mut request: Request,
@@ -102,7 +103,7 @@ async fn change(
             Err(store::Error::ConcurrentChange) => {}
             Err(error) => return Err(error.into()),
         }
-        // What has changed may decide about this request too, and perhaps this node does not have it yet.
+        // The concurrent change may affect authorization, and this node may not have applied it yet.
         request.seen_at = None;
         frontend.authorize(&mut request).await?;
         let action = request.operation.action(&request.query);

@@ -1,4 +1,4 @@
-//! Which operation a request asks for.
+//! Routing: selects the operation of a request.
 
 use http::Method;
 use s3_wire::uri::Query;
@@ -7,16 +7,16 @@ use super::Operation;
 use crate::error::{Error, ErrorCode, Result};
 use crate::target::Target;
 
-/// What a request without the headers looks like to [`Operation::choose`].
+/// The parts of a request that [`Operation::choose`] uses.
 pub(crate) struct Call<'a> {
     pub(crate) method: &'a Method,
     pub(crate) target: &'a Target,
     pub(crate) query: &'a Query,
-    /// Whether `x-amz-copy-source` is there.
+    /// Whether `x-amz-copy-source` is present.
     pub(crate) copies: bool,
 }
 
-/// Query parameters that name a part of a bucket, or an operation on it, that this server does not have.
+/// Query parameters of bucket subresources and operations that this server does not implement.
 const BUCKET_UNSUPPORTED: [&str; 6] = [
     "metadataAnnotationTable",
     "metadataConfiguration",
@@ -26,11 +26,11 @@ const BUCKET_UNSUPPORTED: [&str; 6] = [
     "session",
 ];
 
-/// The same for objects.
+/// Query parameters of object operations that this server does not implement.
 const OBJECT_UNSUPPORTED: [&str; 1] = ["append"];
 
-/// Query parameters that name a configuration of a bucket, with the operations that read, set and remove it. What S3
-/// has and this server has not is missing.
+/// Query parameters of bucket configurations, with their Get, Put and Delete operations. `None` marks an operation that
+/// is not implemented.
 const CONFIGURATIONS: [(&str, [Option<Operation>; 3]); 24] = {
     use Operation as O;
     [
@@ -92,11 +92,11 @@ const CONFIGURATIONS: [(&str, [Option<Operation>; 3]); 24] = {
 };
 
 impl Operation {
-    /// Chooses the operation by method, target and query.
+    /// Selects the operation by method, target and query.
     ///
     /// # Errors
     ///
-    /// `NotImplemented` for what S3 has and this server has not, `MethodNotAllowed` for what nobody has.
+    /// `NotImplemented` for an unsupported S3 operation, `MethodNotAllowed` for one that does not exist in S3 either.
     pub(crate) fn choose(call: &Call<'_>) -> Result<Self> {
         match call.target {
             Target::Service => choose_for_service(call),
@@ -164,8 +164,8 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
     }
 }
 
-/// What S3 has not. All that changes something is a POST: a server that does not know the name would take a PUT or a
-/// DELETE for one of the bucket.
+/// Selects a Stonecrop extension. All modifying extensions use POST, because a server that does not know the parameter
+/// would treat a PUT as CreateBucket and a DELETE as DeleteBucket.
 fn choose_own(method: &Method, name: &str) -> Result<Operation> {
     match (method.as_str(), name) {
         ("GET", "snapshots") => Ok(Operation::ListSnapshots),

@@ -17,16 +17,16 @@ use crate::operation::upload::upload_id;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Most parts of an object.
+/// The maximum number of parts in an object.
 pub(super) const PARTS_MAX: usize = 10_000;
 
-/// Largest body: ten thousand parts with a number, an entity tag and the longest checksum.
+/// The maximum body size. It fits 10,000 parts, each with a number, an ETag and the longest checksum.
 const BODY_SIZE_MAX: usize = 4 * 1024 * 1024;
 
-/// Makes an upload an object.
+/// Assembles the parts of an upload into an object.
 pub(super) async fn complete_multipart_upload(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let body = request.body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
-    // Other digests in its headers are of the object.
+    // The checksum headers describe the object, not this body.
     digest::check_md5(&request.headers, &body)?;
     let parts = read_parts(&body)?;
     drop(body);
@@ -66,7 +66,7 @@ pub(super) fn read_parts(body: &[u8]) -> Result<Vec<CompletedPart>> {
     let mut parts: Vec<CompletedPart> = Vec::new();
     for part in document.children("Part").map(read_part) {
         let part = part?;
-        // A part that was uploaded again is named again by some clients; the last one counts.
+        // Some clients list a re-uploaded part twice. The last entry takes precedence.
         parts.pop_if(|last| last.number == part.number);
         parts.push(part);
     }
@@ -78,7 +78,7 @@ fn read_part(part: &Element) -> Result<CompletedPart> {
     let malformed = || Error::new(ErrorCode::MalformedXml);
     let number =
         part.child_text("PartNumber")?.and_then(|text| text.trim().parse::<u32>().ok()).ok_or_else(malformed)?;
-    // A number that no part can have names a part that does not exist.
+    // A number that is out of range is reported as a missing part.
     let number = u16::try_from(number).map_err(|_| Error::new(ErrorCode::InvalidPart))?;
     let etag = part.child_text("ETag")?.ok_or_else(malformed)?;
     let mut checksum = None;
@@ -98,7 +98,7 @@ fn object_size(headers: &HeaderMap) -> Result<Option<u64>> {
         .map_err(|_| Error::with_message(ErrorCode::InvalidRequest, "Value for x-amz-mp-object-size header is invalid"))
 }
 
-/// Where the object is, in path style: it works whatever the domain.
+/// Returns the URL of the object. It uses path style, which works for every domain.
 fn location(request: &Request) -> String {
     let host = request.headers.get(HOST).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let path = format!("/{}/{}", request.bucket(), uri::encode_path(request.key()));

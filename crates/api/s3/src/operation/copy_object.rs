@@ -24,7 +24,7 @@ pub(super) async fn copy_object(frontend: &Frontend, mut request: Request) -> Re
     refusal::check_object_headers(&request.headers)?;
     let source = copy_source(frontend, &mut request).await?;
     let acl = acl::of_new_object(frontend, &mut request).await?;
-    // What is wrong with the source, the copy itself will say.
+    // The copy itself reports any error with the source.
     let found = frontend.store.head_object(&source.bucket, &source.key, source.version).await.ok();
     let annotations = annotation::directive(frontend, &mut request, &source, found.as_ref()).await?;
     let copy = CopyRequest { acl, annotations, ..decode(frontend, &request, &source)? };
@@ -46,7 +46,7 @@ pub(super) async fn copy_object(frontend: &Frontend, mut request: Request) -> Re
     frontend.run_detached(request.may_list, copying).await
 }
 
-/// The answer to a copy, whose document has this root.
+/// Builds the response to CopyObject or UploadPartCopy, with `root` as the XML root element.
 pub(super) fn encode(root: &'static str, copied: &Copied, customer_key: Option<&CustomerKey>) -> Response {
     let Copied { result, source_version } = copied;
     let mut document = Writer::new(root);
@@ -60,7 +60,7 @@ pub(super) fn encode(root: &'static str, copied: &Copied, customer_key: Option<&
     answer
 }
 
-/// What the error of a copy becomes. Headers tell nothing of delete markers, which would be the source's.
+/// Maps the error of a copy. It omits the delete marker headers, because they would describe the source.
 pub(super) fn source_error(error: store::Error) -> Error {
     match error {
         store::Error::KeyDeleted(_) => ErrorCode::NoSuchKey.into(),
@@ -81,7 +81,7 @@ fn decode(frontend: &Frontend, request: &Request, source: &CopySource) -> Result
     let redirect = metadata::redirect_location(headers)?;
     let names_more = redirect.is_some() || headers.contains_key(metadata::STORAGE_CLASS);
     let changes = replaces || checksum_algorithm.is_some() || names_more || reencrypts;
-    // A version that is named may be another one than the current one.
+    // An explicit version may differ from the current one, so copying it is not a copy to itself.
     let same = source.bucket.id == request.found().id && source.key == request.key() && source.version.is_none();
     if same && !changes {
         return Err(Error::with_message(
@@ -107,8 +107,8 @@ fn decode(frontend: &Frontend, request: &Request, source: &CopySource) -> Result
     })
 }
 
-/// The tags that a copy of `source`, which is `found`, takes along. Who may not read or set them may copy only what has
-/// none.
+/// Returns the tags to copy from `source`, whose object is `found`. A caller without permission to read or set tags can
+/// copy only untagged objects.
 async fn copied_tags(
     frontend: &Frontend,
     request: &mut Request,
@@ -123,7 +123,7 @@ async fn copied_tags(
     Ok(tags)
 }
 
-/// The tags of the copy, unless it gets those of its source.
+/// Returns the new tags of the copy, or `None` if it inherits those of its source.
 fn replaced_tags(request: &Request) -> Result<Option<BTreeMap<String, String>>> {
     const TAGGING: &str = "x-amz-tagging-directive";
     match single(&request.headers, TAGGING)? {
@@ -142,11 +142,11 @@ fn replaces_metadata(request: &Request) -> Result<bool> {
     }
 }
 
-/// Reads `x-amz-copy-source` and its conditions, and whether the source may be read.
+/// Parses `x-amz-copy-source` and its conditions, and authorizes reading the source.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` unless it names a bucket and a key, `AccessDenied`, `NoSuchBucket`.
+/// `InvalidArgument` unless the header contains a bucket and a key; `AccessDenied`; `NoSuchBucket`.
 pub(super) async fn copy_source(frontend: &Frontend, request: &mut Request) -> Result<CopySource> {
     let Named { bucket, key, version } = decode_source(request)?;
     let conditions = condition::copy_source_conditions(&request.headers)?;
@@ -155,7 +155,7 @@ pub(super) async fn copy_source(frontend: &Frontend, request: &mut Request) -> R
     Ok(CopySource { bucket, key, version, conditions, customer_key })
 }
 
-/// What `x-amz-copy-source` names.
+/// The parsed `x-amz-copy-source` header.
 struct Named {
     bucket: String,
     key: String,

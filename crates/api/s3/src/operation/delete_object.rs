@@ -17,13 +17,13 @@ use crate::request::{Request, parse_version};
 use crate::response::{self, Response};
 use crate::target::check_key;
 
-/// Most keys in one DeleteObjects.
+/// The maximum number of keys in one DeleteObjects request.
 const KEYS_MAX: usize = 1000;
 
-/// Largest DeleteObjects: a thousand keys of 1024 characters, each written as a reference.
+/// The maximum body size of DeleteObjects. It fits 1,000 keys of 1,024 characters written as XML character references.
 const BODY_SIZE_MAX: usize = 8 * 1024 * 1024;
 
-/// DeleteObject. Succeeds when there is nothing to delete, whatever the conditions.
+/// DeleteObject. Succeeds if the key does not exist, regardless of the conditions.
 pub(super) async fn delete_object(frontend: &Frontend, request: Request) -> Result<Response> {
     refusal::check_second_factor(&request.headers)?;
     let (key, version) = (request.key().to_owned(), request.version()?);
@@ -69,13 +69,13 @@ fn parse_size(text: &str) -> Result<u64> {
 /// One entry of DeleteObjects.
 struct Entry {
     key: String,
-    /// The version as it was written.
+    /// The version ID as the client sent it.
     version: Option<String>,
-    /// What to delete, or why it is not tried.
+    /// The deletion to perform, or the error that prevents it.
     deletion: Result<Deletion>,
 }
 
-/// DeleteObjects: each key on its own.
+/// DeleteObjects. Each key succeeds or fails independently.
 pub(super) async fn delete_objects(frontend: &Frontend, mut request: Request) -> Result<Response> {
     refusal::check_second_factor(&request.headers)?;
     let body = request.body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
@@ -118,7 +118,7 @@ pub(super) fn read_deletion(object: &Element, key: &str, version: Option<&str>) 
     Ok(Deletion { version: version.map(parse_version).transpose()?, conditions, ..Deletion::of(key) })
 }
 
-/// Answers for each entry in its order: why it was not tried, or what became of it.
+/// Builds the response, with the result or error of each entry in request order.
 fn encode(entries: Vec<Entry>, outcomes: Vec<store::Result<Deleted>>, quiet: bool, context: &RequestContext) -> Writer {
     let mut outcomes = outcomes.into_iter();
     let mut document = Writer::new("DeleteResult");
@@ -149,7 +149,7 @@ fn encode(entries: Vec<Entry>, outcomes: Vec<store::Result<Deleted>>, quiet: boo
     document
 }
 
-/// Tells of the delete marker that was made or removed.
+/// Writes the elements for a delete marker that was created or removed.
 fn write_marker(document: &mut Writer, version: VersionName) {
     document.value("DeleteMarker", true);
     document.text("DeleteMarkerVersionId", &version.to_string());

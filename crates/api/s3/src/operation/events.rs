@@ -13,7 +13,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::kind;
 
-/// Most changes of a page.
+/// The maximum number of changes in a page.
 const PAGE_SIZE: u16 = 1000;
 
 /// GetBucketNotificationConfiguration.
@@ -23,7 +23,7 @@ pub(super) async fn get_notifications(frontend: &Frontend, request: Request) -> 
     Ok(response::xml_text(text.unwrap_or_else(|| Notifications::default().write())))
 }
 
-/// PutBucketNotificationConfiguration. Targets must be known, but need not answer now.
+/// PutBucketNotificationConfiguration. The targets must be configured, but need not be reachable.
 pub(super) async fn put_notifications(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let document: Notifications = bucket_configuration::read(frontend, &mut request).await?;
     let rules = document.rules(&frontend.config.notification_targets)?;

@@ -1,4 +1,4 @@
-//! Any body, for the operations that read documents of their own.
+//! Fuzzing of the XML request bodies that operations parse themselves.
 
 use env::UnixMillis;
 use s3_wire::xml::Element;
@@ -8,7 +8,7 @@ use super::{
 };
 use crate::header::lock;
 
-/// Reads `body` as each of these documents.
+/// Parses `body` as each kind of document.
 pub fn document(body: &[u8]) {
     let _ = bucket::read_configuration(body, Some("us-east-1"));
     let _ = bucket_tags::read_more(body);

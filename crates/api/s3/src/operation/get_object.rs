@@ -16,7 +16,7 @@ use crate::operation::{lifecycle, object_lock};
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Query parameters that replace headers of the answer, and those headers.
+/// The query parameters that override response headers, with the header of each.
 const OVERRIDES: [(&str, &str); 6] = [
     ("response-cache-control", "cache-control"),
     ("response-content-disposition", "content-disposition"),
@@ -69,8 +69,8 @@ pub(super) async fn head_object(frontend: &Frontend, request: Request) -> Result
     }
 }
 
-/// Has `fetch` find what is wanted: the whole object where `If-Range` is not true of it, so that `wanted` has no range
-/// then.
+/// Fetches the requested range with `fetch`. If the `If-Range` condition fails, fetches the whole object instead and
+/// clears the range in `wanted`.
 async fn select<T, F>(
     wanted: &mut GetRequest,
     if_range: Option<&IfRange>,
@@ -83,7 +83,7 @@ where
     let found = fetch(wanted.clone()).await;
     let Some(if_range) = if_range else { return found };
     let holds = |found: &T| if_range.holds(object(found));
-    // What is true of an object without such a range shows only when it is read whole.
+    // If the range is unsatisfiable, the object must be fetched without it to evaluate `If-Range`.
     let is_outside = matches!(found, Err(store::Error::InvalidRange { .. }));
     if !is_outside && found.as_ref().map_or(true, holds) {
         return found;
@@ -135,7 +135,7 @@ fn not_modified(object: &Object) -> Response {
     found
 }
 
-/// The head of the answer.
+/// Builds the status and headers of the response.
 fn encode(frontend: &Frontend, request: &Request, wanted: &GetRequest, selection: &Selection) -> Result<Response> {
     let Selection { object, range, .. } = selection;
     let partial = wanted.range.is_some() || wanted.part_number.is_some();
@@ -171,7 +171,7 @@ fn encode(frontend: &Frontend, request: &Request, wanted: &GetRequest, selection
     for (parameter, name) in OVERRIDES {
         let Some(value) = request.query.get_non_empty(parameter) else { continue };
         if request.caller.principal.is_anonymous() {
-            // Anybody could send anybody else a link that shows what is public as something else.
+            // Otherwise anyone could craft a URL that serves a public object with, for example, another content type.
             let message = "Request specific response headers cannot be used for anonymous GET requests.";
             return Err(Error::with_message(ErrorCode::InvalidRequest, message));
         }
@@ -182,8 +182,8 @@ fn encode(frontend: &Frontend, request: &Request, wanted: &GetRequest, selection
     Ok(found)
 }
 
-/// Writes the checksum of the bytes that are sent, which is what clients check it against: that of the object or of the
-/// part, and none for a range. The type is always the object's.
+/// Writes the checksum of the returned bytes, which clients verify: that of the object or the part, and none for a
+/// partial range. The checksum type is always the object's.
 fn write_checksum(headers: &mut HeaderMap, selection: &Selection) {
     let Selection { object, range, part } = selection;
     match part {

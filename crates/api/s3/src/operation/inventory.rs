@@ -1,4 +1,4 @@
-//! PutBucketInventoryConfiguration, and Get, List and Delete of the same.
+//! Put, Get, List and Delete operations for bucket inventory configurations.
 
 use std::ops::Bound;
 
@@ -14,10 +14,11 @@ use crate::inventories;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Configurations in one answer, as on AWS.
+/// The number of configurations in one response, as on AWS.
 const PAGE_SIZE: usize = 100;
 
-/// PutBucketInventoryConfiguration. The destination is looked at when a report is due: its policy may be set later.
+/// PutBucketInventoryConfiguration. The destination is checked only when a report is due, because its policy may be set
+/// later.
 pub(super) async fn put_inventory(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let inventory = decode(frontend, &mut request).await;
     request.inventory_fields = inventory.iter().flat_map(|inventory| &inventory.fields).copied().collect();

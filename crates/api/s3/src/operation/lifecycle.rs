@@ -19,7 +19,7 @@ use crate::operation::bucket_configuration;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// What transitions do with small objects.
+/// The header that sets the default minimum object size for transitions.
 const SMALL_OBJECTS: &str = "x-amz-transition-default-minimum-object-size";
 
 /// GetBucketLifecycleConfiguration.
@@ -48,7 +48,7 @@ pub(super) async fn put_bucket_lifecycle_configuration(frontend: &Frontend, mut 
     Ok(set)
 }
 
-/// Reads what transitions would do with small objects.
+/// Parses the default minimum object size for transitions.
 fn small_objects(headers: &HeaderMap) -> Result<SmallObjects> {
     let Some(name) = single(headers, SMALL_OBJECTS)? else { return Ok(SmallObjects::default()) };
     let refused = || Error::invalid_argument("Unknown default minimum object size", SMALL_OBJECTS, name);
@@ -63,8 +63,8 @@ pub(super) async fn delete_bucket_lifecycle(frontend: &Frontend, request: Reques
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-/// Tells when an object expires by the rules of the bucket, if it does. In days of 24 hours, whatever a test takes for
-/// a day.
+/// Sets `x-amz-expiration` if a lifecycle rule expires the object. It always uses 24-hour days, even if a test has
+/// shortened the lifecycle day.
 pub(super) fn announce_expiry(
     settings: Option<&Lifecycle>,
     object: &Facts<'_>,
@@ -78,8 +78,8 @@ pub(super) fn announce_expiry(
     }
 }
 
-/// Tells when the object `key` that was just made expires by the rules of the bucket, if it does. Its tags are asked
-/// for: they are those of an upload, or of another object.
+/// Sets `x-amz-expiration` for the newly created object `key`, if a lifecycle rule expires it. The object is read
+/// again, because its tags come from an upload or from another object.
 pub(super) async fn announce_expiry_of(
     store: &Store,
     access: &BucketAccess,
@@ -88,17 +88,17 @@ pub(super) async fn announce_expiry_of(
     headers: &mut HeaderMap,
 ) {
     let Some(rules) = &access.settings.lifecycle else { return };
-    // The bucket was found before the object was made: another node's state of that moment may lack it.
+    // Look up the bucket again. The earlier lookup predates the object, so a read based on it might miss the object.
     let Ok(bucket) = store.buckets().find(&access.bucket.name).await else { return };
     let found = store.head_object(&bucket, key, result.version).await;
-    // Somebody else may have replaced it meanwhile.
+    // A concurrent write may have replaced the object.
     if let Some(object) = found.ok().filter(|object| object.modified == result.modified) {
         let facts = Facts { key, size: object.size, tags: &object.tags };
         announce_expiry(Some(rules), &facts, object.modified, headers);
     }
 }
 
-/// Tells when the rules of the bucket drop an upload, if they do.
+/// Sets the `x-amz-abort-*` headers if a lifecycle rule aborts the upload.
 pub(super) fn announce_abort(settings: Option<&Lifecycle>, key: &str, initiated: UnixMillis, headers: &mut HeaderMap) {
     if let Some((due, rule)) = settings.and_then(|lifecycle| lifecycle.aborts(key, initiated)) {
         response::set(headers, HeaderName::from_static("x-amz-abort-date"), &timestamp::http_date(due));

@@ -14,10 +14,10 @@ use crate::operation::bucket::region_of;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Most buckets in one answer.
+/// The maximum number of buckets in one response.
 const BUCKETS_MAX: u16 = 10_000;
 
-/// Answers with the buckets of the account.
+/// Lists the buckets of the caller's account.
 pub(super) async fn list_buckets(frontend: &Frontend, request: Request) -> Result<Response> {
     let limit = bucket_limit(&request)?;
     let prefix = request.query.get("prefix").unwrap_or_default();
@@ -55,7 +55,7 @@ pub(super) async fn list_buckets(frontend: &Frontend, request: Request) -> Resul
     document.close();
     write_owner(&mut document, "Owner", &request.caller.account);
     if let Some(last) = buckets.last().filter(|_| truncated) {
-        // A bucket's name says where the next page starts, and is no secret to who lists.
+        // The token is the last bucket name, which the caller can already see.
         document.text("ContinuationToken", &last.name);
     }
     if request.query.has("prefix") {

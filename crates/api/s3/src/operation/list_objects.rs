@@ -17,10 +17,10 @@ use crate::operation::acl::write_owner;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Most entries in one answer.
+/// The maximum number of entries in one response.
 pub(super) const KEYS_MAX: u16 = 1000;
 
-/// What every kind of listing takes.
+/// The parameters that all listings share.
 pub(super) struct Listing<'a> {
     pub(super) prefix: &'a str,
     pub(super) delimiter: Option<&'a str>,
@@ -29,7 +29,7 @@ pub(super) struct Listing<'a> {
 }
 
 impl<'a> Listing<'a> {
-    /// Reads prefix, delimiter, encoding and the limit, which is called `limit_name`.
+    /// Parses the prefix, delimiter, encoding type and limit. `limit_name` is the query parameter of the limit.
     pub(super) fn decode(request: &'a Request, limit_name: &'static str) -> Result<Self> {
         Ok(Self {
             prefix: request.query.get("prefix").unwrap_or_default(),
@@ -48,19 +48,19 @@ impl<'a> Listing<'a> {
         }
     }
 
-    /// A key, prefix or delimiter as this listing writes it.
+    /// Encodes a key, prefix or delimiter according to the requested encoding type.
     pub(super) fn name<'k>(&self, name: &'k str) -> Cow<'k, str> {
         if self.encodes_keys { Cow::Owned(uri::encode_path(name).to_string()) } else { Cow::Borrowed(name) }
     }
 
-    /// The prefix that was asked for. In this older listing botocore does not decode it, while others do; so it is
-    /// encoded only where XML cannot hold it or where decoding would change it.
+    /// Returns the requested prefix for a ListObjects (V1) response. botocore does not decode this element, but other
+    /// clients do. It is therefore encoded only if XML cannot represent it or decoding would change it.
     fn own_prefix(&self) -> Cow<'a, str> {
         let needs_code = |character: char| matches!(character, '%' | '+') || !xml::is_writable(character);
         if self.prefix.contains(needs_code) { self.name(self.prefix) } else { Cow::Borrowed(self.prefix) }
     }
 
-    /// Writes what the client asked for.
+    /// Echoes the request parameters.
     pub(super) fn write_request(&self, document: &mut Writer, limit_name: &'static str) {
         document.value(limit_name, self.limit);
         if let Some(delimiter) = self.delimiter {
@@ -80,7 +80,7 @@ impl<'a> Listing<'a> {
         }
     }
 
-    /// Writes what a listing says of an object, between its key and its end.
+    /// Writes the elements of an object entry that follow its key.
     pub(super) fn write_object(&self, document: &mut Writer, object: &ListedObject, owner: Option<&Account>) {
         document.value("LastModified", timestamp::iso_8601(object.modified));
         document.text("ETag", &response::quoted(&object.etag));
@@ -118,7 +118,7 @@ pub(super) async fn list_objects(frontend: &Frontend, request: Request) -> Resul
     document.text("Name", request.bucket());
     document.text("Prefix", &listing.own_prefix());
     document.text("Marker", &listing.name(marker));
-    // Without a delimiter the last key is the marker, and AWS leaves it at that.
+    // Without a delimiter, AWS omits `NextMarker`, and the client uses the last key.
     if let Some(next) = page.next.as_ref().filter(|_| listing.delimiter.is_some()) {
         document.text("NextMarker", &listing.name(next));
     }
@@ -164,7 +164,7 @@ pub(super) async fn list_objects_v2(frontend: &Frontend, request: Request) -> Re
     Ok(response::xml(document))
 }
 
-/// A continuation token is what the next page comes behind, in a form that fits into XML and URLs.
+/// Encodes the position after which the next page starts as a continuation token that is safe in XML and URLs.
 pub(super) fn encode_token(after: &str) -> String {
     URL_SAFE_NO_PAD.encode(after)
 }

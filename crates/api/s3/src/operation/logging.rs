@@ -19,8 +19,8 @@ pub(super) async fn get_bucket_logging(_: &Frontend, request: Request) -> Result
     Ok(response::xml_text(LoggingStatus(request.settings().logging.clone()).write()))
 }
 
-/// PutBucketLogging. Lines are delivered only where they may be, which is asked each time; what can be seen now is told
-/// now.
+/// PutBucketLogging. Permission on the target is checked at each delivery. Problems that are already detectable are
+/// reported now.
 pub(super) async fn put_bucket_logging(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let LoggingStatus(logging) = bucket_configuration::read(frontend, &mut request).await?;
     let status = match logging {
@@ -34,7 +34,7 @@ pub(super) async fn put_bucket_logging(frontend: &Frontend, mut request: Request
     Ok(response::empty(StatusCode::OK))
 }
 
-/// The same with accounts in the place of their mail addresses, once its target is known to take the lines.
+/// Checks that the target bucket accepts the log. Returns `logging` with email addresses resolved to canonical IDs.
 async fn checked(frontend: &Frontend, source: &Bucket, logging: &Logging) -> Result<Logging> {
     let refused = |message| Error::with_message(ErrorCode::InvalidTargetBucketForLogging, message);
     let target = frontend.bucket_access(&logging.target).await.map_err(|error| match error.code() {

@@ -1,6 +1,6 @@
-//! The operations of S3, one family a file, and the choice among them.
+//! The S3 operations, one family per file, and the routing of requests to them.
 //!
-//! Each operation decodes its request, calls the store once, and encodes the answer.
+//! Each operation decodes its request, calls the store once, and encodes the response.
 
 mod acl;
 mod annotation;
@@ -52,8 +52,8 @@ pub(crate) use choice::Call;
 pub(crate) use preflight::{preflight, write as write_allowed};
 pub(crate) use upload::upload_id;
 
-/// Declares [`Operation`], the function that each runs, and the action that permits it, with that for a request that
-/// names a version where there is another. No operation can be declared without one.
+/// Declares [`Operation`] with the handler and the required IAM action of each variant. `or` introduces a different
+/// action for requests with a version ID. An operation cannot be declared without an action.
 macro_rules! operations {
     ($($variant:ident => $module:ident :: $function:ident, $action:ident $(or $of_version:ident)?;)*) => {
         /// An operation of the S3 API.
@@ -65,12 +65,12 @@ macro_rules! operations {
             #[cfg(test)]
             const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// The name in the S3 API reference.
+            /// Returns the name in the S3 API reference.
             pub(crate) fn name(self) -> &'static str {
                 match self { $(Self::$variant => stringify!($variant),)* }
             }
 
-            /// What the sender of a request with this query must be permitted.
+            /// Returns the IAM action that a request with this query needs.
             pub(crate) fn action(self, query: &Query) -> Action {
                 match self {
                     $($(Self::$variant if query.has("versionId") => Action::$of_version,)?)*
@@ -78,10 +78,11 @@ macro_rules! operations {
                 }
             }
 
-            /// Answers `request`.
+            /// Runs the operation's handler.
             ///
-            /// Boxed, or each request would carry a future as large as the largest operation's, and a debug build would
-            /// poll it in a frame with room for all of them: 1 MiB, half of a thread's stack.
+            /// The future is boxed. Otherwise each request would have a future as large as that of the largest
+            /// operation, and a debug build would poll it in a stack frame with space for all of them: 1 MiB, half of a
+            /// thread's stack.
             pub(crate) fn run(self, frontend: &Frontend, request: Request) -> BoxFuture<'_, Result<Response>> {
                 let start: fn(&Frontend, Request) -> BoxFuture<'_, Result<Response>> = match self {
                     $(Self::$variant => |frontend, request| Box::pin($module::$function(frontend, request)),)*
@@ -213,7 +214,7 @@ operations! {
 }
 
 impl Operation {
-    /// Whether it tells what is in an object, or about one.
+    /// Returns whether the operation reads the data or attributes of an object.
     pub(crate) fn reads_object(self) -> bool {
         matches!(
             self,
@@ -230,18 +231,18 @@ impl Operation {
         )
     }
 
-    /// Whether it is about the whole cluster, and for its operator alone.
+    /// Returns whether the operation is cluster-wide and reserved for the operator.
     pub(crate) fn needs_operator(self) -> bool {
         matches!(self, Self::ListSites | Self::ChangeSite | Self::AskCluster | Self::ListKeyUsage)
     }
 
-    /// Whether the operator may do it to the buckets of all accounts, whatever their policies say.
+    /// Returns whether the operator may run the operation on any account's buckets, regardless of their policies.
     pub(crate) fn admits_operator(self) -> bool {
         let replicates = matches!(self, Self::GetReplicationStatus | Self::ChangeReplication);
         replicates || matches!(self, Self::ExportBucket | Self::ReceiveReplica | Self::ReceiveVersion)
     }
 
-    /// Whether it is about an object that is there already.
+    /// Returns whether the operation addresses an existing object.
     pub(crate) fn needs_object(self) -> bool {
         let changes = matches!(
             self,
@@ -258,8 +259,8 @@ impl Operation {
         changes || self.reads_object()
     }
 
-    /// Whether only its body, or its upload, says what permissions may depend on, so that it asks for them itself once
-    /// that is read.
+    /// Returns whether the operation performs its own authorization, because policy conditions may depend on its body
+    /// or its upload.
     pub(crate) fn asks_itself(self) -> bool {
         matches!(
             self,

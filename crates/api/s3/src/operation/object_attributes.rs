@@ -12,10 +12,10 @@ use crate::header::{checksum, encryption, metadata, single};
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Most parts in one answer.
+/// The maximum number of parts in one response.
 const PARTS_MAX: u16 = 1000;
 
-/// The attributes that can be asked for.
+/// The attributes that a client can request.
 const ATTRIBUTES: [&str; 5] = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"];
 
 /// Describes an object, and a page of its parts.
@@ -39,7 +39,7 @@ pub(super) async fn get_object_attributes(frontend: &Frontend, request: Request)
     Ok(found)
 }
 
-/// Which of the parts.
+/// The requested page of parts.
 #[derive(Clone, Copy)]
 struct Page {
     limit: u16,

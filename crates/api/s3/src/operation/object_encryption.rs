@@ -10,10 +10,10 @@ use crate::frontend::Frontend;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Largest body: one key's name and one flag.
+/// The maximum body size. The body contains one key ID and one flag.
 const BODY_SIZE_MAX: usize = 16 * 1024;
 
-/// Wraps the keys of an object under a named key. Its bytes, its version and its tag stay.
+/// Rewraps the data keys of an object under a named KMS key. The object's data, version and ETag do not change.
 pub(super) async fn update_object_encryption(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let version = request.version()?;
     let body = request.body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;

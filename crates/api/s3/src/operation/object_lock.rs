@@ -15,10 +15,10 @@ use crate::header::lock;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Largest document of these operations.
+/// The maximum body size of these operations.
 const DOCUMENT_SIZE_MAX: usize = 64 * 1024;
 
-/// Longest default retention, as Amazon has it.
+/// The maximum default retention in days, as on AWS.
 const DAYS_MAX: u32 = 36_500;
 const YEARS_MAX: u32 = 100;
 
@@ -83,7 +83,7 @@ pub(super) async fn get_object_retention(frontend: &Frontend, request: Request) 
     Ok(response::xml(document))
 }
 
-/// PutObjectRetention. An empty document removes the retention, and nothing else does.
+/// PutObjectRetention. Only an empty document removes the retention.
 pub(super) async fn put_object_retention(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let version = request.version()?;
     let document = read(frontend, &mut request, "Retention").await?;
@@ -134,14 +134,14 @@ pub(super) async fn put_object_legal_hold(frontend: &Frontend, mut request: Requ
     Ok(response::empty(StatusCode::OK))
 }
 
-/// Reads a body, of which there must be a digest.
+/// Reads and parses an XML body, for which the request must declare a digest.
 async fn read(frontend: &Frontend, request: &mut Request, root: &str) -> Result<Element> {
     let body = request.body.read_whole(&frontend.buffered_bodies, DOCUMENT_SIZE_MAX).await?;
     digest::check_required(&request.headers, &mut request.body, &body)?;
     Ok(Element::parse(&body, root)?)
 }
 
-/// Has policies see what a body says as they see it in the headers of a PutObject.
+/// Copies a value from the body into the headers, so that policy conditions see it as they would in a PutObject.
 fn show(headers: &mut HeaderMap, name: &'static str, value: Option<&str>) -> Result<()> {
     let name = HeaderName::from_static(name);
     headers.remove(&name);
@@ -160,14 +160,14 @@ async fn find(frontend: &Frontend, request: Request) -> Result<Object> {
     Ok(frontend.store.head_object(request.found(), request.key(), request.version()?).await?)
 }
 
-/// Whether `request` bypasses retentions in governance mode: when it asks to and may.
+/// Determines whether `request` bypasses governance-mode retention. It must both request this and have permission.
 pub(super) fn governance(frontend: &Frontend, request: &Request, key: &str) -> Result<Governance> {
     let bypassed = lock::asks_to_bypass(&request.headers)?
         && frontend.check_object(request, Action::BypassGovernanceRetention, key).is_ok();
     Ok(if bypassed { Governance::Bypassed } else { Governance::Observed })
 }
 
-/// Tells what of the lock of `object` the sender may know.
+/// Writes the Object Lock headers of `object` that the caller has permission to read.
 pub(super) fn write(frontend: &Frontend, request: &Request, object: &Object, headers: &mut HeaderMap) {
     let may = |action| frontend.permits(request, object, action);
     if object.lock.retention.is_some() && may(Action::GetObjectRetention) {

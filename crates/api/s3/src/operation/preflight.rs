@@ -1,4 +1,4 @@
-//! OPTIONS: what a browser asks before a request to another origin, and what actual requests from there are told.
+//! CORS: preflight (OPTIONS) requests, and the response headers for cross-origin requests.
 
 use bucket_config::{Allowed, CorsRequest};
 use http::header::{
@@ -15,11 +15,11 @@ use crate::frontend::Frontend;
 use crate::response::{self, Response};
 use crate::target::Target;
 
-/// Answers a preflight request. It carries no credentials, so the rules of the bucket are all that decides.
+/// Responds to a preflight request. It has no credentials, so only the bucket's CORS rules apply.
 ///
 /// # Errors
 ///
-/// `BadRequest` for an incomplete one, `AccessForbidden` when no rule fits.
+/// `BadRequest` for an incomplete request, `AccessForbidden` if no rule matches.
 pub(crate) async fn preflight(
     frontend: &Frontend,
     head: &Parts,
@@ -54,7 +54,7 @@ pub(crate) async fn preflight(
     Ok(answer)
 }
 
-/// Tells a page of another origin what it may see of an answer.
+/// Writes the CORS response headers.
 pub(crate) fn write(headers: &mut HeaderMap, allowed: &Allowed) {
     set(headers, ACCESS_CONTROL_ALLOW_ORIGIN, &allowed.origin);
     set(headers, ACCESS_CONTROL_ALLOW_METHODS, &allowed.methods);
@@ -64,7 +64,7 @@ pub(crate) fn write(headers: &mut HeaderMap, allowed: &Allowed) {
     if let Some(seconds) = allowed.max_age_seconds {
         headers.insert(ACCESS_CONTROL_MAX_AGE, HeaderValue::from(seconds));
     }
-    // With credentials no page may be told that every origin is allowed.
+    // CORS forbids credentials together with a wildcard origin.
     if allowed.origin != "*" {
         headers.insert(ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
     }
@@ -72,7 +72,7 @@ pub(crate) fn write(headers: &mut HeaderMap, allowed: &Allowed) {
     headers.insert(VARY, HeaderValue::from_static(vary));
 }
 
-/// Sets a header that repeats what the client sent, which is ASCII.
+/// Sets a header that echoes a value from the client, which is ASCII.
 fn set(headers: &mut HeaderMap, name: HeaderName, value: &str) {
     if let Ok(value) = HeaderValue::try_from(value) {
         headers.insert(name, value);

@@ -41,7 +41,7 @@ pub(super) async fn put_object(frontend: &Frontend, mut request: Request) -> Res
         replica: if append.is_none() { replica::requested(frontend, &request, Action::ReplicateObject)? } else { None },
     };
     let (bucket, key) = (request.found().clone(), request.key().to_owned());
-    // What is appended to an object has no say in its tags, on which its rules depend.
+    // An append does not set the object's tags, so the applicable lifecycle rules are unknown here.
     let has_rules = append.is_none() && request.settings().lifecycle.is_some();
     let rules = has_rules.then(|| request.access().settings.clone());
     let tags = if rules.is_some() { put.tags.clone() } else { BTreeMap::new() };
@@ -62,7 +62,7 @@ pub(super) async fn put_object(frontend: &Frontend, mut request: Request) -> Res
     Ok(stored)
 }
 
-/// Where to append, if that is asked for.
+/// Parses the write offset of an append, if one is requested.
 fn append(headers: &HeaderMap) -> Result<Option<Append>> {
     const NAME: &str = "x-amz-write-offset-bytes";
     let Some(text) = single(headers, NAME)? else { return Ok(None) };
@@ -71,7 +71,7 @@ fn append(headers: &HeaderMap) -> Result<Option<Append>> {
     Ok(Some(Append { offset, names_encryption: encryption::is_requested(headers) }))
 }
 
-/// Whether there is a digest of what will be locked, as S3 demands.
+/// Requires a digest of the body if the object will be locked, as S3 does.
 fn check_digest(request: &Request, lock: &VersionLock, expected: &ExpectedBody) -> Result<()> {
     let by_default = request.access().bucket.lock.is_some_and(|lock| lock.default.is_some());
     let declared = matches!(expected.checksum, ChecksumRequest::Expect(_) | ChecksumRequest::Trailer(_));
@@ -79,11 +79,11 @@ fn check_digest(request: &Request, lock: &VersionLock, expected: &ExpectedBody) 
     if proven || lock.is_empty() && !by_default { Ok(()) } else { Err(lock::digest_missing()) }
 }
 
-/// What the client declared about the body of an object or of a part.
+/// Returns the declared size and checksums of the body of an object or part.
 ///
 /// # Errors
 ///
-/// `MissingContentLength` without any declaration of its size, and what is wrong with the checksums.
+/// `MissingContentLength` if there is neither a length nor a transfer encoding, and errors for invalid checksums.
 pub(super) fn expected_body(request: &Request) -> Result<ExpectedBody> {
     let framed = content_length(&request.headers)?.is_some() || request.headers.contains_key(TRANSFER_ENCODING);
     if !framed {
@@ -96,7 +96,7 @@ pub(super) fn expected_body(request: &Request) -> Result<ExpectedBody> {
     })
 }
 
-/// The answer for an object or a part, whose customer has sent this key if it is his.
+/// Builds the response to PutObject or UploadPart. `customer_key` is the request's SSE-C key, if any.
 pub(super) fn encode(result: &PutResult, customer_key: Option<&CustomerKey>) -> Response {
     let mut stored = response::empty(StatusCode::OK);
     response::set_etag(stored.headers_mut(), &result.etag);

@@ -13,11 +13,11 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::target::check_key;
 
-/// Most characters of a client's token.
+/// The maximum length of a client token.
 const TOKEN_SIZE_MAX: usize = 64;
 
-/// Gives the object that `x-amz-rename-source` names the key of the request. Who asks must be permitted to put that,
-/// and to read and delete what is renamed.
+/// Renames the object in `x-amz-rename-source` to the request's key. The caller needs permission to put the
+/// destination, and to read and delete the source.
 pub(super) async fn rename_object(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let source = source(&request)?;
     let rename = RenameRequest {
@@ -30,7 +30,7 @@ pub(super) async fn rename_object(frontend: &Frontend, mut request: Request) -> 
     frontend.authorize_source(&mut request, &bucket, &source, None).await?;
     frontend.check_object(&request, Action::DeleteObject, &source)?;
     if request.found().versioning.is_some() {
-        // Its version leaves the key for good.
+        // The rename permanently removes the version from the source key.
         frontend.check_object(&request, Action::DeleteObjectVersion, &source)?;
     }
 
@@ -41,7 +41,7 @@ pub(super) async fn rename_object(frontend: &Frontend, mut request: Request) -> 
     Ok(renamed)
 }
 
-/// The conditions as the metadata decides them.
+/// Converts the conditions to the form that the metadata state machine evaluates.
 fn of(conditions: ReadConditions) -> RenameCondition {
     let ReadConditions { if_match, if_none_match, if_modified_since, if_unmodified_since } = conditions;
     RenameCondition {
@@ -51,7 +51,7 @@ fn of(conditions: ReadConditions) -> RenameCondition {
     }
 }
 
-/// The key in `x-amz-rename-source`, which says the bucket before it, or nothing but the key.
+/// Parses the key from `x-amz-rename-source`, which is either `bucket/key` or only the key.
 fn source(request: &Request) -> Result<String> {
     const NAME: &str = "x-amz-rename-source";
     // Some clients send the key unencoded, as UTF-8.
@@ -78,7 +78,7 @@ fn source(request: &Request) -> Result<String> {
     Ok(key.to_owned())
 }
 
-/// The token that makes a renaming happen once.
+/// Parses the client token that makes a rename idempotent.
 fn token(headers: &HeaderMap) -> Result<Option<String>> {
     const NAME: &str = "x-amz-client-token";
     let Some(text) = single(headers, NAME)? else { return Ok(None) };

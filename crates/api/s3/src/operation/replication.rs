@@ -1,4 +1,4 @@
-//! Sites, and the replication of a bucket to them: in the words of S3, and in those of `stonecrop replicate`.
+//! Management of sites and bucket replication, through the S3 API and through the requests of `stonecrop replicate`.
 
 use bucket_config::{Replication, ReplicationRule};
 use http::StatusCode;
@@ -54,7 +54,7 @@ pub(super) async fn get_replication_status(frontend: &Frontend, request: Request
         return Ok(response::json(&warnings));
     }
     request.check_parameters(&["conflicts"])?;
-    // It names keys.
+    // The response contains object keys.
     if !request.caller.is_operator() {
         frontend.check_bucket(&request, request.access(), Action::ListBucketVersions)?;
     }
@@ -90,7 +90,8 @@ pub(super) async fn change_replication(frontend: &Frontend, request: Request) ->
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-/// Whoever writes to the site's bucket then writes to this one, whatever its policies say.
+/// Starts two-way replication. Only the operator may do so, because any writer to the site's bucket then also writes to
+/// this bucket, regardless of its policies.
 async fn pair(frontend: &Frontend, request: Request, site: &str) -> Result<Response> {
     request.caller.require_operator()?;
     if !request.flag("two-way")? || request.flag("keep-deleted")? || request.flag("overwrite")? {
@@ -118,12 +119,13 @@ pub(super) async fn change_site(frontend: &Frontend, mut request: Request) -> Re
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
     let body = request.body.read_whole(&frontend.buffered_bodies, SITE_SIZE_MAX).await?;
-    // What the parser says may quote the secret.
+    // The parser's error message might quote the secret key.
     let malformed = |_| Error::with_message(ErrorCode::InvalidRequest, "The body is not the JSON of a site");
     Ok(response::json(&frontend.sites.add(serde_json::from_slice(&body).map_err(malformed)?).await?))
 }
 
-/// A rule has the server write with the operator's keys, and takes all objects to where other policies hold.
+/// Authorizes the use of sites. A replication rule makes the server write with the operator's keys, and copies all
+/// objects to a bucket with different policies.
 fn check_uses_sites(frontend: &Frontend, request: &Request) -> Result<()> {
     if request.caller.is_operator() {
         return Ok(());
@@ -135,7 +137,7 @@ fn check_uses_sites(frontend: &Frontend, request: &Request) -> Result<()> {
     frontend.check_reads_all(request, request.access())
 }
 
-/// No policy here says which buckets of the site a user may have.
+/// Restricts users to a target bucket of the same name, because no local policy governs the site's buckets.
 fn check_target(request: &Request, rule: &ReplicationRule) -> Result<()> {
     if rule.bucket == request.bucket() || request.caller.is_operator() {
         return Ok(());

@@ -8,10 +8,10 @@ use crate::frontend::Frontend;
 use crate::request::Request;
 use crate::response::Response;
 
-/// Largest body: a few numbers and names.
+/// The maximum body size. The body contains only a few numbers and names.
 const BODY_SIZE_MAX: usize = 64 * 1024;
 
-/// Answers what AWS answers for objects that are not archived, which none is here.
+/// Returns the error that AWS returns for objects that are not archived. This server never archives objects.
 pub(super) async fn restore_object(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let version = request.version()?;
     let body = request.body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
@@ -25,16 +25,16 @@ pub(super) async fn restore_object(frontend: &Frontend, mut request: Request) ->
     Err(Error::new(ErrorCode::InvalidObjectState).detail("StorageClass", class))
 }
 
-/// Checks a request to restore.
+/// Validates the body of a RestoreObject request.
 ///
 /// # Errors
 ///
-/// What AWS answers for what is wrong with it.
+/// The same errors as AWS for an invalid request.
 pub(super) fn check(body: &[u8]) -> Result<()> {
     let malformed = || Error::new(ErrorCode::MalformedXml);
     let document = Element::parse(body, "RestoreRequest")?;
     if document.child("Type")?.is_some() || document.child("SelectParameters")?.is_some() {
-        // Queries on archives: AWS does not take them any more either.
+        // AWS no longer accepts queries on archived objects either.
         return Err(ErrorCode::MethodNotAllowed.into());
     }
     let job_tier = match document.child("GlacierJobParameters")? {

@@ -18,16 +18,17 @@ use crate::queries::{Messages, QueriedObject};
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// How long a client hears nothing at most.
+/// The interval after which a keep-alive message is sent.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// How long a query keeps its turn at most: a tiny Parquet file can claim any number of rows.
+/// The maximum run time of a query. A tiny Parquet file can declare any number of rows.
 const QUERY_TIME_MAX: Duration = Duration::from_secs(3600);
 
-/// What fails before the first message is an error of HTTP, what fails later the last message.
+/// SelectObjectContent. A failure before the first message is an HTTP error. A later failure becomes the last message.
 pub(super) async fn select_object_content(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let (query, wanted) = decode(frontend, &mut request).await?;
     let turn = frontend.queries.turn(&*frontend.env.clock).await?;
-    // The client chooses how long its body takes, and the object may have been replaced by one that it may not read.
+    // Authorize again. The client controls how long its body takes, and the object may meanwhile have been replaced by
+    // one that the client may not read.
     let action = request.operation.action(&request.query);
     frontend.check_described(&mut request, action).await?;
     let object = QueriedObject::find(&frontend.store, request.found(), request.key(), wanted).await?;

@@ -42,7 +42,7 @@ pub(super) async fn delete_object_tagging(frontend: &Frontend, request: Request)
     set(frontend, request, version, BTreeMap::new(), StatusCode::NO_CONTENT).await
 }
 
-/// Sets the tags of a version, and tells which one it is.
+/// Sets the tags of a version, and returns its version ID in the response.
 async fn set(
     frontend: &Frontend,
     request: Request,
@@ -52,7 +52,7 @@ async fn set(
 ) -> Result<Response> {
     let (bucket, key) = (request.found(), request.key());
     let version = match version {
-        // What is wrong with the object, setting its tags will say.
+        // Setting the tags reports any error with the object.
         None if bucket.versioning.is_some() => {
             frontend.store.head_object(bucket, key, None).await.ok().and_then(|object| object.version)
         }

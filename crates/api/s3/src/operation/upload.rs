@@ -14,7 +14,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::{protection, storage_class};
 
-/// When an upload must have been begun to be aborted.
+/// The header that makes an abort conditional on the upload's initiation time.
 const INITIATED: &str = "x-amz-if-match-initiated-time";
 
 /// CreateMultipartUpload.
@@ -52,7 +52,8 @@ pub(super) async fn create_multipart_upload(frontend: &Frontend, mut request: Re
     Ok(created)
 }
 
-/// Which checksum the object will have: S3 allows `FULL_OBJECT` for CRCs, and `COMPOSITE` for all but CRC64NVME.
+/// Returns the checksum algorithm and type of the upload. S3 allows `FULL_OBJECT` for CRCs, and `COMPOSITE` for all
+/// algorithms except CRC64NVME.
 fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, ChecksumKind)>> {
     let kind = checksum::requested_kind(headers)?;
     let Some(algorithm) = checksum::requested_algorithm(headers)? else {
@@ -67,7 +68,7 @@ fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, Che
     let (full_allowed, composite_allowed) = match algorithm {
         ChecksumAlgorithm::Crc32 | ChecksumAlgorithm::Crc32c => (true, true),
         ChecksumAlgorithm::Crc64Nvme => (true, false),
-        // Nobody can join the values of parts into that of the whole.
+        // The hashes of parts cannot be combined into the hash of the whole object.
         _ => (false, true),
     };
     let default = if composite_allowed { ChecksumKind::Composite } else { ChecksumKind::FullObject };
@@ -85,7 +86,7 @@ fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, Che
 pub(super) async fn abort_multipart_upload(frontend: &Frontend, request: Request) -> Result<Response> {
     let upload = upload_id(&request);
     if let Some(initiated) = single(&request.headers, INITIATED)?.map(parse_initiated).transpose()? {
-        // An upload is begun once, so this stays true.
+        // The initiation time never changes, so this check cannot race with the abort.
         let found = frontend.store.uploads().list_parts(request.found(), &upload, 0, 1).await?.upload;
         if found.created.0 / 1000 != initiated {
             return Err(store::Error::PreconditionFailed { condition: INITIATED }.into());
@@ -95,13 +96,13 @@ pub(super) async fn abort_multipart_upload(frontend: &Frontend, request: Request
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-/// Reads when an upload must have been begun to be aborted, in seconds since 1970.
+/// Parses the expected initiation time of an upload, in Unix seconds.
 fn parse_initiated(text: &str) -> Result<u64> {
     let initiated = timestamp::parse_any(text).map(|initiated| initiated.0 / 1000);
     initiated.ok_or_else(|| Error::invalid_argument("The initiated time is not a date", INITIATED, text))
 }
 
-/// The upload that a request is about.
+/// Returns the ID of the upload that the request addresses.
 pub(crate) fn upload_id(request: &Request) -> UploadId {
     UploadId { key: request.key().to_owned(), token: request.query.get("uploadId").unwrap_or_default().to_owned() }
 }

@@ -86,7 +86,7 @@ pub(super) async fn list_multipart_uploads(frontend: &Frontend, request: Request
     document.text("Prefix", &listing.name(listing.prefix));
     listing.write_request(&mut document, "MaxUploads");
     document.value("IsTruncated", page.next.is_some());
-    // Most uploads have the same owner as the one before.
+    // Cache the last account, because consecutive uploads usually have the same owner.
     let mut account = None;
     for upload in &page.uploads {
         document.open("Upload");
@@ -108,7 +108,7 @@ pub(super) async fn list_multipart_uploads(frontend: &Frontend, request: Request
     Ok(response::xml(document))
 }
 
-/// Canonical id of the account that the object will belong to, in a bucket of `bucket_owner`.
+/// Returns the canonical ID of the account that will own the object, in a bucket of `bucket_owner`.
 fn owner(bucket_owner: &str, upload: &Upload) -> Result<String> {
     let acl = upload.acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
     Ok(acl.map_or_else(|| bucket_owner.to_owned(), |acl| acl.owner))

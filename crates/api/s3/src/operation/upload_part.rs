@@ -41,14 +41,14 @@ pub(super) async fn upload_part_copy(frontend: &Frontend, mut request: Request) 
     frontend.run_detached(request.may_list, copying).await
 }
 
-/// Which part a request writes.
+/// Parses the part number and the SSE-C key of the request.
 fn part_target(request: &Request) -> Result<PartTarget> {
     let missing = || Error::invalid_argument("The part number is missing", "partNumber", "");
     let number = part_number(request)?.ok_or_else(missing)?;
     Ok(PartTarget { number, customer_key: encryption::customer_key(&request.headers)? })
 }
 
-/// What the error of a part becomes: of keys S3 speaks as of those of its upload.
+/// Maps the error of UploadPart. As on S3, the SSE-C errors refer to the parameters of the upload.
 fn part_error(error: store::Error) -> Error {
     use ::encryption::Error as Key;
     let message = match error {

@@ -15,21 +15,21 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// Pages of 1,000 versions that one request checks of an atomic restore.
+/// The maximum number of pages, of 1,000 versions each, that one request checks for an atomic restore.
 const PAGE_COUNT_MAX: usize = 100;
-/// After this time, such a request checks the readability of no further page.
+/// The time after which such a request stops checking further pages for readability.
 const READABILITY_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The method by which a whole bucket is restored.
 pub(crate) enum Whole {
     /// In one step.
     Atomic {
-        /// Where a dry run continues its check.
+        /// The cursor at which a dry run continues its check.
         checked: Option<String>,
         /// The [`encryption_warning`] of the checked versions.
         warning: Option<String>,
     },
-    /// Key by key, because a policy denies or may deny what the atomic restore would do.
+    /// Key by key, because a policy denies or may deny the effects of the atomic restore.
     ByKey,
 }
 
@@ -54,7 +54,7 @@ pub(crate) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
     Ok((plan.next.is_some() && request.found().quota.is_some()).then(|| format!("{bytes},{objects}")))
 }
 
-/// Checks the restore of a whole bucket to `snapshot`, and decides how it is made.
+/// Checks the restore of a whole bucket to `snapshot`, and selects the method.
 pub(crate) async fn check_whole(frontend: &Frontend, request: &mut Request, snapshot: &Bucket) -> Result<Whole> {
     let (mut checks_reading, may_deny) = (!request.flag("allow-unreadable")?, may_deny_effects(frontend, request));
     if !checks_reading && !may_deny {

@@ -1,4 +1,4 @@
-//! Comparing, restoring and merging buckets. What goes key by key does one page a request.
+//! Diff, restore and merge of buckets. Key-by-key operations process one page per request.
 
 use bucket_config::Document;
 use iam::Action;
@@ -15,7 +15,7 @@ use crate::operation::extension::snapshot::{chosen_name, taken};
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Most keys of a page.
+/// The maximum number of keys in a page.
 const PAGE_SIZE: u16 = 1000;
 /// The parameters that select keys.
 const SELECTING: [&str; 4] = ["key", "prefix", "after", "max-keys"];
@@ -43,10 +43,11 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let to = request.required("to")?;
     let snapshot = past.find(&bucket, to).await?.bucket;
     past.check_writable(&bucket).await?;
-    // The objects come back with their old dates, by which the rules would expire them again.
+    // Restored objects keep their old timestamps, so lifecycle rules would expire them again.
     let acting = request.settings().lifecycle.clone().filter(|rules| !keeps_lifecycle && !rules.enabled().is_empty());
     let keeps_rules = acting.is_some() && is_denied(frontend, &request, Action::PutLifecycleConfiguration);
-    // Key by key no version is removed, so no locked one is. Objects get new dates, so no rule has to be disabled.
+    // A key-by-key restore removes no version, so it cannot remove a locked one. It also gives objects new timestamps,
+    // so no lifecycle rule has to be disabled.
     let is_whole = bucket.lock.is_none() && !keeps_rules && !SELECTING.iter().any(|name| request.query.has(name));
     let whole = if is_whole { check_whole(frontend, &mut request, &snapshot).await? } else { Whole::ByKey };
     let Whole::Atomic { checked, warning: of_encryption } = whole else {
@@ -54,7 +55,7 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
         let plan = past.plan_restore(&bucket, &snapshot, selection).await?;
         return carry_out(frontend, request, plan, attempt).await;
     };
-    // A dry run asks the partner only in its last request.
+    // A dry run queries the replication partner only in its last request.
     let of_partner = if keeps_lifecycle || undo.is_none() && checked.is_some() {
         None
     } else {
@@ -131,7 +132,7 @@ fn joined(warnings: [Option<String>; 2]) -> Option<String> {
     warnings.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
 }
 
-/// Returns the name for the snapshot before the first change, or `None` for a dry run.
+/// Returns the name of the undo snapshot, which is taken before the first change, or `None` for a dry run.
 fn undo_name(request: &Request) -> Result<Option<String>> {
     if request.flag("dry-run")? {
         return Ok(None);
@@ -142,10 +143,10 @@ fn undo_name(request: &Request) -> Result<Option<String>> {
     chosen_name(request.bucket(), request.required("undo")?).map(Some)
 }
 
-/// Which keys a request is about, whose other parameters are `others`.
+/// Parses the keys that a request selects. `others` lists the other allowed query parameters.
 fn selection(request: &Request, others: &[&str]) -> Result<KeySelection> {
     if request.query.has("key") {
-        // Policies decide by `prefix`, so it must not stand beside a key that lies outside of it.
+        // Policies evaluate `prefix`, so it must not be combined with a `key` that could be outside it.
         request.check_parameters(&[others, &["key"]].concat())?;
         return Ok(KeySelection::Key(request.required("key")?.to_owned()));
     }

@@ -1,4 +1,4 @@
-//! What sites and backups ask of a bucket, and of the whole cluster (`docs/formats/canonical.md`).
+//! The source side of replication and backup: bucket exports and cluster-wide requests (`docs/formats/canonical.md`).
 
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -34,7 +34,7 @@ pub(crate) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
     if matches!(export, Export::Read(..)) && !request.caller.is_operator() {
         frontend.check_reads_all(&request, request.access())?;
     }
-    // Who could take such a snapshot anew, under its old name, could have the replication delete what has come since.
+    // A caller who could recreate a pinned snapshot under its old name could make replication delete newer objects.
     if let Export::Hold(Hold { holder, .. }, _) | Export::Release(holder, _) = export
         && !request.caller.is_operator()
         && frontend.sites.is_holder(request.found(), holder).await?

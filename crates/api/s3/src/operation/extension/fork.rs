@@ -1,4 +1,4 @@
-//! Making forks, and removing a bucket with all that is in it.
+//! Creating forks, and removing a bucket together with its contents.
 
 use http::StatusCode;
 use iam::ObjectOwnership;
@@ -12,7 +12,7 @@ use crate::operation::bucket::stored;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The tag of a CreateBucket that names the bucket or snapshot of which it makes a fork.
+/// The CreateBucket tag that requests a fork. Its value is the source bucket or snapshot.
 pub(crate) const FORK_OF: &str = "stonecrop:fork-of";
 
 /// `POST ?stonecrop-fork`.
@@ -32,7 +32,7 @@ pub(crate) async fn fork_bucket(frontend: &Frontend, mut request: Request) -> Re
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-/// Makes a fork for a request that may fork `source` and create `fork`.
+/// Creates a fork. The request must already be authorized to fork `source` and to create `fork`.
 pub(crate) async fn create(
     frontend: &Frontend,
     request: &mut Request,
@@ -40,10 +40,11 @@ pub(crate) async fn create(
     mut fork: NewBucket,
 ) -> Result<()> {
     frontend.check_reads_all(request, source)?;
-    // Its objects bring their access control lists along, but not the settings that kept the public out.
+    // Forked objects keep their ACLs, but the fork lacks the settings that blocked public access. Disable ACLs by
+    // default.
     let (kind, enforced) = stored(&ObjectOwnership::BucketOwnerEnforced);
     fork.configurations.entry(kind).or_insert(enforced);
-    // What is merged back must not be the only plain text in an encrypted bucket.
+    // The fork inherits default encryption, so that merging it back adds no plaintext to an encrypted bucket.
     fork.configurations.extend(source.settings.encryption.as_ref().map(stored));
     let name = fork.name.clone();
     match frontend.store.past().fork(&source.bucket, fork).await {

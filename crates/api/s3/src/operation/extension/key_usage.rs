@@ -1,4 +1,4 @@
-//! Lists the encryption keys that buckets, forks and snapshots need. Only the operator may ask.
+//! Lists the encryption keys that buckets, forks and snapshots need. This operation is reserved for the operator.
 
 use s3_wire::past::{KeyUsage, KeyUsagePage};
 use store::Store;
@@ -14,11 +14,11 @@ pub(crate) async fn list_key_usage(frontend: &Frontend, request: Request) -> Res
     Ok(response::json(&key_usage_page(&frontend.store, request.query.get("after").unwrap_or_default()).await?))
 }
 
-/// Returns the page of key usage behind the cursor `after`. The first cursor is empty.
+/// Returns the page of key usage after the cursor `after`. The first cursor is empty.
 ///
 /// # Errors
 ///
-/// As [`store::snapshot::Past::key_usage`].
+/// The errors of [`store::snapshot::Past::key_usage`].
 pub async fn key_usage_page(store: &Store, after: &str) -> store::Result<KeyUsagePage> {
     let (rows, next) = store.past().key_usage(after).await?;
     let encode = |store::snapshot::KeyUsage { key, bucket, kind, versions, unreadable }| KeyUsage {

@@ -1,4 +1,4 @@
-//! What the source of a replica, or a restore, sends to a bucket (`docs/formats/canonical.md`).
+//! The receiving side of replication and of restores from a backup (`docs/formats/canonical.md`).
 
 use bucket_config::{BucketEncryption, acl, tags};
 use bytes::Bytes;
@@ -20,13 +20,14 @@ use crate::settings::backup;
 use crate::settings::inherited::{Heir, Trust};
 use crate::settings::rights::{check_replaces_all, is_shut_out_by, settable_kinds};
 
-/// The record of 10,000 parts and 1000 annotations fits.
+/// The maximum size of a version's record. It fits 10,000 parts and 1,000 annotations.
 const HEAD_SIZE_MAX: u64 = 2 << 20;
 const WRITES_AT_ONCE: usize = 64;
-/// How far ahead a version id may be, unless the operator sends it: the log's clock follows it, for all accounts.
+/// The maximum time that a version ID may be in the future, unless the operator sends it. The log's clock, which all
+/// accounts share, advances to the ID's timestamp.
 const AHEAD_MILLIS_MAX: u64 = 3_600_000;
 
-/// Who writes into which bucket.
+/// The destination bucket and the sender's privileges.
 struct Receiver<'a> {
     frontend: &'a Frontend,
     access: BucketAccess,
@@ -60,7 +61,7 @@ pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -
             store.records().pair(bucket, claim).await?;
         }
         Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
-        // The client of an older release shows no settings, so it must not make any take effect.
+        // A client of an older release does not display the settings, so its promotion must not activate any.
         Receive::Promote => drop(Heir::load(frontend, bucket).await?.promote(Trust::Limited).boxed().await?),
         Receive::PromoteWithSettings => {
             return Ok(answer(&Heir::load(frontend, bucket).await?.promote(trust).boxed().await?));
@@ -125,7 +126,7 @@ impl<'a> Receiver<'a> {
 
     async fn write(&self, binding: Binding, write: Write, payload: Payload) -> Result<()> {
         match &write {
-            // A repair changes no record, so no command checks the binding.
+            // A repair changes no record, so no metadata command checks the fencing token (`binding`).
             Write::Repair(..) if self.is_operator => {}
             Write::Repair(..) => {
                 if self.frontend.store.records().describe(&self.access.bucket).await?.binding != Some(binding) {
@@ -139,7 +140,7 @@ impl<'a> Receiver<'a> {
         Ok(self.frontend.store.records().receive((&self.access.bucket, binding), &write, protection, payload).await?)
     }
 
-    /// Refuses what no PutObject of this sender could have stored.
+    /// Rejects a record that this sender could not have stored with PutObject.
     fn check(&self, record: &Record) -> Result<()> {
         let place = Hlc::from_bits(record.name.id.map(|(time, _)| time).or(record.place).unwrap_or_default());
         let is_ahead = self.frontend.env.clock.now().0 + AHEAD_MILLIS_MAX < place.millis().0;
@@ -151,7 +152,7 @@ impl<'a> Receiver<'a> {
     }
 }
 
-/// Refuses what no PutObject could have stored.
+/// Rejects a record that no PutObject could have stored.
 pub(crate) fn check_record(record: &Record) -> Result<()> {
     record.local.acl.as_deref().map(acl::of_object).transpose()?;
     let Some(object) = &record.object else { return Ok(()) };

@@ -1,4 +1,5 @@
-//! The headers with which another store, or a tool that moves one, writes a version as it was there. They are MinIO's.
+//! MinIO's replication headers. With them, another store or a migration tool writes a version with its original
+//! timestamp and ETag.
 
 use iam::Action;
 use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME};
@@ -11,15 +12,15 @@ use crate::frontend::Frontend;
 use crate::header::{condition, single};
 use crate::request::Request;
 
-/// How far the clock of the other store may be ahead: as far as that of a signer.
+/// The maximum time that the other store's clock may be ahead. It equals the allowed skew of signatures.
 const AHEAD_MILLIS_MAX: u64 = 15 * 60_000;
 
-/// What `request` says its version was elsewhere, if its sender may do `action`. The headers of others have no effect,
-/// unless they insist by [`REPLICATION_REQUEST`].
+/// Returns the original timestamp and ETag from the headers, if the caller may perform `action`. Otherwise the headers
+/// are ignored, unless the request also has [`REPLICATION_REQUEST`].
 ///
 /// # Errors
 ///
-/// `InvalidArgument`; `AccessDenied` and `NotImplemented` for those who insist.
+/// `InvalidArgument`; with that header, also `AccessDenied` and `NotImplemented`.
 pub(crate) fn requested(frontend: &Frontend, request: &Request, action: Action) -> Result<Option<Replica>> {
     let headers = &request.headers;
     let Some(date) = single(headers, SOURCE_MTIME)? else { return Ok(None) };
@@ -36,7 +37,7 @@ pub(crate) fn requested(frontend: &Frontend, request: &Request, action: Action) 
 
 fn check(frontend: &Frontend, request: &Request, action: Action) -> Result<()> {
     frontend.check_object(request, action, request.key())?;
-    // A replica goes without the default retention, so its sender decides how long it is kept.
+    // The default retention does not apply to a replica, so its sender effectively chooses the retention.
     if action == Action::ReplicateObject && request.found().lock.is_some_and(|lock| lock.default.is_some()) {
         frontend.check_object(request, Action::PutObjectRetention, request.key())?;
     }

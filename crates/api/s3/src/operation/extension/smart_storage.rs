@@ -1,5 +1,4 @@
-//! What Veeam's backup programs ask of a store by two objects that nobody put there (Smart Object Storage API 1.0):
-//! what it can do, and how much still fits.
+//! Veeam's Smart Object Storage API 1.0: two virtual objects that report the store's capabilities and free capacity.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +16,7 @@ use crate::header::condition::IfRange;
 const SYSTEM: &str = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/system.xml";
 const CAPACITY: &str = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/capacity.xml";
 
-/// Reads `key`, which is not in `bucket`, if it is one of these documents.
+/// Returns the virtual object `key`, or `NoSuchKey` for any other key. Called only if `bucket` does not contain `key`.
 pub(crate) async fn read(
     frontend: &Frontend,
     (bucket, key): (&Bucket, &str),
@@ -60,7 +59,7 @@ pub(crate) async fn read(
     Ok(ObjectReader { object, range, part: None, body })
 }
 
-/// The quotation marks belong to the values.
+/// Builds `system.xml`. The quotation marks are part of the values.
 fn system() -> String {
     let mut document = Writer::without_namespace("SystemInfo");
     document.text("ProtocolVersion", "\"1.0\"");

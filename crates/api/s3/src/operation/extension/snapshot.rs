@@ -1,5 +1,5 @@
-//! Taking, listing, locking and scheduling snapshots. Any client takes one by the name of a bucket: whoever creates
-//! `photos--at-before-deploy` keeps `photos` as it is.
+//! Creating, listing, locking and scheduling snapshots. Any S3 client can take a snapshot with CreateBucket: creating
+//! `photos--at-before-deploy` takes a snapshot of `photos`.
 
 use http::StatusCode;
 use http::header::LOCATION;
@@ -18,9 +18,9 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::target::snapshot_name;
 
-/// Longest lock and expiry: a hundred years.
+/// The maximum lock or expiry period: 100 years.
 const SECONDS_MAX: u64 = 36_500 * 86_400;
-/// Snapshots of a bucket that can be called after the same second.
+/// The maximum number of snapshots of one bucket that can be named after the same second.
 const NAMESAKES_MAX: u32 = 20;
 
 /// CreateBucket with the name of a snapshot.
@@ -103,8 +103,8 @@ async fn set_term(frontend: &Frontend, request: Request, term: SnapshotTerm) -> 
     Ok(response::json(&encode(frontend, &past.find(bucket, name).await?, None)))
 }
 
-/// Logs a warning if `changed` is a snapshot that a replication or a backup has pinned. Those release their own
-/// snapshots by other requests.
+/// Logs a warning if `changed` is a snapshot that a replication or a backup has pinned. Replication and backup release
+/// their own snapshots with other requests.
 pub(crate) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
     let name = changed.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default();
     if changed.snapshot_of.is_some() && Hold::is_name(name) {
@@ -131,7 +131,7 @@ pub(crate) async fn put_snapshot_schedule(frontend: &Frontend, request: Request)
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-/// A name that a client has chosen for a snapshot of `bucket`.
+/// Validates a client-chosen name for a snapshot of `bucket`.
 pub(crate) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
     let message = if snapshot_name(&format!("{bucket}{SNAPSHOT_SEPARATOR}{name}")) != Some((bucket, name)) {
         "The name of a snapshot has 1 to 40 of a-z, 0-9 and '-', with no '-' at an end and no two in a row."
@@ -145,8 +145,8 @@ pub(crate) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
     Err(Error::with_message(ErrorCode::InvalidBucketName, message))
 }
 
-/// The error of taking the snapshot `name`. Unlike a bucket, which is the same whoever asks for it again, a second one
-/// would be of another moment.
+/// Returns a function that maps the error of taking the snapshot `name`. Unlike CreateBucket, a repeated request is an
+/// error, because a second snapshot would capture a different point in time.
 pub(crate) fn taken(name: &str) -> impl FnOnce(store::Error) -> Error {
     move |error| match error {
         store::Error::BucketExists => {
@@ -157,7 +157,7 @@ pub(crate) fn taken(name: &str) -> impl FnOnce(store::Error) -> Error {
     }
 }
 
-/// Reads a number of seconds.
+/// Parses a number of seconds and returns it in milliseconds.
 fn millis(name: &'static str, text: &str) -> Result<u64> {
     let seconds = text.parse::<u64>().ok().filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
     let refused = || Error::invalid_argument("A time is from one second to a hundred years, in seconds", name, text);
