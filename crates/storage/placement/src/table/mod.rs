@@ -80,7 +80,8 @@ impl Slot {
 /// One placement group: `k+m` slots; a shard's index in its stripe is its slot's position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// Version of the table at this group's last change. Storage requests with another epoch are rejected.
+    /// Version of the table at this group's last change. A shard write with an older epoch is rejected if its disk no
+    /// longer holds the slot.
     pub epoch: Epoch,
     /// The slots by shard index; always `profile.shards()` of them.
     pub slots: Vec<Slot>,
