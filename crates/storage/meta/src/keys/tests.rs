@@ -1,4 +1,4 @@
-//! Keys sort as documented, and are read back.
+//! Keys sort as documented, and can be parsed back.
 
 use env::UnixMillis;
 use placement::GroupId;
@@ -12,7 +12,7 @@ use crate::lifecycle::Subject;
 use crate::record::{ConfigurationKind, RetiredId, VersionId, VersionName, WriteId};
 use crate::view::BucketId;
 
-/// Few bytes, so that prefixes and zeros meet often.
+/// Generates short strings from a small alphabet, so that shared prefixes and zero bytes are common.
 fn bytes() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(prop::sample::select(vec![0, 1, 2, b'a', 0xfe, 0xff]), 0..6)
 }

@@ -1,4 +1,4 @@
-//! Listings against a naive listing of a sorted map, and what they cost.
+//! Compares listings with a naive listing of a sorted map, and checks their cost.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::view::{BucketId, Edit};
 
 const BUCKET: BucketId = BucketId(7);
 
-/// Keys that lie close together, with everything that has ever confused a listing.
+/// Generates similar keys from pieces that are known to cause listing bugs.
 fn key() -> impl Strategy<Value = String> {
     let piece = prop::sample::select(vec![
         "a",
@@ -75,7 +75,7 @@ fn rolled_up(key: &str, prefix: &str, delimiter: &str) -> Option<String> {
     Some(format!("{prefix}{before}{delimiter}"))
 }
 
-/// Every entry above `after`, whether a common prefix, and its name.
+/// Returns every entry after `after`: whether it is a common prefix, and its name.
 fn naive(keys: &BTreeSet<String>, prefix: &str, delimiter: &str, after: &str) -> Vec<(bool, String)> {
     let keys = keys.iter().filter(|key| key.starts_with(prefix));
     let entries: BTreeSet<(String, bool)> = keys
@@ -157,7 +157,7 @@ proptest! {
             let value = UploadRecord::default().encode();
             view.edit(Edit::Put { tree: TreeId::Uploads(BUCKET), key: keys::upload(key, id(*time)).into(), value });
         }
-        // A common prefix sorts as an upload before all others of its name.
+        // A common prefix sorts before all uploads with the same key.
         let all: BTreeSet<(String, Option<UploadId>)> = stored
             .iter()
             .filter(|(key, _)| key.starts_with(&prefix))

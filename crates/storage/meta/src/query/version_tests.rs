@@ -1,6 +1,6 @@
-//! Listings of versions against a filter of the whole listing, and what they cost.
+//! Compares version listings with a filtered full listing, and checks their cost.
 //!
-//! That the whole listing is right, the histories of `apply` show.
+//! The random histories of `apply` verify the full listing.
 
 use std::collections::BTreeMap;
 
@@ -85,7 +85,7 @@ fn delimiter() -> impl Strategy<Value = String> {
     prop_oneof![2 => Just(String::new()), 2 => Just("/".to_owned()), 1 => key()]
 }
 
-/// What happens to a bucket: keys, and whether they are put or deleted, under changing versioning.
+/// Generates a bucket from random puts, deletions and changes of the versioning state.
 fn built() -> impl Strategy<Value = Built> {
     let keys = prop::collection::vec(key(), 1..6);
     let steps = prop::collection::vec((any::<prop::sample::Index>(), 0_u8..10), 0..40);
@@ -103,7 +103,7 @@ fn built() -> impl Strategy<Value = Built> {
     })
 }
 
-/// The entries with this prefix, rolled up.
+/// Returns the entries with this prefix, grouped into common prefixes.
 fn rolled_up(all: &[VersionEntry], prefix: &str, delimiter: &str) -> Vec<VersionEntry> {
     let mut entries: Vec<VersionEntry> = Vec::new();
     for entry in all {
@@ -161,7 +161,7 @@ proptest! {
             assert_eq!(page.next.is_some(), 0 < limit && limit < expected.len());
         };
         let above: Vec<_> = entries.iter().filter(|entry| name(entry) > key_marker).cloned().collect();
-        // A marker within a common prefix stands for all of it.
+        // A marker within a common prefix skips that whole prefix.
         if common_prefix(&key_marker, &prefix, &delimiter).is_none_or(|common| common == key_marker) {
             check(&key_marker, None, &above);
         }
@@ -199,8 +199,8 @@ proptest! {
         let request = ListVersions { key_marker, version_marker, limit: usize::MAX, ..ListVersions::default() };
         let listed: Vec<_> = built.list(&request).entries.iter().map(VersionEntry::marker).collect();
         let rest: Vec<_> = all[position + 1..].iter().map(VersionEntry::marker).collect();
-        // Nobody knows where a null version was: then the key is listed from its newest version on. Nor whether a null
-        // version that is current now was newer than what is gone: then that is listed again.
+        // The position of a deleted null version is unknown, so the key is listed again from its newest version. It is
+        // also unknown whether a current null version was newer than the deleted marker version, so it is listed again.
         let newer = all[..position].iter().map(VersionEntry::marker).filter(|(other, _)| *other == key);
         let hides = |entry: &VersionEntry| {
             matches!(entry, VersionEntry::Version { version: ListedVersion::Marker { .. }, .. })

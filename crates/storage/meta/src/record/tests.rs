@@ -1,4 +1,4 @@
-//! The codec, over all records: round trips, canonical form, unknown fields, damage.
+//! Tests of the codec for all records: round trips, canonical form, unknown fields and corruption.
 
 use std::fmt::Debug;
 
@@ -15,8 +15,8 @@ use crate::lifecycle::{Expiration, Filter, LifecycleRule, LifecycleRules, Noncur
 use crate::outcome::{ObjectDeleted, ObjectPut};
 use crate::view::{BucketId, TreeId};
 
-/// What must hold of every record: it survives a round trip, keeps what newer software added, and whatever else decodes
-/// as one is itself in canonical form.
+/// Checks that a record survives a round trip and preserves unknown fields, and that any corrupted encoding that still
+/// decodes is canonical.
 fn check<R: Record + PartialEq + Debug>(record: &R, added: &[u8], damage: Damage) {
     let encoded = record.encode();
     assert_eq!(R::decode(&encoded).as_ref(), Ok(record));
@@ -38,7 +38,7 @@ fn check<R: Record + PartialEq + Debug>(record: &R, added: &[u8], damage: Damage
     assert_eq!(R::decode(&longer.into()), Err(CodecError::Trailing(1)));
 }
 
-/// The record with one field more.
+/// Returns the encoded record with one more field.
 fn with_field(encoded: &[u8], number: u8, bytes: &[u8]) -> Bytes {
     let mut input = crate::codec::Input(&encoded[2..]);
     let present = input.varint().unwrap();
@@ -205,7 +205,7 @@ fn a_missing_field_is_named() {
     assert_eq!(BucketNameRecord::decode(&encoded), Err(CodecError::Missing(0)));
 }
 
-/// Opened by the newest code for ever.
+/// Every future release must decode these bytes.
 #[test]
 fn golden_object() {
     let record = ObjectRecord {
@@ -326,7 +326,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Checks that a record has these bytes and no others, now and in every later version.
+/// Checks that a record has exactly this encoding, which must never change.
 fn check_golden<R: Record + PartialEq + Debug>(record: &R, golden: &str) {
     let encoded = record.encode();
     assert_eq!(hex(&encoded), golden.replace(' ', ""), "{record:?}");
@@ -463,7 +463,7 @@ fn golden_records() {
     check_golden(&unnamed, &golden);
 }
 
-/// What came with versions.
+/// Checks the records that versioning added.
 fn check_golden_versions(time: Hlc, etag: Etag) {
     let unknown = UnknownFields::default;
     let id = VersionId { committed: time, site: 1 };
@@ -497,7 +497,7 @@ fn check_golden_versions(time: Hlc, etag: Etag) {
     check_golden(&deleted, "4601 70 0100 00 00");
 }
 
-/// What came with lifecycle rules.
+/// Checks the records that lifecycle rules added.
 fn check_golden_lifecycle() {
     let filter = Filter {
         prefix: "p".to_owned(),
@@ -524,7 +524,7 @@ fn check_golden_lifecycle() {
     check_golden(&DueRecord::default(), "4b01 00");
 }
 
-/// What came with object lock.
+/// Checks the records that object lock added.
 fn check_golden_locks(object: ObjectRecord) {
     let retention = Retention { mode: RetentionMode::Compliance, until: UnixMillis(300) };
     let lock = VersionLock { retention: Some(retention), hold: Some(LegalHold::On) };

@@ -1,4 +1,4 @@
-//! Annotations: what the histories do not reach.
+//! Annotations: cases that the random histories do not reach.
 
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ fn what_no_annotation_can_be_is_refused() {
     annotation.record.size += 1;
     assert_eq!(annotate(&mut fixture, "a", "n", annotation), invalid(InvalidManifest::Size));
 
-    // Two annotations cannot be of one write.
+    // Two annotations cannot have the same write id.
     let put = fixture.inline("a", "body");
     let annotation = fixture.annotation(Err(1000));
     let annotations = [("m".to_owned(), annotation.clone()), ("n".to_owned(), annotation)].into();

@@ -1,4 +1,4 @@
-//! Encrypted objects: their sizes agree with their manifests, and their keys are exchanged only for keys of the same.
+//! Encrypted objects: sizes must agree with manifests, and an envelope is replaced only if it is the expected one.
 
 use bytes::Bytes;
 
@@ -15,7 +15,7 @@ fn encryption(layers: u8) -> EncryptionRecord {
     EncryptionRecord { layers, envelope: Bytes::from_static(b"envelope") }
 }
 
-/// A PUT of `plain_size` bytes that take `stored_size`.
+/// Builds a PUT of `plain_size` bytes of plaintext that occupy `stored_size` bytes.
 fn put(fixture: &mut Fixture, (plain_size, stored_size): (u64, u64), layers: u8) -> PutObject {
     let mut put = fixture.striped("key", stored_size);
     put.object.size = plain_size;

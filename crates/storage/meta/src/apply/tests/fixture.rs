@@ -1,4 +1,4 @@
-//! A state with a bucket, short ways to change it, and the invariants that hold after every command.
+//! The test fixture: a state with one bucket, helpers to change it, and the invariants checked after every command.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,21 +31,21 @@ pub(super) struct Fixture {
     pub(super) view: MemoryView,
     pub(super) bucket: BucketId,
     pub(super) time: u64,
-    /// What entries say to have passed, from level 2 on.
+    /// The confirmed time in log entries, from feature level 2 on.
     pub(super) proven: Option<u64>,
     index: u64,
     next_write: u128,
-    /// Whether the index by write still tells where each name is: restores and forks do not tell it.
+    /// Whether the write index still records the location of each reference. Restores and forks do not update it.
     knows_places: bool,
 }
 
 impl Fixture {
-    /// A state with one bucket, whose groups accept commits at epoch 1.
+    /// Creates a state with one bucket, whose groups accept commits at epoch 1.
     pub(super) fn new() -> Self {
         Self::at(level::HIGHEST)
     }
 
-    /// Such a state at this level.
+    /// Creates the same state at this feature level.
     pub(super) fn at(level: Level) -> Self {
         let mut view = MemoryView::new();
         let stamp = LogStamp { index: 1, time: UnixMillis(0), proven: None };
@@ -64,7 +64,7 @@ impl Fixture {
         fixture
     }
 
-    /// Applies a command twice from the same state, compares, and checks the invariants.
+    /// Applies a command twice from the same state, compares the results, and checks the invariants.
     pub(super) fn apply(&mut self, command: Command) -> Outcome {
         self.index += 1;
         let proven = self.proven.map(UnixMillis);
@@ -97,19 +97,19 @@ impl Fixture {
         WriteId(self.next_write << 80)
     }
 
-    /// A PUT of an inline body.
+    /// Builds a PUT of an inline body.
     pub(super) fn inline(&mut self, key: &str, body: &'static str) -> PutObject {
         let write_id = self.write_id();
         put_object(self.bucket, key, write_id, body.len() as u64, Body::Inline(Bytes::from_static(body.as_bytes())))
     }
 
-    /// A PUT of a striped body.
+    /// Builds a PUT of a striped body.
     pub(super) fn striped(&mut self, key: &str, size: u64) -> PutObject {
         let write_id = self.write_id();
         put_object(self.bucket, key, write_id, size, Body::Striped(vec![segment(write_id, size)]))
     }
 
-    /// An annotation: of this body, or of this many bytes elsewhere.
+    /// Builds an annotation with an inline body (`Ok`), or with a striped body of this size (`Err`).
     pub(super) fn annotation(&mut self, body: Result<&'static str, u64>) -> NewAnnotation {
         let PutObject { object: record, write_id, .. } = match body {
             Ok(body) => self.inline("", body),
@@ -151,7 +151,7 @@ impl Fixture {
         self.apply(Command::PutPart(Box::new(part)))
     }
 
-    /// Puts parts of these numbers and sizes; returns how a completion lists them.
+    /// Uploads parts with these numbers and sizes. Returns the part list for a completion.
     pub(super) fn put_parts(&mut self, key: &str, upload: UploadId, parts: &[(u16, u64)]) -> Vec<CompletedPart> {
         let mut listed = Vec::new();
         for &(number, size) in parts {
@@ -183,7 +183,7 @@ impl Fixture {
         self.apply(Command::AbortUpload(AbortUpload { bucket: self.bucket, key: key.to_owned(), upload }))
     }
 
-    /// The time of the next command.
+    /// Returns the time of the next command.
     pub(super) fn now(&self) -> UnixMillis {
         let state = self.view.get(TreeId::Internal, &keys::state()).unwrap().unwrap();
         let clock = StateRecord::decode(&state).unwrap().clock;
@@ -210,7 +210,7 @@ pub(super) fn create_bucket(name: &str) -> Command {
     })
 }
 
-/// A segment without exceptions, its stripes over all groups.
+/// Builds a segment without exceptions, with its stripes spread over all groups.
 pub(super) fn segment(write_id: WriteId, size: u64) -> Segment {
     let (data, parity) = GEOMETRY;
     let stripe_count = size.div_ceil(u64::from(data) * u64::from(SHARD_SIZE));
@@ -226,7 +226,7 @@ fn put_object(bucket: BucketId, key: &str, write_id: WriteId, size: u64, body: B
     PutObject { bucket, key: key.to_owned(), object, precondition, write_id, intent_epoch: IntentEpoch(0) }
 }
 
-/// Each record is edited at most once, and none of a dropped tree.
+/// Checks that each record is edited at most once, and that no record of a dropped tree is edited.
 fn check_disjoint(edits: &[Edit]) {
     let mut seen = BTreeSet::new();
     let dropped: BTreeSet<_> = edits
@@ -244,18 +244,18 @@ fn check_disjoint(edits: &[Edit]) {
     }
 }
 
-/// A segment that a record names.
+/// A reference from a record to a segment.
 struct Name {
     tree: TreeId,
     key: Bytes,
     segment: Segment,
-    /// Whether that record is in a snapshot, which has it as it was once.
+    /// Whether that record is in a snapshot, whose copy of the manifest may be outdated.
     is_past: bool,
     /// When its tree was last copied.
     copied: Option<Hlc>,
 }
 
-/// All names in objects, annotations and parts.
+/// Returns all references in objects, annotations and parts.
 fn names(view: &MemoryView) -> Vec<Name> {
     let mut names = Vec::new();
     let state = view.get(TreeId::Internal, &keys::state()).unwrap().unwrap();
@@ -280,7 +280,7 @@ fn names(view: &MemoryView) -> Vec<Name> {
     names
 }
 
-/// The index by write, the repair index and the pins say exactly what the manifests say, and versions are in order.
+/// Checks that the write index, the repair index and the pins agree with the manifests, and that versions are in order.
 fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
     let mut index: BTreeMap<WriteId, WriteRecord> = view
         .records(TreeId::Internal)
@@ -330,7 +330,7 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
 
 type Missing = (i16, Hlc, WriteId, u32, BTreeSet<u8>);
 
-/// What the repair index has of a manifest.
+/// Returns the repair index entries that a manifest requires.
 fn missing_of(segment: &Segment) -> impl Iterator<Item = Missing> {
     let exceptions = segment.exceptions.iter().filter(|(_, exception)| !exception.missing.is_empty());
     exceptions.map(|(&stripe, exception)| {
@@ -339,7 +339,7 @@ fn missing_of(segment: &Segment) -> impl Iterator<Item = Missing> {
     })
 }
 
-/// Every version is where it belongs, and nothing else is there.
+/// Checks that every version is under the right tree key, and that the tree has no other records.
 fn check_versions(view: &MemoryView, bucket: BucketId, is_versioned: bool) {
     let tree = TreeId::Objects(bucket);
     let mut expected = BTreeSet::new();
@@ -384,7 +384,7 @@ fn expect_body(key: &str, object: &ObjectRecord, expected: &mut BTreeSet<Vec<u8>
     }
 }
 
-/// A version has as many annotations as it says.
+/// Checks that a version has as many annotations as its record states.
 fn expect_annotations(
     view: &MemoryView,
     bucket: BucketId,
@@ -405,7 +405,7 @@ fn expect_annotations(
     }
 }
 
-/// A version is found by its name, and nothing else is.
+/// Checks that a lookup by version id finds this version and no other.
 fn check_found(view: &MemoryView, bucket: BucketId, key: &str, version: &VersionRecord) {
     assert_eq!(query::version_without_body(view, bucket, key, version.name()).unwrap().as_ref(), Some(version));
     let whole = query::version(view, bucket, key, version.name()).unwrap().unwrap();

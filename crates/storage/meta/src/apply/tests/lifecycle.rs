@@ -1,4 +1,4 @@
-//! What the index of lifecycle rules must hold, found the plain way: by looking at everything.
+//! A reference implementation of the lifecycle index, which computes the expected entries by a full scan.
 
 use std::collections::BTreeSet;
 
@@ -12,19 +12,19 @@ use crate::record::{Governance, Hlc, LegalHold, LifecycleIndex, ObjectRecord, Re
 use crate::testing::MemoryView;
 use crate::view::{BucketId, TreeId};
 
-/// What an entry of the index leads to.
+/// The expected effect of expiring an index entry.
 #[derive(Debug)]
 pub(super) enum End {
     Nothing,
-    /// The version is gone.
+    /// The version is removed.
     Version,
-    /// It lies below a delete marker.
+    /// The version is covered by a delete marker.
     Hidden,
-    /// The upload is gone.
+    /// The upload is aborted.
     Upload,
 }
 
-/// Rules about few keys, with days of few seconds.
+/// Generates rules for a few keys, with days that last a few seconds.
 pub(super) fn rules() -> impl Strategy<Value = Vec<LifecycleRule>> {
     let expiration = prop_oneof![
         (1_u32..4).prop_map(Expiration::Days),
@@ -45,7 +45,7 @@ pub(super) fn rules() -> impl Strategy<Value = Vec<LifecycleRule>> {
     prop::collection::vec(rule, 0..3)
 }
 
-/// A version of a key: whether it is newest, and how many objects lie above it that are not current.
+/// A version of a key, with whether it is the newest and the number of newer noncurrent objects.
 struct Placed {
     key: String,
     version: VersionRecord,
@@ -78,7 +78,7 @@ fn versions(view: &MemoryView, bucket: BucketId) -> Vec<Placed> {
     placed
 }
 
-/// When a version expires: by when the index must have it, and by when it may.
+/// Returns the due times of a version: those that the index must contain, and those that it may contain.
 fn expirations(rules: &LifecycleRules, placed: &Placed) -> (Vec<UnixMillis>, Vec<UnixMillis>) {
     let Placed { key, version, is_newest, is_sole, above } = placed;
     match version {
@@ -118,14 +118,13 @@ fn rules_of(view: &MemoryView, bucket: BucketId) -> Option<(Hlc, LifecycleRules)
     Some((generation, query::lifecycle_rules(view, bucket).unwrap()))
 }
 
-/// A complete index of a bucket has an entry for everything that expires by the rules, and none that says anything
-/// wrong.
+/// Checks that a bucket's complete index has an entry for everything that expires under the rules, and no wrong entry.
 pub(super) fn check_index(view: &MemoryView, bucket: BucketId) {
     let [missing, wrong] = index_faults(view, bucket);
     assert!(missing.is_empty() && wrong.is_empty(), "missing {missing:?}, wrong {wrong:?}");
 }
 
-/// The entries that a complete index lacks, and those that it should not have.
+/// Returns the entries that a complete index lacks, and those that it should not have.
 pub(super) fn index_faults(view: &MemoryView, bucket: BucketId) -> [Vec<String>; 2] {
     let indexes = query::lifecycles(view).unwrap();
     let live: Vec<_> =
@@ -163,7 +162,7 @@ pub(super) fn index_faults(view: &MemoryView, bucket: BucketId) -> [Vec<String>;
     [required.difference(&found).cloned().collect(), found.difference(&allowed).cloned().collect()]
 }
 
-/// What ending `subject` at `now` comes to.
+/// Returns the expected effect of expiring `subject` at `now`.
 pub(super) fn expected_end(
     view: &MemoryView,
     bucket: BucketId,
@@ -201,7 +200,7 @@ fn end_of_version(
         VersionRecord::Marker(marker) => marker.noncurrent_since,
     };
     if !placed.is_newest && since.is_none() {
-        // Nobody knows yet since when; it has no entry of its own, so this one is of another place of it.
+        // Its noncurrent time is not known yet, so it has no entry. This entry is from an earlier position.
         return End::Nothing;
     }
     let is_due = expirations(rules, placed).0.into_iter().any(|due| due <= now);

@@ -1,4 +1,4 @@
-//! Behaviours of the commands, one a test, and random histories against a model.
+//! Tests of the commands: one behaviour per test, and random histories against a model.
 
 mod annotation;
 mod bucket;

@@ -1,4 +1,4 @@
-//! A model of S3: what buckets hold, in the plainest form.
+//! A minimal reference model of the contents of S3 buckets.
 
 use std::collections::BTreeMap;
 
@@ -11,21 +11,21 @@ use crate::record::{
     Versioning, WriteId,
 };
 
-/// What S3 would know of an object or a part.
+/// The model of an object or a part.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Stored {
     pub(super) etag: Etag,
     pub(super) size: u64,
-    /// The bytes, when they are few enough to be in the metadata.
+    /// The body, if it is small enough to be stored in the metadata.
     pub(super) body: Option<&'static str>,
-    /// The writes that have the bytes otherwise.
+    /// The writes that hold the data otherwise.
     pub(super) writes: Vec<WriteId>,
     pub(super) lock: VersionLock,
     /// Annotations by name.
     pub(super) annotations: BTreeMap<String, Note>,
 }
 
-/// What S3 would know of an annotation.
+/// The model of an annotation.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Note {
     pub(super) etag: Etag,
@@ -38,7 +38,7 @@ pub(super) struct Note {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct ModelVersion {
     pub(super) name: VersionName,
-    /// `None` of a delete marker.
+    /// `None` for a delete marker.
     pub(super) object: Option<Stored>,
 }
 
@@ -55,18 +55,18 @@ pub(super) struct ModelBucket {
     pub(super) versioning: Option<Versioning>,
     pub(super) lock: Option<BucketLock>,
     pub(super) quota: Option<Quota>,
-    /// Newest first; no key without a version.
+    /// The versions of each key, newest first. Every key has at least one.
     pub(super) keys: BTreeMap<String, Vec<ModelVersion>>,
     pub(super) uploads: BTreeMap<UploadId, ModelUpload>,
 }
 
 impl ModelBucket {
-    /// The newest version of a key, also if it is a delete marker.
+    /// Returns the newest version of a key, even if it is a delete marker.
     pub(super) fn newest(&self, key: &str) -> Option<&ModelVersion> {
         self.keys.get(key)?.first()
     }
 
-    /// The current object of a key.
+    /// Returns the current object of a key.
     pub(super) fn current(&self, key: &str) -> Option<&Stored> {
         self.newest(key)?.object.as_ref()
     }
@@ -75,7 +75,7 @@ impl ModelBucket {
         self.keys.get(key)?.iter().find(|version| version.name == name)
     }
 
-    /// The object that is this version of a key, or its current one.
+    /// Returns the object of the given version of a key, or of its current version.
     pub(super) fn object_mut(&mut self, key: &str, name: Option<VersionName>) -> Option<&mut Stored> {
         let versions = self.keys.get_mut(key)?;
         let found = match name {
@@ -85,14 +85,14 @@ impl ModelBucket {
         found?.object.as_mut()
     }
 
-    /// Bytes of all versions, and current objects.
+    /// Returns the bytes of all versions, and the number of current objects.
     pub(super) fn usage(&self) -> (u64, u64) {
         let sizes = self.versions().filter_map(|(_, version)| version.object.as_ref()).map(Stored::bytes);
         let current = self.keys.keys().filter(|key| self.current(key).is_some());
         (sizes.sum(), current.count() as u64)
     }
 
-    /// Whether one more object of `size` may be put.
+    /// Checks whether one more object of `size` bytes may be put.
     pub(super) fn check_quota(&self, key: &str, size: u64) -> Result<(), Refusal> {
         let Some(Quota { bytes, objects }) = self.quota else { return Ok(()) };
         let (held, count) = self.usage();
@@ -106,12 +106,12 @@ impl ModelBucket {
         if too_large || too_many { Err(Refusal::QuotaExceeded) } else { Ok(()) }
     }
 
-    /// All versions of all keys in order.
+    /// Iterates over all versions of all keys in order.
     pub(super) fn versions(&self) -> impl Iterator<Item = (&String, &ModelVersion)> {
         self.keys.iter().flat_map(|(key, versions)| versions.iter().map(move |version| (key, version)))
     }
 
-    /// A new version; a null version takes the place of the null version before it.
+    /// Adds a version. A null version replaces the previous null version.
     pub(super) fn add(&mut self, key: &str, version: ModelVersion) {
         let versions = self.keys.entry(key.to_owned()).or_default();
         if version.name == VersionName::Null {
@@ -128,7 +128,7 @@ impl ModelBucket {
         }
     }
 
-    /// Every write that an object or a part has bytes in.
+    /// Returns whether any object, annotation or part references this write.
     pub(super) fn has_write(&self, write_id: WriteId) -> bool {
         let objects = self.versions().filter_map(|(_, version)| version.object.as_ref());
         let parts = self.uploads.values().flat_map(|upload| upload.parts.values());
@@ -140,18 +140,18 @@ impl ModelBucket {
 }
 
 impl Stored {
-    /// Its bytes and those of its annotations.
+    /// Returns its size, including its annotations.
     pub(super) fn bytes(&self) -> u64 {
         self.size + self.annotations.values().map(|note| note.size).sum::<u64>()
     }
 
-    /// Whether it may be removed.
+    /// Checks whether it may be removed.
     pub(super) fn check_removal(&self, now: UnixMillis, governance: Governance) -> Result<(), Refusal> {
         let free = self.lock.hold != Some(LegalHold::On) && free_of(self.lock.retention, now, governance);
         if free { Ok(()) } else { Err(Refusal::Locked) }
     }
 
-    /// Whether its retention may be replaced.
+    /// Checks whether its retention may be replaced.
     pub(super) fn check_retention(
         &self,
         next: Option<Retention>,
@@ -176,7 +176,7 @@ fn free_of(retention: Option<Retention>, now: UnixMillis, governance: Governance
     }
 }
 
-/// What a condition finds.
+/// The version against which a precondition is evaluated.
 pub(super) enum Subject<'a> {
     Nothing,
     Marker,
@@ -184,12 +184,12 @@ pub(super) enum Subject<'a> {
 }
 
 impl<'a> Subject<'a> {
-    /// What a write finds: a delete marker is as good as nothing.
+    /// Returns the subject for a write, which treats a delete marker as absent.
     pub(super) fn of_current(current: Option<&'a Stored>) -> Self {
         current.map_or(Self::Nothing, Self::Object)
     }
 
-    /// What a deletion finds.
+    /// Returns the subject for a deletion.
     pub(super) fn of_version(version: Option<&'a ModelVersion>) -> Self {
         match version {
             None => Self::Nothing,
@@ -199,7 +199,7 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// The condition numbered `condition`, and what it makes of what it finds.
+/// Returns the precondition with the number `condition`, and its expected result for `subject`.
 pub(super) fn condition_on(condition: usize, subject: &Subject<'_>) -> (Precondition, Result<(), Refusal>) {
     let other = Etag::parse("no such tag").unwrap();
     let (tag, exists) = match subject {

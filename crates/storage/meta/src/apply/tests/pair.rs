@@ -1,4 +1,4 @@
-//! Paired buckets: versions of another site beside those of clients.
+//! Paired buckets: versions from another site alongside those that clients write.
 
 use env::UnixMillis;
 use proptest::prelude::*;
@@ -37,7 +37,7 @@ fn binding(fixture: &Fixture) -> Binding {
     query::bucket_by_id(&fixture.view, fixture.bucket).unwrap().unwrap().binding.unwrap()
 }
 
-/// Moves on to a round of the same pass, or with 65,536 to another pass.
+/// Advances to a later round of the same pass. 65,536 rounds advance to the next pass.
 fn advance(fixture: &mut Fixture, rounds: u64) {
     let old = binding(fixture);
     claim(fixture, Some(old), Binding { round: old.round + rounds, ..old }, PairVersioning::Enabled).unwrap();
@@ -53,7 +53,7 @@ fn object(fixture: &mut Fixture, millis: u64) -> Received {
     Received::Object(Box::new(ReceivedObject { record, intent_epochs: vec![fixture.epoch()], annotations: [].into() }))
 }
 
-/// A swap of what is there now.
+/// Builds a swap that expects the present state of the version.
 fn swap(fixture: &mut Fixture, name: VersionName, received: Received) -> SwapVersion {
     let (bucket, key, binding) = (fixture.bucket, KEY.to_owned(), binding(fixture));
     let expected = query::version_fingerprint(&fixture.view, bucket, KEY, name).unwrap();
@@ -230,7 +230,7 @@ proptest! {
                 6 => any.into_iter().for_each(|name| remove(&mut fixture, name)),
                 _ => expire_after(&mut fixture, 3000 * number),
             }
-            // A marker of the other side stays, and is not looked at again.
+            // A delete marker from the other site is kept, and is not indexed again.
             let [missing, _] = index_faults(&fixture.view, fixture.bucket);
             let is_foreign_marker = names(&fixture).len() == 1 && fixture.object(KEY).is_none() && any_of_theirs(&fixture);
             prop_assert!(missing.is_empty() || is_foreign_marker, "{missing:?}");

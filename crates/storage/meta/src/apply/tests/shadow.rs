@@ -1,4 +1,4 @@
-//! Copies from an old store, writes and replays in random order, against a model of one key.
+//! Copies from a migration source, writes and replays in random order, against a model of one key.
 
 use env::{Entropy, SeededEntropy};
 
@@ -10,7 +10,7 @@ use crate::outcome::{Refusal, Reply};
 use crate::query::{self, ListVersions};
 use crate::record::{Etag, HistoryPosition, Hlc, Versioning};
 
-/// How many versions the key has in the old store.
+/// The number of versions that the key has in the migration source.
 const OLD_COUNT: u8 = 4;
 
 fn set(fixture: &Fixture, shadow: Option<Hlc>) -> Command {
@@ -23,7 +23,7 @@ fn begin(fixture: &mut Fixture) -> Hlc {
     query::shadows(&fixture.view).unwrap()[0].1
 }
 
-/// A put with this entity tag, or a deletion.
+/// Builds a put with this ETag, or a deletion.
 fn write(fixture: &mut Fixture, etag: Option<&Etag>) -> ReplicaWrite {
     let Some(etag) = etag else { return ReplicaWrite::Delete(fixture.deletion("key")) };
     let mut put = fixture.striped("key", 100);

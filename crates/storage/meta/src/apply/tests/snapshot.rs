@@ -1,4 +1,5 @@
-//! What random histories hardly reach: the last relative, wrong clocks, late schedules, limits, hidden names.
+//! Snapshot cases that random histories rarely reach: the last relative, wrong clocks, late schedules, limits and name
+//! collisions.
 
 use env::UnixMillis;
 

@@ -1,4 +1,4 @@
-//! Versions: what commands do with those before.
+//! Versioning: the effect of commands on earlier versions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ impl Fixture {
         self.apply(Command::SetBucketVersioning(command)).unwrap();
     }
 
-    /// Puts a small object; returns how its version is named.
+    /// Puts a small object, and returns its version id.
     fn put_version(&mut self, body: &'static str) -> Option<VersionName> {
         let put = self.inline("key", body);
         match self.put(put) {
@@ -63,7 +63,7 @@ impl Fixture {
         }
     }
 
-    /// Records looked up and moves of cursors to decide a command.
+    /// Returns the lookups and the number of cursor moves needed to apply a command.
     fn cost(&self, command: &Command) -> (Vec<(TreeId, Vec<u8>)>, usize) {
         let view = CountingView::new(self.view.clone());
         let stamp = LogStamp { index: 1 << 40, time: UnixMillis(self.time), proven: None };
@@ -71,7 +71,7 @@ impl Fixture {
         (view.lookups(), view.steps())
     }
 
-    /// The versions of the key, newest first: name, and size or that it is a delete marker.
+    /// Returns the versions of the key, newest first: the id and the size, which is `None` for a delete marker.
     fn versions(&self) -> Vec<(VersionName, Option<u64>)> {
         let request = ListVersions { limit: 1000, ..ListVersions::default() };
         let page = query::list_versions(&self.view, self.bucket, &request).unwrap();
@@ -176,7 +176,7 @@ fn a_suspended_bucket_replaces_the_null_version_and_no_other() {
 #[test]
 fn the_names_of_deleted_versions_are_never_given_out_again() {
     let mut fixture = Fixture::new();
-    // The clock stands still, and the time of the null version is ahead of it.
+    // The clock does not advance, so the timestamp of the null version gets ahead of it.
     for _ in 0..10 {
         fixture.put_version("null");
     }

@@ -13,7 +13,7 @@ use crate::testing::MemoryView;
 use crate::view::BucketId;
 
 impl History {
-    /// Attaches an annotation to one of the versions of a key, or, if `stale`, to one that was there before.
+    /// Attaches an annotation to one of the versions of a key. If `stale`, the command has an outdated base.
     pub(super) fn annotate(
         &mut self,
         bucket: usize,
@@ -137,7 +137,7 @@ impl History {
         self.done.push((command, outcome));
     }
 
-    /// One of the versions of a key, and its object; or a version that the key does not have.
+    /// Picks a version of a key and its object, or a version id that the key does not have.
     fn pick_version(&self, bucket: usize, key: &str, index: usize) -> (VersionName, Option<Stored>) {
         let versions = self.buckets[bucket].as_ref().and_then(|(_, model)| model.keys.get(key));
         match versions.and_then(|versions| versions.get(index % (versions.len() + 1))) {
@@ -149,7 +149,7 @@ impl History {
         }
     }
 
-    /// Whether the quota lets `size` bytes take the place of `replaced`.
+    /// Checks whether the quota allows `size` bytes to replace `replaced` bytes.
     fn check_added(&self, bucket: usize, replaced: u64, size: u64) -> Result<(), Refusal> {
         let Some((_, model)) = &self.buckets[bucket] else { return Ok(()) };
         let limit = model.quota.and_then(|quota| quota.bytes).filter(|_| replaced < size);
@@ -158,7 +158,7 @@ impl History {
     }
 }
 
-/// An annotation of `size` bytes, or, without one, of one of the bodies.
+/// Builds an annotation with a striped body of `size` bytes, or with an inline body if `size` is `None`.
 fn new_note(fixture: &mut Fixture, size: Option<u64>) -> (NewAnnotation, Note) {
     let annotation = match size {
         Some(size) => fixture.annotation(Err(size)),
@@ -178,7 +178,7 @@ fn check_size(note: &Note) -> Result<(), Refusal> {
     if valid { Ok(()) } else { Err(Refusal::InvalidManifest(InvalidManifest::Size)) }
 }
 
-/// The annotations of a version, listed in pages and read one by one.
+/// Returns the annotations of a version, listed in pages and read one by one.
 pub(super) fn listed(
     view: &MemoryView,
     bucket: BucketId,

@@ -8,7 +8,7 @@ use crate::outcome::{ObjectPut, Refusal, Reply};
 use crate::record::{Body, Etag, Hlc, ObjectRecord, PartRecord, UnknownFields};
 
 impl History {
-    /// Appends `size` bytes to a key, or, if `stale`, to what it was before.
+    /// Appends `size` bytes to a key. If `stale`, the command has an outdated base.
     pub(super) fn append(&mut self, bucket: usize, key: &str, size: u64, stale: bool, condition: usize) {
         let entered = self.enter(bucket);
         let may_change = entered.is_ok() && self.model(bucket).versioning.is_none();
@@ -54,7 +54,7 @@ impl History {
         self.done.push((command, outcome));
     }
 
-    /// Has the bytes of a small object be in a segment, which nobody notices.
+    /// Moves the body of a small object into a segment, which must be invisible to clients.
     fn stripe_body(&mut self, bucket: usize, key: &str) {
         let object = self.fixture.object(key).unwrap();
         let body = self.new_part(object.size);
@@ -84,7 +84,7 @@ impl History {
         if versioning.is_some() { Err(Refusal::Versioned) } else { Ok(()) }
     }
 
-    /// Whether the quota lets the current version of a key grow.
+    /// Checks whether the quota allows the current version of a key to grow.
     fn check_growth(&self, bucket: usize, size: u64) -> Result<(), Refusal> {
         let Some((_, model)) = &self.buckets[bucket] else { return Ok(()) };
         let limit = model.quota.and_then(|quota| quota.bytes).filter(|_| 0 < size);
@@ -93,7 +93,7 @@ impl History {
     }
 }
 
-/// The number of the part that comes behind those of an object.
+/// Returns the number of the next part of an object.
 fn next_number(object: &ObjectRecord) -> u16 {
     let put_whole = u16::from(!object.segments().is_empty());
     object.parts.last().map_or(put_whole, |part| part.number) + 1

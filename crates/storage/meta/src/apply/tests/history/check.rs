@@ -1,4 +1,4 @@
-//! Whether everything that can be asked is what the model says.
+//! Compares the results of all queries with the model.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::record::{Record, UploadId, UsageRecord, VersionLock, VersionName};
 use crate::view::{BucketId, TreeId, View};
 
 impl History {
-    /// Listings, lookups, parts and usage say what the model says.
+    /// Checks listings, lookups, parts and usage against the model.
     pub(super) fn check(&self) {
         for (id, model) in self.buckets.iter().flatten() {
             self.check_objects(*id, model);
@@ -31,7 +31,7 @@ impl History {
         self.check_snapshots();
     }
 
-    /// The keys and their current versions.
+    /// Checks the keys and their current versions.
     pub(super) fn check_objects(&self, id: BucketId, model: &ModelBucket) {
         let view = &self.fixture.view;
         let request = ListObjects { limit: usize::MAX, ..ListObjects::default() };
@@ -52,7 +52,7 @@ impl History {
         }
     }
 
-    /// All versions, listed in pages and one by one.
+    /// Checks all versions, listed in pages and read one by one.
     pub(super) fn check_versions(&self, id: BucketId, model: &ModelBucket) {
         let view = &self.fixture.view;
         let limit = 1 + self.done.len() % 5;

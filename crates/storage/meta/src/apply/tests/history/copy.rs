@@ -11,7 +11,7 @@ use crate::record::{Etag, Hlc, VersionLock, VersionName};
 use crate::view::BucketId;
 
 impl History {
-    /// Copies one of the versions of a key, or, if `stale`, what it no longer is.
+    /// Copies one of the versions of a key. If `stale`, the expected source is outdated.
     pub(super) fn copy_object(
         &mut self,
         (from, source_key, version): (usize, usize, usize),
@@ -43,7 +43,7 @@ impl History {
         self.apply_copy(Command::CopyObject(Box::new(command)), expected, (bucket, key), Some(stored));
     }
 
-    /// Makes a key what it is elsewhere; if `stale`, in place of what it no longer is.
+    /// Copies a key from another bucket or snapshot. If `stale`, the expected target is outdated.
     pub(super) fn copy_key(&mut self, from: usize, (bucket, key): (usize, &str), stale: bool) {
         let Some((from, model)) = self.pick_source(from) else { return };
         let expected = self.enter(bucket).and(self.check_gathered());
@@ -65,7 +65,7 @@ impl History {
         }
     }
 
-    /// Makes an object a part of the first upload of a bucket.
+    /// Copies an object into a part of the first upload of a bucket.
     pub(super) fn copy_part(&mut self, from: usize, source_key: &str, bucket: usize, number: u16) {
         let Some((from, model)) = self.pick_source(from) else { return };
         let Some(stored) = model.current(source_key).cloned() else { return };
@@ -85,7 +85,7 @@ impl History {
         }
     }
 
-    /// Applies a command that makes a key `stored`, or deletes it; whether it did.
+    /// Applies a command that sets a key to `stored`, or deletes it. Returns whether it succeeded.
     fn apply_copy(
         &mut self,
         command: Command,
@@ -112,7 +112,7 @@ impl History {
         true
     }
 
-    /// The keys that differ are found, in pages of any size.
+    /// Checks that exactly the differing keys are found, with various page sizes.
     pub(super) fn compare(&self, first: usize, second: usize) {
         let limit = 1 + first % 3;
         let Some((first, second)) = self.pick_source(first).zip(self.pick_source(second)) else { return };

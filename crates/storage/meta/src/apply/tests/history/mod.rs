@@ -36,7 +36,7 @@ use crate::record::{
 use crate::testing::MemoryView;
 use crate::view::BucketId;
 
-/// One step of a history. Numbers choose among what there is.
+/// One step of a history. The numbers select among the existing buckets, keys and versions.
 #[derive(Clone, Debug)]
 enum Step {
     CreateBucket(usize),
@@ -86,11 +86,11 @@ enum Step {
     Compare(usize, usize),
 }
 
-/// Who may end a retention early, and the seconds that it lasts.
+/// A retention mode and a duration in seconds.
 type Term = (RetentionMode, u64);
 
 const BUCKETS: [&str; 3] = ["one", "two", "three"];
-/// Of different sizes and contents, so that none is taken for another.
+/// The bodies differ in size or content, so that none is mistaken for another.
 const BODIES: [&str; 4] = ["", "some body", "same size", "another body"];
 const NAMES: [&str; 4] = ["n", "n\0", "na", ""];
 const KEYS: [&str; 5] = ["a", "a/b", "a\0", "", "🦀/../"];
@@ -99,17 +99,17 @@ fn mode() -> impl Strategy<Value = RetentionMode> {
     prop::sample::select(vec![RetentionMode::Governance, RetentionMode::Compliance])
 }
 
-/// About as long as a step waits, so that some are over.
+/// Generates retentions about as long as a step waits, so that some of them end.
 fn term() -> impl Strategy<Value = Term> {
     (mode(), 0_u64..200)
 }
 
-/// Of an annotation: `None` is of one whose bytes are in the metadata.
+/// Generates the size of an annotation; `None` stands for an inline body.
 fn note_size() -> impl Strategy<Value = Option<u64>> {
     prop::option::of(0..=ANNOTATION_SIZE_MAX + 1)
 }
 
-/// Of a few objects or few megabytes.
+/// Generates quotas of a few objects or a few megabytes.
 fn quota() -> impl Strategy<Value = Quota> {
     let bytes = prop::option::of(0_u64..60 << 20);
     (bytes, prop::option::of(0_u64..5)).prop_map(|(bytes, objects)| Quota { bytes, objects })
@@ -120,7 +120,7 @@ fn governance() -> impl Strategy<Value = Governance> {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    // Mostly the same few, so that much happens to them.
+    // Most steps pick the same bucket and key, so that these get long histories.
     let bucket = || prop_oneof![4 => Just(0), 1 => 0..BUCKETS.len()];
     let key = || prop_oneof![2 => Just(0), 1 => 0..KEYS.len()];
     let condition = || prop_oneof![3 => Just(0_usize), 2 => 1_usize..6];
@@ -193,10 +193,10 @@ struct History {
     buckets: [Option<(BucketId, ModelBucket)>; BUCKETS.len()],
     writes: Vec<WriteId>,
     versions: BTreeSet<VersionId>,
-    /// Commands that must answer the same when they are proposed again.
+    /// Commands that must return the same outcome when they are replayed.
     done: Vec<(Command, Outcome)>,
     snapshots: Vec<ModelSnapshot>,
-    /// What walks have found, for later.
+    /// The commands that garbage collection scans produced, to be proposed later.
     late: Vec<Command>,
 }
 
@@ -288,7 +288,7 @@ impl History {
         }
     }
 
-    /// Points the fixture at a bucket; at one that never was when it does not exist.
+    /// Points the fixture at a bucket, or at an unused id if the bucket does not exist.
     fn enter(&mut self, bucket: usize) -> Result<(), Refusal> {
         self.fixture.bucket = self.buckets[bucket].as_ref().map_or(BucketId(999), |(id, _)| *id);
         if self.buckets[bucket].is_some() { Ok(()) } else { Err(Refusal::NoSuchBucket) }
@@ -306,13 +306,13 @@ impl History {
         self.buckets[bucket].as_ref()?.1.newest(key)
     }
 
-    /// Whether a version may be removed: locks bind in buckets that have object lock.
+    /// Checks whether a version may be removed. Locks apply only in buckets with object lock.
     fn check_removal(&self, bucket: usize, object: &Stored, governance: Governance) -> Result<(), Refusal> {
         let has_lock = self.buckets[bucket].as_ref().is_some_and(|(_, model)| model.lock.is_some());
         if has_lock { object.check_removal(self.fixture.now(), governance) } else { Ok(()) }
     }
 
-    /// Checks the name of a new version.
+    /// Checks the id of a new version.
     fn check_new(&mut self, bucket: usize, name: Option<VersionName>) -> VersionName {
         match (self.model(bucket).versioning, name) {
             (None, None) | (Some(Versioning::Suspended), Some(VersionName::Null)) => VersionName::Null,
@@ -336,7 +336,7 @@ impl History {
         }
     }
 
-    /// The retention of this term from now on.
+    /// Returns a retention with this mode and duration, starting now.
     fn retention(&self, (mode, seconds): Term) -> Retention {
         Retention { mode, until: UnixMillis(self.fixture.now().0 + seconds * 1000) }
     }
@@ -400,7 +400,7 @@ impl History {
         }
     }
 
-    /// Whether the quota lets another object be put.
+    /// Checks whether the quota allows another object to be put.
     fn check_quota(&self, bucket: usize, key: &str, size: u64) -> Result<(), Refusal> {
         self.buckets[bucket].as_ref().map_or(Ok(()), |(_, model)| model.check_quota(key, size))
     }
@@ -423,7 +423,7 @@ impl History {
         }
     }
 
-    /// Has some of what is due expire, and the model with it.
+    /// Expires some of the due entries, and updates the model.
     fn expire(&mut self, count: usize) {
         for LifecycleState { bucket, generation, .. } in query::lifecycles(&self.fixture.view).unwrap() {
             for DueEntry { due, subject } in query::due(&self.fixture.view, bucket, generation, count).unwrap() {
@@ -470,7 +470,7 @@ impl History {
         let _ = self.fixture.apply(Command::SetObjectDetail(SetObjectDetail { bucket, key, version, detail }));
     }
 
-    /// The lock of a version that is put now and asks for `retention`.
+    /// Returns the lock of a version that is put now and requests `retention`.
     fn lock_of_new(&self, bucket: usize, retention: Option<Retention>) -> VersionLock {
         let lock = self.buckets[bucket].as_ref().and_then(|(_, model)| model.lock);
         let default = lock.and_then(|lock| lock.default).map(|default| self.retention((default.mode, 24 * 3600)));
@@ -566,7 +566,7 @@ impl History {
         let entered = self.enter(bucket);
         let versions = self.buckets[bucket].as_ref().and_then(|(_, model)| model.keys.get(key));
         let chosen = versions.and_then(|versions| versions.get(version % (versions.len() + 1)));
-        // None of the versions, or one of another key, or the null version where there is none.
+        // Otherwise pick a version that the key may lack: one of another key, or the null version.
         let elsewhere = self.versions.iter().copied().nth(version % 7).map_or(VersionName::Null, VersionName::Id);
         let name = chosen.map_or(elsewhere, |chosen| chosen.name);
         let found = self.buckets[bucket].as_ref().and_then(|(_, model)| model.version(key, name));
@@ -597,14 +597,14 @@ impl History {
     }
 }
 
-/// What the model knows of an object.
+/// Converts an object to its form in the model.
 fn stored(view: &MemoryView, (bucket, key): (BucketId, &str), object: ObjectRecord) -> Stored {
     let (body, writes) = content(&object);
     let annotations = annotation::listed(view, bucket, (key, object.version.into()));
     Stored { etag: object.etag, size: object.size, body, writes, lock: object.lock, annotations }
 }
 
-/// Where the bytes of an object or annotation are.
+/// Returns the inline body or the write ids of an object or annotation.
 fn content(object: &ObjectRecord) -> (Option<&'static str>, Vec<WriteId>) {
     assert_ne!(object.modified, Hlc::ZERO);
     let writes = |segments: &[Segment]| segments.iter().map(|segment| segment.write_id).collect();
@@ -615,7 +615,7 @@ fn content(object: &ObjectRecord) -> (Option<&'static str>, Vec<WriteId>) {
     }
 }
 
-/// What the model knows of a listed version.
+/// Converts a listed version to its form in the model.
 fn listed_version(entry: VersionEntry) -> (String, VersionName, bool, Option<(Etag, u64)>) {
     let VersionEntry::Version { key, name, is_latest, version } = entry else { unreachable!("no delimiter") };
     match version {

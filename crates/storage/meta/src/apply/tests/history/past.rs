@@ -1,4 +1,4 @@
-//! Snapshots, and walks over all names, against the model.
+//! Snapshots and garbage collection scans, against the model.
 
 use std::collections::BTreeSet;
 
@@ -19,10 +19,10 @@ use crate::view::{BucketId, View};
 
 use super::super::model::ModelBucket;
 
-/// Writes that a walk looks at, so that most histories need several.
+/// The batch size of a scan. It is small, so that most histories need several scans.
 const WALK_SIZE: usize = 7;
 
-/// Steps that copy trees and records or end the copies, and plain ones in all buckets alike.
+/// Generates steps that copy trees and records or delete the copies, and ordinary steps spread evenly over the buckets.
 pub(super) fn past_step() -> impl Strategy<Value = Step> {
     let (bucket, key, index) = (|| 0..BUCKETS.len(), || 0_usize..2, || 0_usize..1000);
     let (span, stale) = (|| 0_u64..60_000, || prop::bool::weighted(0.1));
@@ -56,12 +56,12 @@ pub(super) fn past_step() -> impl Strategy<Value = Step> {
 }
 
 impl History {
-    /// Whether trees and records can be copied.
+    /// Checks whether trees and records can be copied.
     pub(super) fn check_gathered(&self) -> Result<(), Refusal> {
         if query::are_manifests_gathered(&self.fixture.view).unwrap() { Ok(()) } else { Err(Refusal::Preparing) }
     }
 
-    /// One of the buckets and snapshots, as a copy of it would be; none before the upgrade.
+    /// Picks a bucket or snapshot, and returns the model of a copy of it. Returns `None` before the upgrade.
     pub(super) fn pick_source(&self, index: usize) -> Option<(BucketId, ModelBucket)> {
         let buckets = self.buckets.iter().flatten().map(|(id, model)| (*id, model));
         let all: Vec<_> = buckets.chain(self.snapshots.iter().map(|snapshot| (snapshot.id, &snapshot.model))).collect();
@@ -69,7 +69,7 @@ impl History {
         Some((id, copy_of(id, model)))
     }
 
-    /// Notes a new snapshot of a bucket as the model has it.
+    /// Adds a new snapshot of a bucket to the model.
     pub(super) fn note_snapshot(&mut self, bucket: usize, name: String) -> &mut ModelSnapshot {
         let (of, model) = self.buckets[bucket].as_ref().unwrap();
         let id = query::bucket(&self.fixture.view, &format!("{}--at-{name}", BUCKETS[bucket])).unwrap().unwrap().id;
@@ -83,7 +83,7 @@ impl History {
         if is_taken { Err(Refusal::SnapshotExists) } else { Ok(()) }
     }
 
-    /// What its snapshots say to the deletion of a bucket.
+    /// Returns the expected outcome of deleting a bucket, given its snapshots.
     pub(super) fn check_deletable(&self, bucket: BucketId) -> Outcome {
         match self.snapshots.iter().filter(|snapshot| snapshot.of == bucket).collect::<Vec<_>>()[..] {
             [base] if base.name == FORK_BASE => base.check_unlocked(self.fixture.now()),
@@ -91,7 +91,7 @@ impl History {
         }
     }
 
-    /// Notes that a bucket was deleted at `now`.
+    /// Records in the model that a bucket was deleted at `now`.
     pub(super) fn note_deletion(&mut self, bucket: usize, now: UnixMillis) {
         let (id, _) = self.buckets[bucket].take().unwrap();
         if self.snapshots.iter().all(|snapshot| snapshot.of != id || snapshot.name == FORK_BASE) {
@@ -161,7 +161,7 @@ impl History {
         assert_eq!(self.fixture.apply(Command::SetSnapshot(SetSnapshot { snapshot: snapshot.id, term })), expected);
     }
 
-    /// Walks over all names. What it finds is proposed now, or later, or both.
+    /// Runs a garbage collection scan. Its results are proposed now, later, or both.
     pub(super) fn walk(&mut self, is_now: bool, is_late: bool) {
         if !self.is_upgraded() || !query::are_manifests_gathered(&self.fixture.view).unwrap() {
             return;
@@ -197,21 +197,21 @@ impl History {
         }
     }
 
-    /// Applies what an earlier walk found, or says, once more or only now.
+    /// Applies the commands of an earlier scan, again or for the first time.
     pub(super) fn propose_late(&mut self, index: usize) {
         let Some(index) = index.checked_rem(self.late.len()) else { return };
         let found = self.late[..=index].to_vec();
-        // The end of a walk follows what it found.
+        // The command that ends a scan must follow those that retire its writes.
         for command in found {
             assert_eq!(self.fixture.apply(command), Ok(Reply::Done));
         }
     }
 
-    /// Snapshots are as the buckets were.
+    /// Checks that each snapshot matches its bucket at the time it was taken.
     pub(super) fn check_snapshots(&self) {
         let listed = query::list_buckets_and_deleted(&self.fixture.view, "", usize::MAX).unwrap().buckets;
         let expected = self.buckets.iter().flatten().map(|(id, _)| *id).chain(self.snapshots.iter().map(|it| it.of));
-        // The first is the fixture's own.
+        // The first bucket is the fixture's own.
         assert_eq!(listed[1..].iter().map(|bucket| bucket.id).collect::<BTreeSet<_>>(), expected.collect());
         for ModelSnapshot { id, of, name, model, expires, .. } in &self.snapshots {
             let found = query::snapshot_by_name(&self.fixture.view, *of, name).unwrap().unwrap();
@@ -222,7 +222,7 @@ impl History {
     }
 }
 
-/// A bucket as it was.
+/// The model of a snapshot.
 pub(super) struct ModelSnapshot {
     pub(super) id: BucketId,
     pub(super) of: BucketId,
@@ -238,7 +238,7 @@ impl ModelSnapshot {
     }
 }
 
-/// What a snapshot or a fork of the bucket `id` has.
+/// Returns the model of a snapshot or fork of the bucket `id`.
 fn copy_of(id: BucketId, model: &ModelBucket) -> ModelBucket {
     let ModelBucket { versioning, origin, .. } = *model;
     ModelBucket { versioning, origin: origin.or(Some(id)), keys: model.keys.clone(), ..ModelBucket::default() }

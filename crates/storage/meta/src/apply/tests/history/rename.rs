@@ -40,7 +40,7 @@ impl History {
         let name = self.check_new(bucket, put.version);
         self.model(bucket).remove(source, moved.name);
         if let Some(versioning) = versioning {
-            // The delete marker is of the same moment as the version.
+            // The delete marker has the same id as the new version.
             let name = if versioning == Versioning::Enabled { name } else { VersionName::Null };
             self.model(bucket).add(source, ModelVersion { name, object: None });
         }

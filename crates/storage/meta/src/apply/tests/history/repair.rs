@@ -1,4 +1,4 @@
-//! Lost shards, their repair, and what is freed, against the model.
+//! Lost shards, their repair, and the freeing of retired segments, against the model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ impl History {
         let past = self.snapshots.iter().map(|snapshot| &snapshot.model);
         let mut models = self.buckets.iter().flatten().map(|(_, model)| model).chain(past);
         let is_live = models.any(|model| model.has_write(write_id));
-        // What nothing names is there until a walk has found it.
+        // An unreferenced write stays in the index until a garbage collection scan finds it.
         let may_be = is_live || query::unnamed_since(&self.fixture.view).unwrap().is_some();
         let expected = match outcome {
             Ok(Reply::Done) | Err(Refusal::NoSuchShard { stripe: 0 }) => may_be,

@@ -17,7 +17,7 @@ impl History {
         }
     }
 
-    /// One of the uploads of a bucket, and the key of its object to be.
+    /// Picks an upload of a bucket, and returns its id and key.
     pub(super) fn pick_upload(&mut self, bucket: usize, index: usize) -> Option<(UploadId, String)> {
         self.enter(bucket).ok()?;
         let uploads = &self.model(bucket).uploads;
