@@ -13,35 +13,35 @@ use crate::cluster::Cluster;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
 use crate::topology::Publisher;
 
-/// How long a node may take to answer.
+/// Timeout for a node to respond.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// One disk. The answer to [`Method::DiskRooms`] is a map of these by disk.
+/// The space on one disk. The response to [`Method::DiskRooms`] maps disk IDs to these values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DiskCapacity {
-    /// Bytes of shards that exist.
+    /// Bytes of live shards.
     pub(crate) live: u64,
-    /// Bytes of shards that still fit.
+    /// Bytes available for new shards.
     pub(crate) free: u64,
-    /// The file system: storage directories on the same one share its space. Means something on its node only.
+    /// The file system's device number, which is meaningful only on its node. Disks on one file system share its space.
     pub(crate) file_system: u64,
 }
 
-/// Bytes of objects that a cluster holds, and that still fit on the disks that answer, without parity.
+/// The used and available capacity of a cluster, in bytes of objects without parity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Capacity {
-    /// What is stored.
+    /// Bytes stored.
     pub used: u64,
-    /// What still fits.
+    /// Bytes that still fit on the disks that respond.
     pub available: u64,
 }
 
-/// What is known of the disks of the cluster.
+/// The space on each disk that has reported it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DiskCapacities(BTreeMap<DiskId, (NodeId, DiskCapacity)>);
 
 impl DiskCapacities {
-    /// Asks all nodes, of which this is `node`.
+    /// Queries all nodes. `node` is this node.
     pub(crate) async fn ask(env: &Env, node: NodeId, publisher: &Publisher, peers: &Peers) -> Self {
         let others = peers.nodes().into_iter().filter(|other| *other != node);
         let asked = others.map(|other| async move {
@@ -58,19 +58,19 @@ impl DiskCapacities {
         capacities
     }
 
-    /// Of the disks of this `node` alone.
+    /// Returns the capacities of the local disks only. `node` is this node.
     pub(crate) async fn of_node(env: &Env, node: NodeId, publisher: &Publisher) -> Self {
         let own = own_capacities(env, publisher).await;
         Self(own.into_iter().map(|(disk, capacity)| (disk, (node, capacity))).collect())
     }
 
-    /// The file system of each disk.
+    /// Returns the file system of each disk.
     pub(crate) fn file_systems(&self) -> impl Iterator<Item = (DiskId, u64)> + '_ {
         self.0.iter().map(|(disk, (_, capacity))| (*disk, capacity.file_system))
     }
 
-    /// Bytes that `leaving` disks hold and other disks have to take, and bytes that the `staying` ones take. A disk
-    /// that does not answer holds nothing that could be copied, and takes nothing.
+    /// Returns the bytes stored on the `leaving` disks, and the bytes free on the `staying` ones. A disk that does not
+    /// respond counts as zero for both.
     pub(crate) fn needed_and_free(&self, leaving: &BTreeSet<DiskId>, staying: &BTreeSet<DiskId>) -> (u64, u64) {
         let held =
             self.0.iter().filter(|(disk, _)| leaving.contains(disk)).map(|(_, (_, capacity))| capacity.live).sum();
@@ -80,7 +80,7 @@ impl DiskCapacities {
         (held, file_systems.values().sum())
     }
 
-    /// What the disks `in_service` hold and take of objects that are kept as `profile` says.
+    /// Returns the capacity of the disks `in_service`, converted to object bytes for `profile`.
     fn capacity(&self, in_service: &BTreeSet<DiskId>, profile: Profile) -> Capacity {
         let (used, available) = self.needed_and_free(in_service, in_service);
         let of_objects = |bytes: u64| {
@@ -91,7 +91,7 @@ impl DiskCapacities {
     }
 }
 
-/// Tells of this node's disks.
+/// Reports the capacities of this node's disks.
 pub(crate) struct CapacityHandler {
     pub(crate) env: Env,
     pub(crate) publisher: Arc<Publisher>,
@@ -104,7 +104,7 @@ impl Handler for CapacityHandler {
 }
 
 impl Cluster {
-    /// How much the cluster holds, and how much more it takes.
+    /// Returns the used and available capacity of the cluster.
     pub async fn capacity(&self) -> Capacity {
         let shards = self.shard_capacity().await;
         let stored = self.stored_bytes.count(&self.env, || self.consensus.engine().view()).await;
@@ -112,7 +112,7 @@ impl Cluster {
         Capacity { used, ..shards }
     }
 
-    /// As [`Cluster::capacity`], but `used` is what the shards on the disks that answer take, garbage included.
+    /// As [`Cluster::capacity`], but `used` is computed from the shards on the disks that respond, including garbage.
     pub async fn shard_capacity(&self) -> Capacity {
         let capacities = self.capacities().await;
         let topology = self.topology();
@@ -120,7 +120,7 @@ impl Cluster {
         capacities.capacity(&open.map(|(disk, _)| *disk).collect(), topology.table().profile())
     }
 
-    /// How much the disks of all nodes hold and take, as far as those answer.
+    /// Returns the capacities of the disks of all nodes that respond.
     pub(crate) async fn capacities(&self) -> DiskCapacities {
         let capacities = DiskCapacities::ask(&self.env, self.node(), &self.publisher, &self.links.peers).await;
         self.sightings.see_file_systems(&capacities);
@@ -131,7 +131,7 @@ impl Cluster {
 async fn own_capacities(env: &Env, publisher: &Publisher) -> BTreeMap<DiskId, DiskCapacity> {
     let mut capacities = BTreeMap::new();
     for disk in publisher.current().local_disks() {
-        // One that cannot say counts as one that does not answer.
+        // A disk that cannot report its usage is treated as unresponsive.
         let Ok(usage) = disk.usage().await else { continue };
         let (files, path) = (env.files.clone(), disk.path().to_path_buf());
         let file_system = env.blocking(move || files.directory_id(&path).map_or(0, |id| id.device)).await;

@@ -22,30 +22,31 @@ use tokio::sync::{mpsc, watch};
 
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
 
-/// Messages that may wait; more are dropped, as the network would.
+/// Maximum number of queued incoming messages. Further messages are dropped, which SWIM tolerates.
 const QUEUE_LENGTH: usize = 256;
 
-/// Messages under way at once.
+/// Maximum number of outgoing messages in flight.
 const SENDING_MAX: usize = 64;
 
-/// A message that takes longer is of no use.
+/// Timeout of a message. A later delivery would be useless.
 const SEND_DEADLINE: Duration = Duration::from_millis(800);
 
-/// How often nodes that are not known to be up are greeted again.
+/// Interval between announcements to nodes that are not known to be up.
 const ANNOUNCE_PERIOD: Duration = Duration::from_secs(2);
 
-/// A node that has not been heard within this time after the start is down.
+/// A node that has not been seen within this time after startup is considered down.
 const START_GRACE: Duration = Duration::from_secs(8);
 
-/// What a node adds to its generation when others hold it for dead: a day. A life's generation is the wall clock of its
-/// start in milliseconds, which may have been set back; by more than this, [`outlive`] makes up for.
+/// The amount, one day, that a node adds to its generation when others have declared it dead. The initial generation is
+/// the wall clock at startup in milliseconds, and that clock may have been set back. [`outlive`] handles a clock that
+/// was set back by more than a day.
 const GENERATION_STEP: u64 = 24 * 3600 * 1000;
 
-/// One life of a node's process.
+/// One incarnation of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Life {
     node: u64,
-    /// Later lives, and those that contradict their own death, have higher ones.
+    /// The incarnation number. It rises with each restart, and when the node refutes its own death.
     generation: u64,
 }
 
@@ -67,7 +68,7 @@ impl Identity for Life {
 
 type Swim = Foca<Life, PostcardCodec, ChaCha8Rng, NoCustomBroadcast>;
 
-/// What foca wants done after a step.
+/// The actions that foca requests after a step.
 #[derive(Default)]
 struct Effects {
     messages: Vec<(NodeId, Bytes)>,
@@ -94,18 +95,18 @@ impl Runtime<Life> for &mut Effects {
     }
 }
 
-/// Takes in what other nodes gossip.
+/// Receives gossip messages from other nodes.
 pub(crate) struct GossipHandler(mpsc::Sender<Bytes>);
 
 impl Handler for GossipHandler {
     fn handle(&self, _from: NodeId, call: Call) -> HandlerFuture<'_> {
-        // Lost messages are what the protocol is made for.
+        // SWIM tolerates lost messages.
         let _ = self.0.try_send(call.head);
         Box::pin(async { Some(Answer::default()) })
     }
 }
 
-/// Listens and probes.
+/// The task that runs the SWIM protocol.
 pub(crate) struct Liveness {
     env: Env,
     node: NodeId,
@@ -114,19 +115,19 @@ pub(crate) struct Liveness {
     down: watch::Sender<BTreeSet<NodeId>>,
     received: mpsc::Receiver<Bytes>,
     foca: Swim,
-    /// Ordered by when they are due, on the monotonic clock.
+    /// Pending timers, ordered by their due time on the monotonic clock.
     timers: BTreeMap<(Duration, u64), Timer<Life>>,
     timer_count: u64,
-    /// Nodes that answer, by what foca says.
+    /// The nodes that foca reports as up.
     up: BTreeSet<NodeId>,
-    /// Nodes that answered once, or were said to be there, and are not.
+    /// The nodes that foca has reported as down since they were last up.
     gone: BTreeSet<NodeId>,
     begun: Duration,
 }
 
 impl Liveness {
-    /// Watches `members`, among them this `node`. Returns the handler of [`Method::Gossip`] and the nodes that are
-    /// down.
+    /// Creates a failure detector for `members`, which include this `node`. Also returns the handler of
+    /// [`Method::Gossip`] and a receiver for the set of nodes that are down.
     pub(crate) fn new(
         env: &Env,
         node: NodeId,
@@ -148,7 +149,7 @@ impl Liveness {
         (liveness, GossipHandler(sender), watched)
     }
 
-    /// Runs until `stopping` says so. Once it is `leaving`, the others are told that this node is gone.
+    /// Runs until `stopping` is set. When `leaving` is set, it notifies the other nodes and returns.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>, mut leaving: watch::Receiver<bool>) {
         let mut sending = FuturesUnordered::new();
         let mut announce_at = Duration::ZERO;
@@ -176,14 +177,14 @@ impl Liveness {
                 () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => return,
                 () = async { drop(leaving.wait_for(|leaving| *leaving).await) } => return self.leave().await,
                 Some(data) = self.received.recv() => self.receive(&data).await,
-                // What became of a message is no news: the protocol finds out by itself.
+                // The result is ignored, because the protocol detects failures by itself.
                 Some(_) = sending.next() => {}
                 () = pause => {}
             }
         }
     }
 
-    /// Declares this life over to all members at once.
+    /// Notifies all live members at once that this incarnation is leaving.
     async fn leave(mut self) {
         let members = NonZeroUsize::new(self.up.len()).unwrap_or(NonZeroUsize::MIN);
         let mut effects = Effects::default();
@@ -213,7 +214,7 @@ impl Liveness {
             let peers = self.peers.clone();
             async move { peers.call(node, call).await }
         });
-        // Answers in their own tasks: the one who waits for them is being probed.
+        // Each reply gets its own task, so that a slow node cannot delay the replies to other probes.
         for reply in replies {
             self.env.spawn.task("gossip-reply", Box::pin(async move { drop(reply.await) }));
         }
@@ -257,7 +258,8 @@ impl Liveness {
         }
     }
 
-    /// Tells who is down: every other member that is not up. Shortly after the start only those that have gone since.
+    /// Publishes the nodes that are down: all other members that are not up. During the grace period after startup,
+    /// only nodes that foca has reported as down count.
     fn publish(&self, now: Duration) {
         let is_early = now < self.begun + START_GRACE;
         let is_down = |node: &NodeId| if is_early { self.gone.contains(node) } else { !self.up.contains(node) };
@@ -278,14 +280,15 @@ impl Liveness {
     }
 }
 
-/// The life of `node` that is known here, dead or alive. A greeting names it, so that the node can [`outlive`] it.
+/// Returns the last known incarnation of `node`, dead or alive. Announcements are addressed to it, so that the node can
+/// [`outlive`] it.
 fn last_life(foca: &Swim, node: NodeId) -> Life {
     let known = foca.iter_membership_state().map(|member| member.id()).find(|life| life.node == node.0);
     known.cloned().unwrap_or(Life { node: node.0, generation: 0 })
 }
 
-/// Takes a generation above that of an earlier life for which `message` is meant. After a start with a clock that is
-/// far behind, the others would otherwise take all that this node says for an echo of the past.
+/// Raises this node's generation if `message` is addressed to an earlier incarnation with a higher one. After a start
+/// with a clock that is far behind, the other nodes would otherwise discard all its messages as stale.
 fn outlive(foca: &mut Swim, message: &[u8], effects: &mut Effects) -> Result<(), foca::Error> {
     let own = foca.identity();
     match Codec::<Life>::decode_header(&mut PostcardCodec, message) {
@@ -303,7 +306,7 @@ fn config() -> foca::Config {
         num_indirect_probes: NonZeroUsize::new(3).expect("3 is not 0"),
         max_transmissions: NonZeroU8::new(10).expect("10 is not 0"),
         suspect_to_down_after: Duration::from_secs(3),
-        // A node that was cut off is told that it was declared down, so that it begins another life.
+        // A node that was partitioned learns that it was declared down, and starts a new incarnation.
         notify_down_members: true,
         ..foca::Config::simple()
     }
@@ -321,7 +324,7 @@ mod tests {
         Life { node, generation: 1_700_000_000_000 }
     }
 
-    /// The first that two nodes say to each other: header and members as they lie in a message.
+    /// Returns the first two messages that two nodes exchange, with their encoded headers and members.
     fn greeting() -> Vec<Bytes> {
         let [mut one, mut other] =
             [1, 2].map(|node| Foca::new(life(node), config(), ChaCha8Rng::from_seed([7; 32]), PostcardCodec));

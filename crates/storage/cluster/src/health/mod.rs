@@ -28,7 +28,7 @@ pub struct DiskHealth {
     pub node: NodeId,
     /// Its storage directory.
     pub path: PathBuf,
-    /// How it is.
+    /// Its state.
     pub state: DiskState,
 }
 
@@ -37,24 +37,24 @@ pub struct DiskHealth {
 pub struct Health {
     /// The disks, absent ones included.
     pub disks: Vec<DiskHealth>,
-    /// What data is kept as.
+    /// The erasure coding profile.
     pub profile: Profile,
-    /// Slots that nobody holds, and slots that are being moved or rebuilt.
+    /// The number of slots without a disk.
     pub vacant_slots: usize,
-    /// See `vacant_slots`.
+    /// The number of slots that are being moved or rebuilt.
     pub slots_in_flight: usize,
-    /// Where the metadata is kept.
+    /// The mirrors of the metadata.
     pub mirrors: Vec<MirrorHealth>,
-    /// When rereading the log of the metadata began that left every copy intact; `None` before the first time.
+    /// The start time of the last scrub of the metadata log that left every copy intact. `None` before the first one.
     pub log_reread_at: Option<UnixMillis>,
-    /// On how many mirrors it should be.
+    /// The target number of metadata mirrors.
     pub mirrors_wanted: usize,
-    /// Metadata can be changed.
+    /// Whether metadata changes can be committed.
     pub deciding: bool,
 }
 
 impl Health {
-    /// How `node` is, which mirrors its metadata on `mirror_count` of its disks if it has so many.
+    /// Returns the health of `node`. It should have `mirror_count` metadata mirrors, or one per disk if that is fewer.
     pub(crate) fn of(node: NodeId, topology: &Topology, consensus: &RaftConsensus, mirror_count: usize) -> Self {
         let own_disks = topology.members().values().filter(|member| member.node == node).count();
         let mirrors_wanted = mirror_count.min(own_disks);
@@ -79,13 +79,13 @@ impl Health {
         }
     }
 
-    /// Whether the metadata has all its mirrors, each with everything.
+    /// Returns whether the metadata has the target number of complete mirrors.
     pub fn is_mirrored(&self) -> bool {
         self.mirrors_wanted <= self.mirrors.iter().filter(|mirror| mirror.in_service && mirror.complete).count()
     }
 
-    /// Whether every disk takes part, every slot has its holder and the metadata has all its mirrors: nothing to do for
-    /// anybody.
+    /// Returns whether all disks are in service and not full, all slots are stable, and the metadata is fully mirrored
+    /// and writable.
     pub fn is_whole(&self) -> bool {
         self.disks.iter().all(|disk| disk.state.is_in_service() && !disk.state.is_full())
             && self.vacant_slots + self.slots_in_flight == 0

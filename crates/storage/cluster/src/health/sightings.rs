@@ -15,46 +15,46 @@ use crate::health::capacity::DiskCapacities;
 use crate::rpc::Peers;
 use crate::topology::{Publisher, Topology};
 
-/// Pause before disks are asked again on which file system they are, while some have not said so.
+/// Interval between queries for the disks' file systems, while some are unknown.
 const ASK_PAUSE: Duration = Duration::from_secs(10);
 
-/// What was noted.
+/// A shared tracker of the availability of nodes and disks.
 #[derive(Clone, Default)]
 pub(crate) struct Sightings(Arc<Mutex<Noted>>);
 
-/// See [`Sightings`]. Moments are those of the monotonic clock.
+/// The data of [`Sightings`]. Times are on the monotonic clock.
 #[derive(Clone, Default)]
 pub(crate) struct Noted {
     /// The racks of all nodes.
     pub(crate) racks: BTreeMap<NodeId, RackId>,
-    /// Nodes that do not answer, and since when.
+    /// The nodes that are down, and since when.
     pub(crate) down: BTreeMap<NodeId, Duration>,
-    /// Disks that do not answer, and since when.
+    /// The disks that are unavailable, and since when.
     pub(crate) silent: BTreeMap<DiskId, Duration>,
-    /// The file system of each disk that has said so. The number means something on its node only.
+    /// The file system of each disk that has reported it. The number is meaningful only on the disk's node.
     pub(crate) file_systems: BTreeMap<DiskId, u64>,
 }
 
 impl Sightings {
-    /// What is noted now.
+    /// Returns a copy of the current data.
     pub(crate) fn noted(&self) -> Noted {
         self.0.lock().clone()
     }
 
-    /// Notes that of the nodes in `racks` those are `down`.
+    /// Records the racks of all nodes, and which nodes are `down`.
     pub(crate) fn see_nodes(&self, now: Duration, racks: BTreeMap<NodeId, RackId>, down: &BTreeSet<NodeId>) {
         let mut noted = self.0.lock();
         noted.racks = racks;
         keep_since(&mut noted.down, now, down.iter().copied());
     }
 
-    /// Notes which disks answer.
+    /// Records which disks are unavailable.
     pub(crate) fn see_disks(&self, now: Duration, topology: &Topology) {
         let silent = topology.members().iter().filter(|(_, member)| !member.answers());
         keep_since(&mut self.0.lock().silent, now, silent.map(|(disk, _)| *disk));
     }
 
-    /// Notes on which file systems disks are.
+    /// Records the file system of each disk.
     pub(crate) fn see_file_systems(&self, capacities: &DiskCapacities) {
         self.0.lock().file_systems.extend(capacities.file_systems());
     }
@@ -66,7 +66,7 @@ impl Sightings {
     }
 }
 
-/// Forgets those that are not `found` any more, and dates the others.
+/// Replaces the keys of `since` with `found`. Existing keys keep their time, and new ones get `now`.
 fn keep_since<Id: Ord>(since: &mut BTreeMap<Id, Duration>, now: Duration, found: impl Iterator<Item = Id>) {
     let mut before = std::mem::take(since);
     since.extend(found.map(|id| {
@@ -75,7 +75,7 @@ fn keep_since<Id: Ord>(since: &mut BTreeMap<Id, Duration>, now: Duration, found:
     }));
 }
 
-/// The task that notes what happens to the disks.
+/// The task that tracks the availability and file systems of disks.
 pub(crate) struct Watcher {
     env: Env,
     node: NodeId,
@@ -84,7 +84,7 @@ pub(crate) struct Watcher {
 }
 
 impl Watcher {
-    /// Learns on which file systems the disks of `node` are.
+    /// Creates the watcher, and records the file systems of the disks of this `node`.
     pub(crate) async fn begin(env: &Env, node: NodeId, publisher: &Arc<Publisher>, sightings: &Sightings) -> Self {
         if let Some(capacities) = answer(env, DiskCapacities::of_node(env, node, publisher)).await {
             sightings.see_file_systems(&capacities);
@@ -92,7 +92,7 @@ impl Watcher {
         Self { env: env.clone(), node, publisher: publisher.clone(), sightings: sightings.clone() }
     }
 
-    /// Runs until `stopping` says so.
+    /// Runs until `stopping` is set.
     pub(crate) async fn run(self, peers: Arc<Peers>, mut stopping: watch::Receiver<bool>) {
         tokio::select! {
             biased;
@@ -116,7 +116,7 @@ impl Watcher {
     async fn learn_file_systems(&self, peers: &Peers) {
         let mut topologies = self.publisher.subscribe();
         loop {
-            // Closed only when the node stops.
+            // The channel closes only when the node stops.
             if topologies.wait_for(|topology| !self.sightings.is_complete(topology)).await.is_err() {
                 return;
             }

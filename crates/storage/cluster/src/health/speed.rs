@@ -17,55 +17,55 @@ use crate::error::{Error, Result};
 use crate::rpc::{Answer, Call, CallError, Handler, HandlerFuture, Method, Peers};
 use crate::topology::Publisher;
 
-/// How long bytes are written, read or sent, and how long a node may take for all of it.
+/// The duration of each measurement, and the timeout for a whole test on a remote node.
 const TIME: Duration = Duration::from_secs(1);
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// Bytes moved at once, and how many such pieces a disk is given at most.
+/// The size of one transfer, and the maximum number of transfers in a disk test.
 const PIECE_SIZE: usize = 4 << 20;
 const PIECES_MAX: u64 = 32;
 
-/// A disk with less free space is left alone.
+/// A disk with less free space is not tested.
 const FREE_SIZE_MIN: u64 = 1 << 30;
 
-/// Calls under way on a link, and empty ones of which the quickest is its round trip.
+/// The number of concurrent calls in a link test, and of empty calls whose minimum is the round-trip time.
 const STREAMS: usize = 4;
 const ROUND_TRIPS: usize = 5;
 
-/// In the storage directory, and only until it is open.
+/// The test file in the storage directory. It is unlinked as soon as it is open.
 const FILE_NAME: &str = "speedtest";
 
-/// How fast a disk is, in bytes a second, past the page cache.
+/// The throughput of a disk in bytes per second, bypassing the page cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskSpeed {
-    /// With a sync after each piece.
+    /// Write throughput, with a sync after each transfer.
     pub write: u64,
-    /// Of what was written.
+    /// Read throughput for the data just written.
     pub read: u64,
 }
 
-/// How fast a link is in one direction, TLS included.
+/// The speed of a network link in one direction, including TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkSpeed {
-    /// Bytes a second.
+    /// Throughput in bytes per second.
     pub rate: u64,
-    /// Of an empty call.
+    /// The round-trip time of an empty call.
     pub round_trip: Duration,
 }
 
-/// A speed, or why it is not known.
+/// A measurement, or the reason why it failed.
 type Measured<T> = std::result::Result<T, String>;
 
 /// The head of [`Method::Measure`].
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Question {
-    /// Take the body, and do nothing.
+    /// Discards the body. A link test sends these.
     Discard,
     Disk(DiskId),
     LinkTo(NodeId),
 }
 
-/// Measures one thing at a time.
+/// Runs speed tests, one at a time.
 pub(crate) struct SpeedMeter {
     env: Env,
     publisher: Arc<Publisher>,
@@ -86,7 +86,8 @@ impl SpeedMeter {
         let member = topology.members().get(&disk).filter(|member| member.local().is_some());
         let member = member.filter(|member| member.state().is_in_service()).ok_or("the disk is not in service")?;
         let (env, path) = (self.env.clone(), member.path.clone());
-        // The turn ends with the work, not with a caller that gives up: a disk that hangs takes one thread.
+        // The permit is held until the work ends, even if the caller gives up. A hung disk thus occupies only one
+        // thread.
         let (measured, _turn) = self.env.blocking(move || (measure_disk(&env, &path), turn)).await;
         measured.map_err(|error| error.to_string())
     }
@@ -139,7 +140,7 @@ impl Handler for SpeedMeter {
 }
 
 impl Cluster {
-    /// Has the disk measured whose identity begins with `digits`.
+    /// Measures the throughput of the disk whose ID starts with `digits`.
     ///
     /// # Errors
     ///
@@ -152,7 +153,7 @@ impl Cluster {
         measured.map_err(|reason| Error::NotMeasured { reason })
     }
 
-    /// Has the node `source` measure how fast it sends to `target`.
+    /// Measures the network link from node `source` to node `target`.
     ///
     /// # Errors
     ///
@@ -182,10 +183,10 @@ fn measure_disk(env: &Env, directory: &Path) -> io::Result<DiskSpeed> {
     }
     let (writer, reader) =
         (env.files.open(&path, OpenMode::CreateNewDirect)?, env.files.open(&path, OpenMode::ReadDirect));
-    // Without a name its space comes back however the process ends.
+    // The space of an unlinked file is freed even if the process crashes.
     env.files.remove(&path)?;
     let reader = reader?;
-    // Random, for file systems that compress.
+    // Random data defeats file system compression.
     let mut piece = vec![0; PIECE_SIZE];
     env.entropy.fill(&mut piece);
     let write_piece = |offset| writer.write_all_at(&[&piece], offset).and_then(|()| writer.sync_data());
@@ -195,7 +196,8 @@ fn measure_disk(env: &Env, directory: &Path) -> io::Result<DiskSpeed> {
     Ok(DiskSpeed { write, read })
 }
 
-/// Moves pieces at rising offsets until the time is over; returns how many, and the bytes a second.
+/// Calls `transfer` at increasing offsets until the time or `pieces_max` is reached. Returns the number of transfers
+/// and the throughput in bytes per second.
 fn repeat(env: &Env, pieces_max: u64, transfer: impl Fn(u64) -> io::Result<()>) -> io::Result<(u64, u64)> {
     let (begun, mut pieces) = (env.clock.monotonic(), 0);
     while pieces == 0 || (pieces < pieces_max && env.clock.monotonic() < begun + TIME) {

@@ -30,22 +30,23 @@ use crate::membership::gathering::resolve;
 use crate::rpc::{Answer, Call, DoorFault, Handler, HandlerFuture, Method, Peers, Tls};
 use crate::security::{Announcement, NodeCredentials};
 
-/// How long a node may take to answer.
+/// Timeout for a node to respond.
 const DEADLINE: Duration = Duration::from_secs(3);
 
-/// Pause between rounds: first everybody may be starting, later others tell this node when they do.
+/// The short and the long interval between rounds. The short one applies at first, while all nodes may be starting.
+/// Later, a starting node announces itself to this one.
 const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(15)];
 
-/// Rounds with the short pause.
+/// The number of rounds with the short interval.
 const EAGER_ROUNDS: u32 = 60;
 
-/// An address where nobody understands the call is left alone for this many rounds: a node of release 0.1 is there.
+/// The number of rounds to skip an address that rejects the call as unknown, as release 0.1 does.
 const DEAF_ROUNDS: u32 = 20;
 
-/// More nodes than a cluster has.
+/// Maximum announcements accepted from one message, more than any cluster has nodes.
 const WORDS_MAX: usize = 1024;
 
-/// The newest word of every node that this one has heard of, its own first of all.
+/// The latest known announcement of every node, including this one.
 pub(crate) struct Directory {
     env: Env,
     credentials: NodeCredentials,
@@ -55,7 +56,7 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Knows that the node of `credentials` is at `address`.
+    /// Creates a directory with the announcement that the node of `credentials` is at `address`.
     ///
     /// # Errors
     ///
@@ -76,13 +77,13 @@ impl Directory {
         self.words.lock().values().cloned().collect()
     }
 
-    /// Takes in what somebody has heard.
+    /// Merges announcements received from a peer.
     fn hear(&self, heard: Vec<Announcement>) -> Result<()> {
         let own = self.credentials.node;
         let mut moved = false;
         for word in heard.into_iter().take(WORDS_MAX) {
             let node = word.node;
-            // Before it is verified, which takes a while: most of what is heard is known.
+            // Most announcements are already known, so this check precedes the expensive signature verification.
             let is_news = self.words.lock().get(&node).is_none_or(|known| {
                 let contradicts = node == own && known.number == word.number && known.address != word.address;
                 known.number < word.number || contradicts
@@ -113,7 +114,7 @@ impl Directory {
     }
 }
 
-/// Takes `word` in place of an older one of the same node; whether it was newer.
+/// Stores `word` if it is newer than the known announcement of its node. Returns whether it was.
 fn enter(words: &mut BTreeMap<NodeId, Announcement>, word: Announcement) -> bool {
     let is_news = words.get(&word.node).is_none_or(|known| known.number < word.number);
     if is_news {
@@ -129,7 +130,7 @@ impl Handler for Directory {
     }
 }
 
-/// Tells others what the directory knows, until `stopping` says so. `seeds` are addresses where somebody may be.
+/// Gossips the directory's announcements until `stopping` is set. `seeds` are additional addresses to contact.
 pub(crate) async fn announce(
     directory: Arc<Directory>,
     tls: Arc<Tls>,
@@ -137,7 +138,7 @@ pub(crate) async fn announce(
     mut stopping: watch::Receiver<bool>,
 ) {
     let mut deaf: BTreeMap<String, u32> = BTreeMap::new();
-    // Who has heard what, and when.
+    // The announcements last sent to each address, and when.
     let mut told_at: BTreeMap<String, (Vec<Announcement>, Duration)> = BTreeMap::new();
     for round in 0_u32.. {
         let seeds = resolve(&directory.env, &seeds).await.concat();
@@ -146,7 +147,7 @@ pub(crate) async fn announce(
         deaf.retain(|_, until| round < *until);
         let words = directory.words();
         let begun = directory.env.clock.monotonic();
-        // A handshake costs more than it is worth where there is no news.
+        // An address with no news is skipped until the long interval has passed, to save the TLS handshake.
         told_at.retain(|_, (known, at)| *known == words && begun < *at + PAUSES[1]);
         let tell = |address: String| {
             let (directory, tls, call) = (&directory, &tls, Call::new(Method::Addresses, &words, DEADLINE));
@@ -171,7 +172,7 @@ pub(crate) async fn announce(
                 Err(DoorFault::Failed(reason)) => {
                     tracing::debug!(reason, address, "nobody was told where this node is")
                 }
-                // While a cluster forms, machines have certificates of their own.
+                // During cluster discovery, machines use temporary self-issued certificates.
                 Err(DoorFault::AnotherCluster) if round < EAGER_ROUNDS => {}
                 Err(DoorFault::AnotherCluster) => tracing::warn!(address, "a node of another cluster is there"),
                 Err(DoorFault::NotUnderstood) => drop(deaf.insert(address, round + DEAF_ROUNDS)),
@@ -193,7 +194,8 @@ mod tests {
     use super::*;
     use crate::testing::Door;
 
-    /// Nodes move, with clocks that jump, and meet at random; whoever has met everybody's friends knows where all are.
+    /// Nodes move and gossip at random, with clocks that jump. After full gossip rounds, every node knows all
+    /// addresses.
     #[test]
     fn however_nodes_move_and_meet_the_last_word_of_each_remains() {
         const NODES: u64 = 4;
@@ -209,7 +211,7 @@ mod tests {
                 let peers = door.peers(NodeId(node), &[]);
                 let credentials = door.credentials(NodeId(node));
                 let directory = Directory::new(&door.env, &credentials, &format!("place-{place}:1"), peers).unwrap();
-                // As its clock has it.
+                // The random sequence number stands for an arbitrary clock.
                 let word = Announcement::sign(&credentials, dice(50), &directory.address).unwrap();
                 directory.words.lock().insert(NodeId(node), word);
                 directory
@@ -226,7 +228,7 @@ mod tests {
                     _ => meet(&nodes[usize::try_from(one).unwrap()], &nodes[usize::try_from(other).unwrap()]),
                 }
             }
-            // A node hears of its earlier life in one round, and contradicts it in the next.
+            // A node learns of its outdated announcement in one round, and supersedes it in the next.
             for _ in 0..3 {
                 for (one, other) in nodes.iter().flat_map(|one| nodes.iter().map(move |other| (one, other))) {
                     meet(one, other);

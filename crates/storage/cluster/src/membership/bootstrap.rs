@@ -12,23 +12,23 @@ use crate::links::Links;
 use crate::membership::join::JoinClient;
 use crate::security::{JoinToken, NodeFile, NodeKey, read_node_file, write_node_file};
 
-/// The number of the node that begins a cluster.
+/// The ID of the node that creates a cluster.
 pub(crate) const BOOTSTRAP_NODE: NodeId = NodeId(1);
 
-/// Who this node is.
+/// The identity of this node.
 pub(crate) struct Identity {
     pub(crate) cluster_id: u128,
     pub(crate) node: NodeId,
-    /// What its disks say; `None` for a node that has always been alone.
+    /// The node file from its disks. `None` for a node that has always run standalone.
     pub(crate) file: Option<NodeFile>,
 }
 
-/// Finds out who this node is; formats blank directories when it begins a cluster, or joins one. Interrupted, the next
-/// start goes on with what is there.
+/// Determines this node's identity. Formats blank directories when the node creates or joins a cluster. After an
+/// interruption, the next start resumes from the state on the disks.
 ///
 /// # Errors
 ///
-/// [`Error`] says what the operator can do.
+/// An [`Error`] that tells the operator what to do.
 pub(crate) async fn identify(
     env: &Env,
     config: &ClusterConfig,
@@ -83,25 +83,27 @@ pub(crate) async fn identify(
     }
 }
 
-/// The redundancy that a cluster begins with. One of several nodes may wait for the disks of the others.
+/// Returns the erasure coding profile for a new cluster. A cluster node may start with too few disks and wait for those
+/// of the other nodes.
 ///
 /// # Errors
 ///
 /// [`Error::TooFewDisks`].
 pub(crate) fn initial_profile(config: &ClusterConfig, disks: usize) -> Result<Profile> {
-    // Machines that are started by the same command have as many disks.
+    // Machines that are started with the same command have the same number of disks.
     let nodes = config.node.as_ref().and_then(|node| node.gathering.as_ref()).map_or(1, |all| all.listed.len().max(1));
     let profile = config.profile.unwrap_or(Profile::default_for(disks * nodes, nodes));
     let waits = config.node.is_some() && (config.profile.is_some() || 1 < nodes);
     if disks < profile.shards() && !waits { Err(Error::TooFewDisks { profile, disks }) } else { Ok(profile) }
 }
 
-/// Writes the node file to every disk that is there; not to an empty directory, which would then be no place for a
-/// disk. Durable on return.
+/// Writes the node file to every disk that is present. Durable on return.
+///
+/// Blank directories are skipped, because they could not be formatted with a file in them.
 ///
 /// # Errors
 ///
-/// [`Error::Io`] when no disk takes it.
+/// [`Error::Io`] when the write fails on every disk.
 pub(crate) async fn keep_node_file(env: &Env, paths: Vec<std::path::PathBuf>, file: NodeFile) -> Result<()> {
     let write_env = env.clone();
     env.blocking(move || {
@@ -124,8 +126,8 @@ pub(crate) async fn keep_node_file(env: &Env, paths: Vec<std::path::PathBuf>, fi
     .await
 }
 
-/// Has the disk at `path` know too which node it belongs to, from one of `others`. Without a copy of its own it could
-/// not start the node alone; the next renewal of the certificate makes up for a failure.
+/// Copies the node file from one of `others` to the disk at `path`, so that the node can start from that disk alone. A
+/// failure is only logged, because the next certificate renewal writes the file again.
 pub(crate) async fn copy_node_file(env: &Env, others: Vec<std::path::PathBuf>, path: std::path::PathBuf) {
     let copy_env = env.clone();
     let copied = env.blocking(move || {
@@ -137,9 +139,11 @@ pub(crate) async fn copy_node_file(env: &Env, others: Vec<std::path::PathBuf>, p
     }
 }
 
+/// Fails if any directory is unreadable.
+///
 /// # Errors
 ///
-/// That of the first directory that cannot be read.
+/// The error of the first unreadable directory.
 pub(crate) fn refuse_unreadable(sites: &[Site]) -> Result<()> {
     for site in sites {
         if let Found::Unreadable(error) = &site.found {
@@ -149,7 +153,7 @@ pub(crate) fn refuse_unreadable(sites: &[Site]) -> Result<()> {
     Ok(())
 }
 
-/// Makes all blank sites disks of the cluster, and looks at them again.
+/// Formats all sites as disks of the cluster, and inspects them again.
 async fn format_all(
     env: &Env,
     config: &ClusterConfig,
@@ -169,7 +173,8 @@ async fn format_all(
     Ok(())
 }
 
-/// The node file of the disks: any copy will do, the newest certificate is renewed soon enough.
+/// Reads the node file from the first disk that has one. An older copy is fine, because the certificate is renewed at
+/// every start.
 async fn node_file(env: &Env, sites: &[Site], cluster_id: u128) -> Result<Option<NodeFile>> {
     let is_disk = |site: &&Site| matches!(site.found, Found::Disk(_));
     let paths: Vec<_> = sites.iter().filter(is_disk).map(|site| site.path.clone()).collect();

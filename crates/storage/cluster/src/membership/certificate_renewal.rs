@@ -18,10 +18,10 @@ use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::security::{LIFETIME, NodeCredentials, NodeFile, NodeKey};
 
-/// Pause before another attempt, when nobody could sign.
+/// Backoff after a failed renewal.
 const RETRY_PAUSE: Duration = Duration::from_secs(3600);
 
-/// Renews the certificate of a node that has others.
+/// Renews the certificate of a cluster node.
 pub(crate) struct Renewal {
     pub(crate) env: Env,
     pub(crate) cluster_id: u128,
@@ -30,16 +30,16 @@ pub(crate) struct Renewal {
     pub(crate) address: String,
     pub(crate) consensus: Arc<RaftConsensus>,
     pub(crate) links: Arc<Links>,
-    /// The node's storage directories, each of which keeps the certificate.
+    /// The node's storage directories, each of which stores the certificate.
     pub(crate) directories: Vec<PathBuf>,
 }
 
 impl Renewal {
-    /// Has a certificate signed, shows it from now on, and keeps it. The first one opens the links.
+    /// Issues a new certificate, starts to use it, and stores it. The first certificate also opens the listener.
     ///
     /// # Errors
     ///
-    /// What the metadata says; [`crate::Error::Certificate`], [`crate::Error::Listen`], [`crate::Error::Io`].
+    /// The metadata's errors; [`crate::Error::Certificate`], [`crate::Error::Listen`], [`crate::Error::Io`].
     pub(crate) async fn renew(&self) -> Result<()> {
         let consensus: Arc<dyn Consensus> = self.consensus.clone();
         let authority = authority(&self.env, self.cluster_id, &consensus).await?;
@@ -64,7 +64,7 @@ impl Renewal {
         keep_node_file(&self.env, self.directories.clone(), file).await
     }
 
-    /// Renews when a third of the lifetime has passed, until `stopping` says so.
+    /// Renews the certificate after each third of its lifetime, until `stopping` is set.
     pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
         let mut pause = LIFETIME / 3;
         loop {

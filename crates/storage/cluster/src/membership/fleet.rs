@@ -11,14 +11,14 @@ use crate::documents;
 use crate::error::Result;
 use crate::membership::nodes::{NODES, Nodes};
 
-/// The cluster as its documents say.
+/// The list of nodes, and the roster of each node.
 pub(crate) struct Fleet {
     pub(crate) nodes: Nodes,
     pub(crate) rosters: BTreeMap<NodeId, Roster>,
 }
 
 impl Fleet {
-    /// Reads all documents.
+    /// Reads the list of nodes and all rosters from `view`.
     ///
     /// # Errors
     ///
@@ -30,24 +30,24 @@ impl Fleet {
         Ok(Self { nodes, rosters })
     }
 
-    /// All disks with their nodes, those that were declared lost too.
+    /// Returns all disks with their nodes, including lost disks.
     pub(crate) fn all_disks(&self) -> impl Iterator<Item = (NodeId, DiskId, &Entry)> {
         self.rosters.iter().flat_map(|(&node, roster)| roster.disks.iter().map(move |(id, entry)| (node, *id, entry)))
     }
 
-    /// The disks that take part, with their nodes.
+    /// Returns the disks that are not lost, with their nodes.
     pub(crate) fn disks(&self) -> impl Iterator<Item = (NodeId, DiskId, &Entry)> {
         self.all_disks().filter(|(_, _, entry)| !entry.state.is_lost())
     }
 
-    /// How a disk of `node` is while the nodes `down` do not answer.
+    /// Returns the effective state of a disk of `node`, given that the nodes in `down` are unreachable.
     pub(crate) fn state(&self, node: NodeId, entry: &Entry, down: &BTreeSet<NodeId>) -> DiskState {
         let state = entry.state.wanted(self.nodes.desired_state(node, entry.state.desired()));
         let full = state.is_full();
         if down.contains(&node) { state.also_seen(ObservedState::Unreachable { full }) } else { state }
     }
 
-    /// The disks as the planner wants them: those that do not work keep their slots until they are declared lost.
+    /// Returns the disks as input for the planner. Unavailable disks keep their slots until they are declared lost.
     pub(crate) fn specs(&self, down: &BTreeSet<NodeId>) -> Vec<DiskSpec> {
         let racks = self.nodes.racks();
         let spec = |(node, id, entry): (NodeId, DiskId, &Entry)| {

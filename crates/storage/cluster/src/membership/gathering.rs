@@ -30,23 +30,23 @@ use crate::membership::bootstrap::refuse_unreadable;
 use crate::rpc::{Answer, Call, DoorFault, Handler, HandlerFuture, Levels, Method, Server, Tls, ask_stranger};
 use crate::security::{Authority, ClusterSecret, JoinToken, NodeCredentials, NodeKey, fingerprint};
 
-/// How long a machine may take to answer, and a name to be resolved.
+/// Timeout for a machine's response, and for a DNS lookup.
 const DEADLINE: Duration = Duration::from_secs(3);
 
-/// Pause before everybody is asked again.
+/// Interval between discovery rounds.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// How many rounds pass between two words on whom the machine waits for.
+/// The number of rounds between warnings that list the missing machines.
 const ROUNDS_OF_SILENCE: u32 = 10;
 
-/// What a machine says that it is.
+/// The discovery state that a machine reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Standing {
     /// It has no cluster yet.
     Blank {
-        /// The number that it chose for itself when it started.
+        /// The random ID that it chose at startup.
         machine: u128,
-        /// The machine that it takes for the first.
+        /// The ID of the machine that it found at the first address.
         first: Option<u128>,
     },
     /// It is a member of this cluster.
@@ -56,7 +56,7 @@ enum Standing {
 #[derive(Serialize, Deserialize)]
 struct Question {
     nonce: [u8; 32],
-    /// Of who asks.
+    /// Proves that the caller knows the secret.
     proof: [u8; 32],
 }
 
@@ -66,7 +66,7 @@ struct Word {
     proof: [u8; 32],
 }
 
-/// Tells those who ask what this machine is.
+/// Responds to discovery queries with this machine's state.
 pub(crate) struct Introduction {
     secret: ClusterSecret,
     fingerprint: [u8; 32],
@@ -74,7 +74,7 @@ pub(crate) struct Introduction {
 }
 
 impl Introduction {
-    /// Of a member with these credentials.
+    /// Creates the handler for a cluster member with `credentials`.
     pub(crate) fn of_member(secret: ClusterSecret, credentials: &NodeCredentials) -> Self {
         let standing = Standing::Member { cluster_id: credentials.cluster_id };
         Self { secret, fingerprint: fingerprint(&credentials.authority), standing: Mutex::new(standing) }
@@ -101,15 +101,15 @@ fn prove(secret: &ClusterSecret, nonce: &[u8; 32], fingerprint: &[u8; 32], stand
     secret.prove(nonce, fingerprint, &standing)
 }
 
-/// Who answered at an address.
+/// A verified discovery response from one address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Met {
     standing: Standing,
-    /// Of the authority that vouches for the one who answered.
+    /// The fingerprint of the certificate authority that signed the responder's certificate.
     fingerprint: [u8; 32],
 }
 
-/// What comes of a round of questions.
+/// The decision after a discovery round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Join { cluster_id: u128, fingerprint: [u8; 32] },
@@ -117,7 +117,7 @@ enum Step {
     AskAgain,
 }
 
-/// The machine that answered at the first name, if that is the name of one machine.
+/// Returns the ID of the blank machine at the first name, if that name resolves to exactly one address.
 fn first_of(met: &[Vec<Option<Met>>]) -> Option<u128> {
     match met.first()?.as_slice() {
         [Some(Met { standing: Standing::Blank { machine, .. }, .. })] => Some(*machine),
@@ -125,8 +125,8 @@ fn first_of(met: &[Vec<Option<Met>>]) -> Option<u128> {
     }
 }
 
-/// The rule above. `met` has an entry for each listed name, and in that one for each of its addresses; `before` is that
-/// of the round before.
+/// Applies the discovery rules of this module. `met` has a list for each listed name, with one response for each of its
+/// addresses. `before` holds the responses of the previous round.
 fn decide(own: u128, before: &[Vec<Option<Met>>], met: &[Vec<Option<Met>>]) -> Step {
     let mut everybody = met.iter().flatten().copied();
     let member = everybody.clone().flatten().find_map(|met| match met.standing {
@@ -142,8 +142,8 @@ fn decide(own: u128, before: &[Vec<Option<Met>>], met: &[Vec<Option<Met>>]) -> S
     member.unwrap_or(if may_begin { Step::Begin } else { Step::AskAgain })
 }
 
-/// The addresses behind each name in `listed`, `HOST:PORT`; none for a name that nobody knows yet. One that stands for
-/// a single address stays as it is.
+/// Resolves each `HOST:PORT` in `listed` to its addresses. An unresolvable name gives an empty list. A name with a
+/// single address is returned unchanged.
 pub(crate) async fn resolve(env: &Env, listed: &[String]) -> Vec<Vec<String>> {
     let resolve = async |name: &String| {
         let Some((host, port)) = name.rsplit_once(':') else { return Vec::new() };
@@ -160,11 +160,11 @@ pub(crate) async fn resolve(env: &Env, listed: &[String]) -> Vec<Vec<String>> {
     join_all(listed.iter().map(resolve)).await
 }
 
-/// Gives a blank machine that gathers its way into a cluster: `config` then says that it begins one, or joins one.
+/// Runs discovery if the machine is blank and configured for it. Then sets `config` to create or to join a cluster.
 ///
 /// # Errors
 ///
-/// [`Error`] when a directory cannot be read, or the address not be listened on.
+/// [`Error`] when a directory cannot be read, or the address cannot be bound.
 pub(crate) async fn find_entry(env: &Env, config: &mut ClusterConfig, links: &Links, sites: &[Site]) -> Result<()> {
     let is_blank = sites.iter().all(|site| !matches!(site.found, Found::Disk(_)));
     let Some(node) = config.node.as_mut().filter(|_| is_blank && config.purpose == Purpose::Serve) else {
@@ -196,7 +196,7 @@ async fn gather(env: &Env, levels: &Arc<Levels>, address: &str, gathering: &Gath
     Ok(entry)
 }
 
-/// Asks until the rule says what to do.
+/// Runs discovery rounds until the machine can create or join a cluster.
 async fn agree(env: &Env, levels: &Levels, gathering: &Gathering, own: u128, introduction: &Introduction) -> Entry {
     let mut before = Vec::new();
     for round in 0_u32.. {
@@ -230,7 +230,7 @@ async fn agree(env: &Env, levels: &Levels, gathering: &Gathering, own: u128, int
     unreachable!("there are always more rounds")
 }
 
-/// Asks who is at `address`; `None` when nobody answers who has the secret.
+/// Queries the machine at `address`. Returns `None` unless it responds and proves knowledge of the secret.
 async fn ask(env: &Env, levels: &Levels, secret: &ClusterSecret, address: String) -> Option<Met> {
     let mut nonce = [0; 32];
     env.entropy.fill(&mut nonce);
@@ -254,7 +254,7 @@ async fn ask(env: &Env, levels: &Levels, secret: &ClusterSecret, address: String
     is_proven.then_some(Met { standing: word.standing, fingerprint })
 }
 
-/// A key and certificates to speak TLS with until the machine gets real ones. They name no node of any cluster.
+/// Creates temporary TLS credentials for discovery. They identify no node of any cluster.
 fn passing_credentials(env: &Env) -> Result<NodeCredentials> {
     let (key, authority) = (NodeKey::generate(env), Authority::create(env, 0)?);
     let certificate = authority.sign(env, 0, NodeId(0), &key.public_key()?)?;
@@ -316,8 +316,8 @@ mod tests {
         }
     }
 
-    /// Machines start, stop and lose their disks at random, and ask each other one by one, while others go on. A second
-    /// cluster begins only when nobody is left of the one before.
+    /// Machines start, stop and lose their disks at random, and their queries interleave. A second cluster may be
+    /// created only when no member of the first is left.
     #[test]
     fn in_random_histories_there_is_never_a_second_cluster() {
         let entropy = SeededEntropy::new(5);
@@ -335,13 +335,13 @@ mod tests {
                 Machine { number, first: None, cluster: None, is_up: false }
             };
             let mut machines: Vec<Machine> = (0..count).map(|_| new()).collect();
-            // What each has heard in its present round, and in the one before.
+            // The responses that each machine has received in its current and its previous round.
             let mut rounds: Vec<[Vec<Vec<Option<Met>>>; 2]> = vec![Default::default(); count];
             for _ in 0..120 {
                 let at = dice(count);
                 match dice(12) {
                     0 => {
-                        // Started or stopped: a blank one is another machine then.
+                        // The machine starts or stops. A blank machine gets a new ID.
                         let machine = machines[at];
                         machines[at] = Machine {
                             is_up: !machine.is_up,
@@ -378,7 +378,7 @@ mod tests {
         assert!(1000 < begun, "{begun}");
     }
 
-    /// A name server that knows one name with two addresses.
+    /// A mock DNS server in which one name has two addresses.
     struct Names;
 
     impl env::Net for Names {

@@ -16,19 +16,19 @@ use crate::membership::nodes::{AUTHORITY, AuthorityDocument, NODES, NodeRecord, 
 use crate::rpc::{Answer, Call, CallError, DoorFault, Handler, HandlerFuture, Levels, Method, Peers, ask_stranger};
 use crate::security::{Authority, ClusterSecret, JoinToken, NodeCredentials, NodeFile, NodeKey, PublicKey};
 
-/// How long a member may take to answer.
+/// Timeout for a member to respond to a join request.
 const DEADLINE: Duration = Duration::from_secs(15);
 
-/// Pause before all doors are tried again.
+/// Backoff before all seed addresses are tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long a node may take to say that it still is where another one wants to be.
+/// Timeout for probing the member that is registered at the joining node's address.
 const TWIN_DEADLINE: Duration = Duration::from_secs(3);
 
-/// How long doors are tried before the start gives up.
+/// How long a join is retried before the startup fails.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// What a node says at the door.
+/// A join request.
 #[derive(Serialize, Deserialize)]
 struct Request {
     secret: [u8; 32],
@@ -37,13 +37,13 @@ struct Request {
     rack: String,
 }
 
-/// What it is answered.
+/// The response to a join request.
 #[derive(Serialize, Deserialize)]
 enum Reply {
     Admitted(Admission),
-    /// It will not be admitted, whichever door it tries.
+    /// A permanent refusal, which every member would repeat.
     Refused(String),
-    /// It may try again.
+    /// A temporary failure. The request can be retried.
     Later(String),
 }
 
@@ -56,7 +56,7 @@ struct Admission {
     peers: Vec<(NodeId, String)>,
 }
 
-/// What a node that wants to join knows.
+/// The joining node's side of the protocol.
 pub(crate) struct JoinClient<'a> {
     pub(crate) token: &'a JoinToken,
     pub(crate) seeds: &'a [String],
@@ -66,11 +66,11 @@ pub(crate) struct JoinClient<'a> {
 }
 
 impl JoinClient<'_> {
-    /// Tries the doors until one admits. Asking again with the same key gives the same node.
+    /// Tries the seed addresses until a member admits the node. A retry with the same key gets the same node ID.
     ///
     /// # Errors
     ///
-    /// [`Error::NotAdmitted`] when it is refused, when all doors are another cluster's, or nobody answers for long.
+    /// [`Error::NotAdmitted`] when the node is refused, all seeds belong to another cluster, or the retries time out.
     pub(crate) async fn join(&self, env: &Env, levels: &Levels) -> Result<NodeFile> {
         let begun = env.clock.monotonic();
         let public_key = self.key.public_key()?;
@@ -137,15 +137,15 @@ pub(crate) struct JoinHandler {
     pub(crate) cluster_id: u128,
     pub(crate) lineage_id: u128,
     pub(crate) consensus: Arc<dyn Consensus>,
-    /// Admits as a token does.
+    /// The cluster secret, which is accepted in place of a token.
     pub(crate) secret: Option<ClusterSecret>,
-    /// The node that answers.
+    /// This node.
     pub(crate) node: NodeId,
     pub(crate) peers: Arc<Peers>,
 }
 
 impl JoinHandler {
-    /// Answers the request of a program that reaches the level `highest`.
+    /// Handles the join request of a node whose release supports feature level `highest`.
     async fn reply(&self, request: Request, highest: Level) -> Result<Reply> {
         let reading = self.consensus.read().await?;
         let level = reading.view.level();
@@ -184,7 +184,7 @@ impl JoinHandler {
         }))
     }
 
-    /// Whether a node is where it is said to be, however slow.
+    /// Returns whether `node` can be reached. A slow node counts as reachable.
     async fn is_there(&self, node: NodeId) -> bool {
         let asked = self.peers.call(node, Call::new(Method::OldestReader, &(), TWIN_DEADLINE));
         node == self.node || !matches!(asked.await, Err(CallError::Unreachable { .. }))
@@ -204,7 +204,7 @@ impl Handler for JoinHandler {
 }
 
 impl Nodes {
-    /// The other node that has the address of the one that asks.
+    /// Returns a different member that is registered at the requester's address.
     fn twin(&self, request: &Request) -> Option<NodeId> {
         let has_address = |node: &NodeRecord| node.address == request.address;
         let twin =
@@ -213,8 +213,8 @@ impl Nodes {
     }
 }
 
-/// Enters the node into the list, or says why not. The node that is `gone` has no address any more: a machine that has
-/// lost its disks comes back as another node.
+/// Adds the requester to the list of nodes, or returns the reason for a refusal. If the unreachable node `gone` has the
+/// same address, its address is cleared: a machine that has lost its disks returns as a new node.
 fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::result::Result<(NodeId, Nodes), String> {
     match nodes.twin(request) {
         Some(twin) if Some(twin) == gone => {
@@ -244,11 +244,12 @@ fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::res
     Ok((node, nodes.clone()))
 }
 
-/// Makes a token that admits nodes for `valid_for`, and forgets those that had expired by `proven`. Durable on return.
+/// Creates a join token that is valid for `valid_for`, and deletes the tokens that had expired by the confirmed time
+/// `proven`. Durable on return.
 ///
 /// # Errors
 ///
-/// [`Error::Meta`]; [`Error::Certificate`] when the cluster has no authority yet.
+/// [`Error::Meta`]; [`Error::Damaged`] when the cluster has no certificate authority yet.
 pub(crate) async fn create_token(
     env: &Env,
     cluster_id: u128,
@@ -270,7 +271,7 @@ pub(crate) async fn create_token(
     Ok(token)
 }
 
-/// The cluster's authority; made now when there is none. Durable on return.
+/// Returns the cluster's certificate authority, creating it if there is none. Durable on return.
 ///
 /// # Errors
 ///

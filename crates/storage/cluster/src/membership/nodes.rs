@@ -28,37 +28,37 @@ const VERSION: u8 = 1;
 /// One node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeRecord {
-    /// Where other nodes reach it, `HOST:PORT`; empty for a node that is alone.
+    /// The `HOST:PORT` at which other nodes reach it. Empty for a standalone node.
     pub(crate) address: String,
-    /// What fails together with it: the name of a rack, a room or a zone.
+    /// Its failure domain: the name of a rack, a room or a zone.
     pub(crate) rack: String,
-    /// The key that it joined with: asking again with it gives the same number again.
+    /// The public key that it joined with. A repeated join request with this key gets the same node ID.
     pub(crate) public_key: Option<PublicKey>,
-    /// It was told to leave and will be removed once its disks are empty.
+    /// Whether its removal was requested. It is removed once its disks are empty.
     pub(crate) leaving: bool,
 }
 
-/// The nodes by number. Numbers are never used again.
+/// The nodes by ID. IDs are never reused.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Nodes {
-    /// Members.
+    /// The current members.
     pub(crate) members: BTreeMap<u64, NodeRecord>,
-    /// Numbers of nodes that were members.
+    /// The IDs of former members.
     pub(crate) removed: Vec<u64>,
 }
 
 /// The tokens with which nodes may join.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tokens {
-    /// Those that have not expired when the last one was made.
+    /// The tokens that had not expired when the latest one was created.
     pub(crate) records: Vec<TokenRecord>,
 }
 
-/// The encoded [`Authority`](crate::security::Authority), or nothing yet.
+/// The encoded [`Authority`](crate::security::Authority). Empty until it is created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AuthorityDocument(pub(crate) Vec<u8>);
 
-/// Bytes that nodes agreed on, or nothing yet. They are their owner's.
+/// An opaque value that all nodes share, or `None` until it is set. The caller defines its format.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Agreed(pub(crate) Option<Vec<u8>>);
 
@@ -71,7 +71,8 @@ impl Nodes {
         self.members.keys().copied().map(NodeId)
     }
 
-    /// What is wanted of a disk of `node`, if `disk` is wanted of itself: a node that leaves drains all of them.
+    /// Returns the effective desired state of a disk of `node` whose own is `disk`. A leaving node drains all its
+    /// disks.
     pub(crate) fn desired_state(&self, node: NodeId, disk: DesiredState) -> DesiredState {
         let leaves = self.get(node).is_some_and(|node| node.leaving);
         if leaves { disk.after(DiskCommand::Drain) } else { disk }
@@ -87,13 +88,13 @@ impl Nodes {
         leaves
     }
 
-    /// A number that no node ever had.
+    /// Returns a node ID that has never been used.
     pub(crate) fn next_id(&self) -> NodeId {
         let used = self.members.keys().chain(&self.removed).max().copied().unwrap_or(0);
         NodeId(used + 1)
     }
 
-    /// The rack of each node, numbered by the order of their names.
+    /// Returns the rack ID of each node. Racks are numbered in the order of their names.
     pub(crate) fn racks(&self) -> BTreeMap<NodeId, RackId> {
         let mut names: Vec<&str> = self.members.values().map(|node| node.rack.as_str()).collect();
         names.sort_unstable();

@@ -25,27 +25,27 @@ use crate::links::Links;
 use crate::local::Local;
 use crate::raft::offline::{append_membership, effective_membership, keep_vote, kept_vote, refuse_unreached};
 
-/// How far the term jumps.
+/// The increase of the Raft term during recovery.
 const TERMS: u64 = 1 << 32;
 
-/// What a stopped node knows.
+/// The state of a stopped node's Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Standing {
     /// The node.
     pub node: NodeId,
-    /// Identity of its cluster.
+    /// The cluster ID.
     pub cluster_id: u128,
-    /// Term and index of the newest entry of its log: of several nodes, the one with the highest pair has the most.
+    /// The term and index of the last log entry. The node with the highest pair has the most up-to-date log.
     pub newest: (u64, u64),
-    /// Index of the newest entry that it knows to have been decided.
+    /// The index of the last entry that it knows to be committed.
     pub decided: u64,
-    /// Who votes, as far as it knows.
+    /// The voters, according to its log.
     pub voters: BTreeSet<u64>,
-    /// Where all nodes listen for each other.
+    /// The address of each member.
     pub members: BTreeMap<u64, String>,
 }
 
-/// A stopped node, its directories locked and open.
+/// A stopped node whose directories are locked and open.
 pub struct StoppedNode {
     opened: Opened,
     node: NodeId,
@@ -54,11 +54,11 @@ pub struct StoppedNode {
 }
 
 impl StoppedNode {
-    /// Opens the `directories` of a stopped node. Changes nothing but what any start mends.
+    /// Opens the `directories` of a stopped node. Makes only the repairs that every start makes.
     ///
     /// # Errors
     ///
-    /// [`Error`] says what the operator can do; running nodes are refused.
+    /// An [`Error`] that tells the operator what to do. The directories of a running node are refused.
     pub fn open(env: &Env, directories: Vec<PathBuf>) -> BoxFuture<'_, Result<Self>> {
         Box::pin(Self::open_all(env, directories))
     }
@@ -89,7 +89,7 @@ impl StoppedNode {
         }
     }
 
-    /// What the node knows. Blocks on the disk.
+    /// Returns the state of the node's Raft log. Blocks on the disk.
     ///
     /// # Errors
     ///
@@ -107,12 +107,12 @@ impl StoppedNode {
         })
     }
 
-    /// Makes this node the only voter, from its next start on; the others follow it. Durable on return.
+    /// Makes this node the only voter from its next start on. The other nodes become learners. Durable on return.
     ///
     /// # Errors
     ///
-    /// [`Error::NotNeeded`] when it decides alone already, [`Error::NoMember`] when it is no member any more;
-    /// as [`StoppedNode::standing`] otherwise, and then nothing has changed.
+    /// [`Error::NotNeeded`] when it is already the only voter, [`Error::NoMember`] when it is no longer a member;
+    /// otherwise as [`StoppedNode::standing`], and the membership is then unchanged.
     pub fn take_over(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(self.vote_alone())
     }
@@ -129,7 +129,7 @@ impl StoppedNode {
         let vote = Vote::new(voted.max(newest_term) + TERMS, node.0);
         let nodes: BTreeMap<u64, BasicNode> =
             members.into_iter().map(|(id, address)| (id, BasicNode::new(address))).collect();
-        // An entry of a term that was not voted for would be refused by the next start: so first the vote.
+        // The vote is stored first, because the next start would refuse an entry from a term above the stored vote's.
         keep_vote(&self.opened, vote).await?;
         append_membership(&self.opened, vote, Membership::new(vec![BTreeSet::from([node.0])], nodes)).await
     }

@@ -9,15 +9,16 @@ use placement::{NodeId, RackId};
 pub(crate) struct Candidate {
     pub(crate) id: NodeId,
     pub(crate) rack: RackId,
-    /// It votes now.
+    /// Whether it is currently a voter.
     pub(crate) votes: bool,
-    /// It answers, has the log, and stays.
+    /// Whether it responds, has caught up with the log, and is not leaving.
     pub(crate) fit: bool,
-    /// It was told to leave.
+    /// Whether its removal was requested.
     pub(crate) leaving: bool,
 }
 
-/// How many of so many nodes vote. Two would have to agree on everything, and either's death would stop both.
+/// Returns the number of voters for a cluster of `nodes`. Two voters are avoided, because either's failure would stop
+/// both.
 fn voter_count(nodes: usize) -> usize {
     match nodes {
         0..3 => 1,
@@ -26,8 +27,8 @@ fn voter_count(nodes: usize) -> usize {
     }
 }
 
-/// Chooses the voters: spread over racks, those that vote now before others. Voters that are not fit stay while nobody
-/// can take their place: fewer would not make the rest safer. Empty when there is nobody to choose.
+/// Chooses the voters, spreading them over racks and then preferring current voters. An unfit voter stays while no node
+/// can replace it, because a smaller set would be no safer. The result is empty if no node is eligible.
 pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
     let staying = candidates.iter().filter(|candidate| !candidate.leaving).count();
     let count = voter_count(staying);

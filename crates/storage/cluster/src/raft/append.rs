@@ -16,11 +16,11 @@ use super::entry::Types;
 use super::network::{Link, RpcResult};
 use crate::rpc::Method;
 
-/// How long a call may take: twice as long after each that was in vain, so that large entries get through a slow
-/// network, and no longer than needed, so that a follower that was cut off is heard again soon.
+/// Bounds of the adaptive call timeout. It doubles after a failure, so that large entries get through a slow network.
+/// It halves after a success, so that a follower is reached again soon after a partition.
 const PATIENCE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
 
-/// What is on its way to one follower: one call at a time.
+/// The append in flight to one follower. At most one call runs at a time.
 pub(super) struct Appends {
     under_way: Option<UnderWay>,
     patience: Duration,
@@ -47,16 +47,16 @@ impl Drop for UnderWay {
 }
 
 impl UnderWay {
-    /// Whether its entries are those of `request`, or some of them, or more: both are the log of one leader from one
-    /// place on.
+    /// Returns whether this call can stand for `request`. With the same leader and start position, the entries of one
+    /// are a prefix of the other's.
     fn serves(&self, request: &AppendEntriesRequest<Types>) -> bool {
         self.vote == request.vote && self.before == request.prev_log_id
     }
 }
 
 impl Appends {
-    /// Sends the entries of `request`, whose last one is `last`, unless they are under way; answers for those that were
-    /// sent. Dropped before it resolves, they stay under way.
+    /// Sends the entries of `request`, which end at `last`, unless they are already in flight. The response covers only
+    /// the entries that were sent. If the future is dropped, the call continues.
     pub(super) async fn send(
         &mut self,
         link: &Link,
@@ -69,7 +69,7 @@ impl Appends {
         let under_way = self.under_way.as_mut().expect("begun above, if not before");
         let answer = match (&mut under_way.answer).await {
             Ok(answer) => answer,
-            // Its task sends an answer unless it panics.
+            // The task always sends a result unless it panics.
             Err(_) => Err(Link::broken("an append panicked")),
         };
         let sent = under_way.last;
@@ -89,7 +89,7 @@ fn begin(link: Link, request: AppendEntriesRequest<Types>, last: LogId<u64>, pat
     let (sender, answer) = oneshot::channel();
     let sending = link.clone();
     let task = link.begin(async move {
-        // Nobody waits once the leader is deposed.
+        // The receiver is gone if the leader was deposed.
         let _ = sender.send(sending.ask(Method::RaftAppend, &request, patience).await);
     });
     UnderWay { vote, before, last, answer, task }

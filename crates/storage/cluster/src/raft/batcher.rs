@@ -15,42 +15,42 @@ use super::leader::LeaderWatch;
 use super::proposer::Proposer;
 use crate::rpc::{Call, Method, Peers};
 
-/// Commands that may wait. Each holds at most an inline object or a manifest.
+/// Maximum number of queued commands. Each holds at most an inline object or a manifest.
 pub(crate) const QUEUE_LENGTH: usize = 1024;
 
-/// Bounds of one log entry.
+/// Limits of one log entry.
 pub(super) const COMMANDS_MAX: usize = 512;
 const BYTES_MAX: usize = 4 << 20;
 
-/// Largest command. The log takes entries of twice this size.
+/// Maximum size of a command. The log accepts entries of twice this size.
 pub(crate) const COMMAND_BYTES_MAX: usize = 32 << 20;
 
-/// How long the leader may take for a batch at most before its fate counts as unknown.
+/// Maximum timeout for a forwarded batch. After it, the batch's outcome is unknown.
 const FORWARD_DEADLINE: Duration = Duration::from_secs(10);
 
-/// A command on its way into the log.
+/// A command that waits to be committed.
 pub(crate) struct Proposal {
     pub(crate) command: Command,
     pub(crate) encoded: Vec<u8>,
-    /// When nobody waits any more, on the monotonic clock.
+    /// The proposer's deadline, on the monotonic clock.
     pub(crate) expires: Duration,
-    /// Whether it may have an effect from an attempt before.
+    /// Whether an earlier attempt had an unknown outcome, and may take effect.
     pub(crate) attempted: bool,
-    /// Where its answer goes. Nobody may be waiting any more.
+    /// The channel for the result. The receiver may be gone.
     pub(crate) answer: oneshot::Sender<meta::Result<Outcome>>,
 }
 
-/// What became of a batch.
+/// The outcome of one attempt to commit a batch.
 enum Decided {
-    /// These are the answers, in order.
+    /// The result of each command, in order.
     Answers(Vec<meta::Result<Outcome>>),
-    /// It has had no effect and never will: try again, where the leader is now.
+    /// The batch had no effect and never will. It can be retried at the current leader.
     Nothing,
-    /// It may have an effect, now or later.
+    /// The batch may take effect, now or later.
     Unknown,
 }
 
-/// Has commands decided.
+/// The task that batches commands and gets them committed.
 pub(crate) struct Batcher {
     pub(super) proposer: Proposer,
     pub(super) clock: Arc<dyn Clock>,
@@ -60,7 +60,7 @@ pub(crate) struct Batcher {
 }
 
 impl Batcher {
-    /// Proposes what arrives in `queue` until all senders are gone; then everything has been answered.
+    /// Proposes the commands from `queue` until all senders are gone. On return, every command has its result.
     pub(crate) async fn run(mut self, mut queue: mpsc::Receiver<Proposal>) {
         let mut held_over = None;
         loop {
@@ -75,7 +75,7 @@ impl Batcher {
         }
     }
 
-    /// Has `proposals` decided and answers them; those that may be proposed again are, until they expire.
+    /// Commits `proposals` and sends their results. Proposals that are safe to retry are retried until they expire.
     async fn propose(&mut self, mut proposals: Vec<Proposal>) {
         loop {
             proposals = self.without_expired(proposals);
@@ -86,7 +86,7 @@ impl Batcher {
                 Decided::Answers(answers) => {
                     assert_eq!(answers.len(), proposals.len(), "every command of a batch has its outcome");
                     for (proposal, answer) in proposals.into_iter().zip(answers) {
-                        // A caller that stopped waiting needs no answer.
+                        // The caller may have stopped waiting.
                         let _ = proposal.answer.send(settled(answer, proposal.attempted));
                     }
                     return;
@@ -109,7 +109,7 @@ impl Batcher {
         }
     }
 
-    /// Lets go of those whose time is over.
+    /// Fails the proposals that have expired or were abandoned, and returns the rest.
     fn without_expired(&self, proposals: Vec<Proposal>) -> Vec<Proposal> {
         let now = self.clock.monotonic();
         let (expired, waiting): (Vec<_>, Vec<_>) =
@@ -142,7 +142,7 @@ impl Batcher {
         let fate = tokio::select! {
             biased;
             fate = self.proposer.decide(commands) => fate,
-            // A leader without a majority is never told; whoever leads next decides about the entry.
+            // A leader without a quorum never gets a result. The next leader commits or discards the entry.
             () = expired => return Decided::Unknown,
         };
         match fate {
@@ -159,7 +159,8 @@ impl Batcher {
         }
     }
 
-    /// Half of the time is kept for another attempt, where there may be one: a message may have been lost.
+    /// Returns the timeout for forwarding. A message may be lost, so half of the remaining time is reserved for a retry
+    /// if all commands are idempotent.
     fn forward_deadline(&self, proposals: &[Proposal]) -> Duration {
         let now = self.clock.monotonic();
         let left = proposals.iter().map(|proposal| proposal.expires.saturating_sub(now)).max().unwrap_or_default();
@@ -189,7 +190,7 @@ impl Batcher {
     }
 }
 
-/// Takes what is queued, up to the bounds of an entry, and the first proposal that was too much.
+/// Takes queued proposals up to the limits of one entry. Also returns the first proposal that did not fit.
 fn gather(first: Proposal, queue: &mut mpsc::Receiver<Proposal>) -> (Vec<Proposal>, Option<Proposal>) {
     let mut bytes = first.encoded.len();
     let mut proposals = vec![first];

@@ -13,7 +13,7 @@ use openraft::{BasicNode, CommittedLeaderId, EntryPayload, Membership, StoredMem
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 openraft::declare_raft_types!(
-    /// Our instance of openraft's types.
+    /// The type configuration for openraft.
     pub(crate) Types:
         D = Batch,
         R = Answers,
@@ -26,40 +26,41 @@ openraft::declare_raft_types!(
 /// An openraft log entry.
 pub(crate) type Entry = openraft::Entry<Types>;
 
-/// Kinds of entries in the log. A change of a kind's payload takes a new number.
+/// The kinds of log entries. A change to a kind's payload requires a new number.
 const KIND_BLANK: u8 = 0;
 const KIND_BATCH: u8 = 1;
 const KIND_MEMBERSHIP: u8 = 2;
 
-/// Commands that are decided together, in order.
+/// Commands that are committed together in one entry, in order.
 #[derive(Clone)]
 pub(crate) struct Batch {
     payload: Bytes,
     content: Arc<BatchContent>,
-    /// Whether a log of this process was given it, or a copy.
+    /// Whether this batch or a clone of it was handed to a log in this process.
     is_logged: Arc<AtomicBool>,
 }
 
 /// A batch, decoded.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BatchContent {
-    /// The present when it was proposed, in milliseconds since 1970.
+    /// The time of the proposal, in milliseconds since 1970.
     time: u64,
     pub(crate) commands: Vec<Command>,
-    /// What had certainly passed then, in milliseconds since 1970. It stands behind the commands, from level 2 on.
+    /// The confirmed time of the proposal, in milliseconds since 1970. From feature level 2 on, it follows the
+    /// commands.
     #[serde(skip)]
     proven: Option<u64>,
 }
 
-/// What the commands of a batch answer, in order; empty for other entries.
+/// The results of a batch's commands, in order. Empty for other entries.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Answers(pub(crate) Vec<Outcome>);
 
-/// A snapshot: a state by the hashes of its trees. What it consists of travels apart, and first.
+/// A Raft snapshot, identified by the root hashes of its trees. Its pages are transferred separately, beforehand.
 pub(crate) enum StateSnapshot {
-    /// To be sent: what tells of this node's own.
+    /// The header of a local snapshot, for sending.
     Header(SnapshotHeader),
-    /// To be installed: everything is here.
+    /// A snapshot whose pages have all been fetched, for installation.
     Fetched(FetchedSnapshot),
 }
 
@@ -69,7 +70,7 @@ impl Batch {
         Self::join(time, None, commands)
     }
 
-    /// As [`Batch::new`], with what has certainly passed: for level 2 and above.
+    /// As [`Batch::new`], with the confirmed time. Requires feature level 2.
     pub(crate) fn proven(time: UnixMillis, proven: UnixMillis, commands: Vec<(Command, Vec<u8>)>) -> Self {
         Self::join(time, Some(proven.0), commands)
     }
@@ -92,7 +93,7 @@ impl Batch {
         Self { payload, content: Arc::new(content), is_logged: Arc::default() }
     }
 
-    /// Whether a program that reaches the level `highest` can read it.
+    /// Returns whether a release that supports feature level `highest` can read the batch.
     fn is_reached(&self, highest: Level) -> bool {
         self.content.commands.iter().all(|command| command.level() <= highest)
     }
@@ -103,12 +104,12 @@ impl Batch {
         Ok(Self::of(payload, content))
     }
 
-    /// Notes that a log is about to be given the batch.
+    /// Records that the batch is about to be appended to a log.
     pub(super) fn note_logged(&self) {
         self.is_logged.store(true, Ordering::Release);
     }
 
-    /// Whether a log was given it, or a copy: then it may be decided at any time.
+    /// Returns whether the batch or a clone was appended to a log. If so, it may be committed at any time.
     pub(super) fn was_logged(&self) -> bool {
         self.is_logged.load(Ordering::Acquire)
     }
@@ -119,13 +120,13 @@ impl Batch {
 }
 
 impl BatchContent {
-    /// The stamp of its commands in the entry `index`.
+    /// Returns the log stamp for the batch's commands in entry `index`.
     pub(crate) fn stamp(&self, index: u64) -> LogStamp {
         LogStamp { index, time: UnixMillis(self.time), proven: self.proven.map(UnixMillis) }
     }
 }
 
-/// `payload` with `integers` behind it.
+/// Appends the encoding of `integers` to `payload`.
 fn append(integers: &impl Serialize, payload: Vec<u8>) -> Vec<u8> {
     postcard::to_extend(integers, payload).expect("integers always encode")
 }
@@ -149,7 +150,7 @@ impl std::fmt::Debug for Batch {
     }
 }
 
-/// The log's entry for openraft's.
+/// Converts an openraft entry to its stored form.
 pub(crate) fn encode(entry: &Entry) -> Result<LogEntry, postcard::Error> {
     let (kind, payload) = match &entry.payload {
         EntryPayload::Blank => (KIND_BLANK, Bytes::new()),
@@ -159,8 +160,7 @@ pub(crate) fn encode(entry: &Entry) -> Result<LogEntry, postcard::Error> {
     Ok(LogEntry { id: log_id(&entry.log_id), kind, payload })
 }
 
-/// Whether a program that reaches the level `highest` can read `entry`: it knows all commands in it, and can go on
-/// after them.
+/// Returns whether a release that supports feature level `highest` can apply every command in `entry` and continue.
 pub(crate) fn is_reached(entry: &Entry, highest: Level) -> bool {
     match &entry.payload {
         EntryPayload::Normal(batch) => batch.is_reached(highest),
@@ -168,8 +168,8 @@ pub(crate) fn is_reached(entry: &Entry, highest: Level) -> bool {
     }
 }
 
-/// The level to which `entry` raises the data, where a program that reaches `highest` cannot go on at it. To be asked
-/// about entries that cannot be decoded: what follows in the batch may be unknown.
+/// Returns the feature level that `entry` raises the data to, if it is above `highest`. Also works on entries that
+/// cannot be fully decoded, because later commands in the batch may be unknown.
 pub(crate) fn unreached_level(entry: &LogEntry, highest: Level) -> Option<Level> {
     if entry.kind != KIND_BATCH {
         return None;
@@ -187,7 +187,8 @@ pub(crate) fn unreached_level(entry: &LogEntry, highest: Level) -> Option<Level>
     None
 }
 
-/// The inverse of [`encode`], for a program that reaches the level `highest`. `None` for what newer software wrote.
+/// The inverse of [`encode`], for a release that supports feature level `highest`. Returns `None` for an entry that
+/// needs a later release.
 pub(crate) fn decode(entry: LogEntry, highest: Level) -> Result<Option<Entry>, postcard::Error> {
     let payload = match entry.kind {
         KIND_BLANK => EntryPayload::Blank,
@@ -203,7 +204,7 @@ pub(crate) fn decode(entry: LogEntry, highest: Level) -> Result<Option<Entry>, p
     Ok(Some(Entry { log_id: raft_log_id(entry.id), payload }))
 }
 
-/// Membership as the state machine keeps it.
+/// Encodes the membership as the state machine stores it.
 pub(crate) fn encode_membership(membership: &StoredMembership<u64, BasicNode>) -> Result<Bytes, postcard::Error> {
     Ok(postcard::to_stdvec(membership)?.into())
 }
@@ -213,12 +214,12 @@ pub(crate) fn decode_membership(bytes: &[u8]) -> Result<StoredMembership<u64, Ba
     postcard::from_bytes(bytes)
 }
 
-/// The log's name of an entry.
+/// Converts an openraft log ID to the metadata log's.
 pub(crate) fn log_id(id: &openraft::LogId<u64>) -> meta_engine::LogId {
     meta_engine::LogId { term: id.leader_id.term, node: id.leader_id.node_id, index: id.index }
 }
 
-/// openraft's name of an entry.
+/// Converts a metadata log ID to openraft's.
 pub(crate) fn raft_log_id(id: meta_engine::LogId) -> openraft::LogId<u64> {
     openraft::LogId::new(CommittedLeaderId::new(id.term, id.node), id.index)
 }
@@ -299,7 +300,7 @@ mod tests {
         assert!(decode(plain.clone(), 2).unwrap().is_some());
         assert!(decode(plain.clone(), 1).unwrap().is_none());
         assert_eq!((unreached_level(&plain, 1), unreached_level(&plain, 2)), (Some(2), None));
-        // A command that this release does not know, behind the one that raises the level.
+        // An unknown command follows the one that raises the feature level.
         let mut payload = batch(5, vec![commands().remove(0), raise(300)]).payload.to_vec();
         payload[1] += 1;
         payload.extend([0x7f, 1]);

@@ -23,19 +23,19 @@ use openraft::error::{ClientWriteError, RaftError};
 
 use super::entry::{Batch, Types};
 
-/// What became of a batch that this node was to decide.
+/// The outcome of a batch that was proposed to the local Raft instance.
 pub(super) enum Fate {
-    /// These are the answers, in order.
+    /// The batch was committed, with these results in order.
     Decided(Vec<Outcome>),
-    /// It has had no effect and never will: somebody else leads.
+    /// The batch had no effect and never will, because this node is not the leader or is stepping down.
     Nothing,
-    /// It may have an effect, now or later.
+    /// The batch may take effect, now or later.
     Unknown,
-    /// The consensus has failed, for this reason; what became of the batch is unknown.
+    /// The consensus has failed for this reason. The batch's outcome is unknown.
     Failed(String),
 }
 
-/// Has the consensus of this node decide `batch`, if it leads.
+/// Proposes `batch` to the local Raft instance, and waits for the outcome.
 pub(super) async fn decide(raft: &Raft<Types>, batch: Batch) -> Fate {
     match raft.client_write(batch.clone()).await {
         Ok(response) => Fate::Decided(response.data.0),
@@ -50,14 +50,15 @@ pub(super) async fn decide(raft: &Raft<Types>, batch: Batch) -> Fate {
     }
 }
 
-/// What the proposer of a command is told that may have an effect from an attempt before, if it was `attempted`.
+/// Returns the result to report to the proposer. If an earlier attempt may take effect (`attempted`), results that are
+/// not final become `Undecided`.
 pub(super) fn settled(answer: meta::Result<Outcome>, attempted: bool) -> meta::Result<Outcome> {
     if !attempted || Bug::RefusalsFinal.is_planted() {
         return answer;
     }
     match answer {
         Ok(Ok(reply)) => Ok(Ok(reply)),
-        // A used write id is its own most likely.
+        // A used write ID most likely means that the earlier attempt was applied.
         Ok(Err(refusal)) if !refusal.may_be_lifted() && refusal != Refusal::WriteIdUsed => Ok(Err(refusal)),
         Ok(Err(_)) | Err(_) => Err(meta::Error::Undecided),
     }
@@ -71,13 +72,13 @@ mod tests {
 
     use super::*;
 
-    /// A state that a command of one kind meets: it takes the command once, unless something forbids it.
+    /// A model state machine that applies one command at most once, unless a condition refuses it.
     #[derive(Default)]
     struct State {
         taken: bool,
-        /// May change back.
+        /// A temporary reason for refusal.
         forbids: bool,
-        /// Does not.
+        /// A permanent reason for refusal.
         is_over: bool,
     }
 
@@ -92,19 +93,19 @@ mod tests {
             Ok(Reply::Done)
         }
 
-        /// Others change it, and attempts of which nothing was heard arrive.
+        /// Applies random concurrent changes, and delivers some delayed attempts.
         fn live(&mut self, dice: &mut impl FnMut(u64) -> u64, on_their_way: &mut u32) {
             self.forbids = dice(2) == 0;
             self.is_over |= dice(8) == 0;
             while 0 < *on_their_way && dice(3) == 0 {
                 *on_their_way -= 1;
-                // Nobody hears the answer.
+                // The result of a delayed attempt is lost.
                 let _ = self.apply();
             }
         }
     }
 
-    /// Proposes one command among random events until its proposer is told something; then lets everything arrive.
+    /// Proposes one command among random events until the proposer gets a result, then delivers all delayed attempts.
     fn history(dice: &mut impl FnMut(u64) -> u64) -> (meta::Result<Outcome>, bool) {
         let (mut state, mut on_their_way, mut attempted) = (State::default(), 0, false);
         let told = loop {

@@ -19,30 +19,30 @@ use super::proposer::Proposer;
 use super::reader::Waiting;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
 
-/// Commands for the leader to decide, each encoded.
+/// Encoded commands that are forwarded to the leader.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Forwarded {
     pub(super) commands: Vec<Vec<u8>>,
 }
 
-/// What the leader made of them.
+/// The leader's response to forwarded commands.
 #[derive(Serialize, Deserialize)]
 pub(super) enum ForwardedReply {
-    /// In order.
+    /// The result of each command, in order.
     Decided(Vec<Result<Outcome, Refused>>),
-    /// Somebody else leads. Says nothing about the commands: release 0.1 answers so when it has lost their entry, too.
-    /// Who is sure that nothing was done refuses the call ([`Answer::refusal`]).
+    /// The node is not the leader. The outcome is unknown, because release 0.1 also sends this for an overwritten
+    /// entry. A node that is certain that the commands had no effect refuses the call instead ([`Answer::refusal`]).
     NotLeader,
-    /// They may take effect.
+    /// The commands may take effect.
     Unknown,
 }
 
-/// Why the leader did not even propose a command.
+/// The reason why the leader did not propose a command.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) enum Refused {
     /// Its disks are full.
     Full,
-    /// It cannot take more now.
+    /// It is overloaded.
     Overloaded,
 }
 
@@ -55,7 +55,7 @@ impl From<Refused> for meta::Error {
     }
 }
 
-/// Answers the calls of the consensus.
+/// Handles consensus calls from other nodes.
 pub(crate) struct ConsensusHandler {
     pub(super) raft: Raft<Types>,
     pub(super) proposer: Proposer,
@@ -63,12 +63,12 @@ pub(crate) struct ConsensusHandler {
     pub(super) engine: Arc<MetaEngine>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) heartbeats: Arc<Heartbeats>,
-    /// Reads that wait for their round.
+    /// The queue of reads that wait for a ReadIndex round.
     pub(super) reads: mpsc::WeakSender<Waiting>,
 }
 
 impl ConsensusHandler {
-    /// The methods that it answers.
+    /// The methods that it handles.
     pub(crate) const METHODS: [Method; 4] = [Method::RaftAppend, Method::RaftVote, Method::Propose, Method::ReadIndex];
 
     async fn propose(&self, forwarded: Forwarded) -> Option<Answer> {
@@ -111,9 +111,9 @@ impl ConsensusHandler {
         answers.collect::<Option<Vec<_>>>().map(|answers| Answer::new(&ForwardedReply::Decided(answers)))
     }
 
-    /// Up to which entry a read that begins now must see; `None` when this node cannot say.
+    /// Returns the log index that a read starting now must see, or `None` if this node cannot determine it.
     async fn read_index(&self) -> Option<u64> {
-        // Never passed on: two nodes that take each other for the leader would ask each other for ever.
+        // The request is never forwarded. Two nodes that each consider the other the leader would loop forever.
         if self.raft.metrics().borrow().current_leader != Some(self.node.0) {
             return None;
         }

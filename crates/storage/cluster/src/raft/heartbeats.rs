@@ -22,42 +22,41 @@ use placement::NodeId;
 use super::entry::Types;
 use crate::rpc::{Call, Method, Peers};
 
-/// How often a node looks at the clock.
+/// Interval between checks.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// A node that finds itself this late was asleep.
+/// A check that is this late means that the process was stalled.
 const ASLEEP: Duration = Duration::from_millis(300);
 
-/// How long being late counts once: a node that always is must elect all the same.
+/// Minimum interval between stalls that postpone an election. A node that always stalls must still be able to elect.
 const AWAKE_MIN: Duration = Duration::from_secs(3);
 
-/// A follower that was sent nothing for this long gets a heartbeat: twice the library's interval.
+/// A follower that was sent nothing for this long gets an extra heartbeat. It is twice openraft's interval.
 const SILENCE_MAX: Duration = Duration::from_millis(300);
 
-/// Nobody elects before a silence of this length. Less than the library waits for anyway, so that no election comes
-/// later.
+/// Minimum leader silence before an election. It is shorter than openraft's own wait, so it delays no election.
 const SILENCE_MIN: Duration = Duration::from_millis(500);
 
-/// A leader whose disk is at one write for longer than this sends no more heartbeats, so that others take over.
+/// A leader stops its heartbeats when one log write takes longer than this, so that another node takes over.
 const WRITE_MAX: Duration = Duration::from_secs(5);
 
-/// How long a heartbeat may take.
+/// Timeout of a heartbeat.
 const DEADLINE: Duration = Duration::from_secs(1);
 
-/// What this node has said and heard. Moments are those of the monotonic clock.
+/// When this node last sent and received heartbeats. Times are on the monotonic clock.
 #[derive(Default)]
 pub(super) struct Heartbeats {
-    /// When each follower was last sent something.
+    /// When each follower was last sent a message.
     told: Mutex<BTreeMap<u64, Duration>>,
-    /// When a leader was last heard.
+    /// When a message from the leader last arrived.
     heard: Mutex<Duration>,
-    /// Since when the loop waits for the log's disk, if it does.
+    /// When the pending log write started, if there is one.
     writing: Mutex<Option<Duration>>,
-    /// Whether this node, which leads, wants another to.
+    /// Whether this node is giving up leadership.
     steps_aside: AtomicBool,
 }
 
-/// A leader that sends no heartbeats, so that its followers elect another, until this is dropped.
+/// A guard that suspends the leader's heartbeats, so that its followers elect another leader.
 pub(super) struct Silence(Arc<Heartbeats>);
 
 impl Drop for Silence {
@@ -72,8 +71,8 @@ impl Heartbeats {
         Silence(self.clone())
     }
 
-    /// Whether this node, which leads, sends no heartbeats, decides nothing new and confirms no read, so that another
-    /// is elected.
+    /// Returns whether this leader is stepping down. It then sends no heartbeats, proposes nothing and confirms no
+    /// reads.
     pub(super) fn step_aside(&self) -> bool {
         self.steps_aside.load(Ordering::Acquire)
     }
@@ -82,7 +81,7 @@ impl Heartbeats {
         self.told.lock().insert(node.0, now);
     }
 
-    /// `caller` claims to lead by `vote`; this node has heard of `newest`.
+    /// Records a message from a leader with `vote`, unless `newest`, the latest vote known here, supersedes it.
     pub(super) fn note_heard(&self, vote: &Vote<u64>, newest: &Vote<u64>, now: Duration) {
         if newest <= vote {
             *self.heard.lock() = now;
@@ -93,7 +92,7 @@ impl Heartbeats {
         *self.writing.lock() = since;
     }
 
-    /// Whom the leader of `metrics` should send a heartbeat.
+    /// Returns the voters that are due an extra heartbeat from the leader described by `metrics`.
     fn waiting(&self, metrics: &RaftMetrics<u64, BasicNode>, now: Duration) -> Vec<NodeId> {
         let leads = metrics.state == ServerState::Leader && metrics.vote.is_committed();
         let hangs = self.writing.lock().is_some_and(|since| since + WRITE_MAX < now);
@@ -106,7 +105,7 @@ impl Heartbeats {
     }
 }
 
-/// Sends heartbeats while this node leads, and lets it elect when nobody does.
+/// Sends extra heartbeats while this node is the leader, and enables elections when the leader is silent.
 pub(super) struct HeartbeatSender {
     pub(super) env: Env,
     pub(super) raft: Raft<Types>,
@@ -143,7 +142,7 @@ impl HeartbeatSender {
             AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let call = Call::new(Method::RaftAppend, &heartbeat, DEADLINE);
         let peers = self.peers.clone();
-        // What it answers the library will find out by itself.
+        // The response is ignored, because openraft's own calls return the same information.
         self.env.spawn.task("raft-heartbeat", Box::pin(async move { drop(peers.call(node, call).await) }));
     }
 }

@@ -9,10 +9,10 @@ use openraft::{BasicNode, RaftMetrics};
 use placement::NodeId;
 use tokio::sync::watch;
 
-/// Pause before the same leader is asked again after it has refused.
+/// Backoff before the leader is tried again after a failed attempt.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// Tells who leads, as far as this node knows. Clones watch on their own.
+/// Watches which node is the leader, as far as this node knows. Clones watch independently.
 #[derive(Clone)]
 pub(super) struct LeaderWatch {
     metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>,
@@ -24,7 +24,7 @@ impl LeaderWatch {
         Self { metrics, clock }
     }
 
-    /// Waits until a leader is known; `None` once the consensus has stopped, and nobody ever will be.
+    /// Waits until a leader is known. Returns `None` once Raft has stopped.
     pub(super) async fn known(&mut self) -> Option<NodeId> {
         loop {
             {
@@ -40,7 +40,7 @@ impl LeaderWatch {
         }
     }
 
-    /// Waits until somebody else than `leader` is known to lead, or nobody ever will.
+    /// Waits until a leader other than `leader` is known, or Raft has stopped.
     pub(super) async fn deposed(&mut self, leader: NodeId) {
         while self.known().await == Some(leader) {
             if self.metrics.changed().await.is_err() {
@@ -49,7 +49,7 @@ impl LeaderWatch {
         }
     }
 
-    /// Waits a little.
+    /// Sleeps for the retry backoff.
     pub(super) async fn pause(&self) {
         self.clock.sleep(RETRY_PAUSE).await;
     }
@@ -60,7 +60,7 @@ impl LeaderWatch {
     }
 }
 
-/// Tells the log who leads, and when the consensus has failed, until it stops.
+/// Logs leader changes and a failure of Raft, until Raft stops.
 pub(super) async fn log_changes(mut metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>) {
     let mut last = None;
     loop {

@@ -22,31 +22,31 @@ use tokio::sync::watch;
 use super::entry::{self, Entry, Types};
 use super::heartbeats::Heartbeats;
 
-/// Longest wait for the installation of a snapshot whose pages are all here.
+/// Timeout for the installation of a fully fetched snapshot.
 const INSTALL_WAIT: Duration = Duration::from_secs(60);
 
-/// Pause between looks whether an entry can be appended.
+/// Interval between checks whether an entry can be appended.
 const PLACE_PAUSE: Duration = Duration::from_millis(10);
 
-/// Payload of the entries that are sent at once. A larger one travels alone.
+/// Maximum payload of the entries in one call. A larger entry is sent alone.
 const CALL_BYTES_MAX: usize = 4 << 20;
 
 type StorageResult<T> = Result<T, StorageError<u64>>;
 
-/// The log as openraft sees it. Clones share everything.
+/// The metadata log behind openraft's storage interface. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     env: Env,
     log: Arc<MetaLog>,
     recent: Recent,
-    /// How far the state is durable without the log.
+    /// The log position up to which the state is durable without the log.
     durable: watch::Receiver<Durable>,
-    /// The highest level that this program reaches.
+    /// The highest feature level that this release supports.
     highest: Level,
     heartbeats: Arc<Heartbeats>,
 }
 
-/// Entries that were appended and wait to be applied, decoded. Clones share everything.
+/// A cache of decoded entries that are appended but not yet applied. Clones share their state.
 #[derive(Clone, Default)]
 pub(crate) struct Recent {
     entries: Arc<Mutex<BTreeMap<u64, Entry>>>,
@@ -61,13 +61,13 @@ impl Recent {
         self.entries.lock().split_off(&index);
     }
 
-    /// Forgets the entries up to and with `index`: they are applied.
+    /// Evicts the entries up to and including `index`, which have been applied.
     pub(crate) fn release(&self, index: u64) {
         let mut entries = self.entries.lock();
         *entries = entries.split_off(&(index + 1));
     }
 
-    /// All entries of `range`, or `None` when some are not kept.
+    /// Returns all entries of `range`, or `None` if some are not cached.
     fn get(&self, range: Range<u64>) -> Option<Vec<Entry>> {
         let entries = self.entries.lock();
         range.map(|index| entries.get(&index).cloned()).collect()
@@ -85,8 +85,8 @@ impl LogStore {
         Self { env, log, recent, durable: engine.durable(), highest: engine.highest_level(), heartbeats }
     }
 
-    /// Lets go of the entries up to and with `id` once the state is durable without them: openraft asks for it while
-    /// the snapshot that makes up for them may still be being installed.
+    /// Purges the entries up to and including `id` once their effects are durable. openraft may request the purge while
+    /// the snapshot that replaces them is still being installed.
     async fn let_go(mut self, id: meta_engine::LogId) {
         let is_durable = |durable: &Durable| durable.newest.is_some_and(|newest| id.index <= newest.index);
         tokio::select! {
@@ -102,7 +102,8 @@ impl LogStore {
         }
     }
 
-    /// Waits until an entry `index` can follow: the log may have to begin anew behind a state that was taken over.
+    /// Waits until entry `index` can be appended without a gap. After a snapshot is installed, the log may first have
+    /// to be reset to the snapshot's position.
     pub(super) async fn wait_for_place(&self, index: u64) -> StorageResult<()> {
         let follows = || index <= self.log.state().last.map_or(0, |last| last.index + 1);
         let mut expired = self.env.clock.sleep(INSTALL_WAIT);
@@ -134,15 +135,16 @@ impl RaftLogReader<Types> for LogStore {
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> StorageResult<Vec<Entry>> {
         let entries = self.try_get_log_entries(self.log.limited(start..end, CALL_BYTES_MAX)).await?;
-        // Its first entries may have been purged since the range was chosen. What is left must not be sent: it would
-        // follow something else there. Nothing is sent as a heartbeat, after which the range is chosen anew.
+        // The first entries may have been purged since the range was chosen. The rest must not be sent, because the
+        // follower would append it at the wrong position. An empty result is sent as a heartbeat, after which openraft
+        // chooses a new range.
         let is_whole = entries.first().is_some_and(|first| first.log_id.index == start);
         Ok(if is_whole { entries } else { Vec::new() })
     }
 }
 
 impl LogStore {
-    /// The indexes of `range` that the log holds.
+    /// Returns the part of `range` that the log holds.
     fn existing(&self, range: impl RangeBounds<u64>) -> Range<u64> {
         let state = self.log.state();
         let first = state.purged.map_or(0, |id| id.index + 1);
@@ -234,7 +236,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, log_id: LogId<u64>) -> StorageResult<()> {
-        // Beside openraft's loop, which would wait for it and not look at any message meanwhile.
+        // The purge runs in its own task, because it would otherwise block openraft's main loop.
         let purging = self.clone().let_go(entry::log_id(&log_id));
         self.env.spawn.task("raft-log-purge", Box::pin(purging));
         Ok(())
@@ -260,7 +262,7 @@ fn decode(stored: meta_engine::LogEntry, highest: Level) -> StorageResult<Entry>
     }
 }
 
-/// What openraft is told when the metadata fails. It stops then, and with it everything that changes metadata.
+/// Converts a metadata error for openraft. Raft stops on such an error, and the node can no longer change metadata.
 pub(crate) fn failure(subject: ErrorSubject<u64>, verb: ErrorVerb, error: impl Into<meta::Error>) -> StorageError<u64> {
     StorageIOError::new(subject, verb, AnyError::new(&error.into())).into()
 }

@@ -24,13 +24,13 @@ use crate::rpc::{Call, CallError, Method, Peers};
 
 pub(super) type RpcResult<T> = Result<T, RPCError<u64, BasicNode, RaftError<u64>>>;
 
-/// Pause before a node that could not be reached is tried again.
+/// Backoff before an unreachable node is tried again.
 const UNREACHABLE_PAUSE: Duration = Duration::from_millis(200);
 
-/// A node that fetches a state says so once in this time.
+/// Timeout of one snapshot call. The leader repeats the call while the node is still fetching.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);
 
-/// Reaches the other voters and learners.
+/// Creates the connections to the other voters and learners.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(super) env: Env,
@@ -39,14 +39,14 @@ pub(crate) struct Network {
     pub(super) heartbeats: Arc<Heartbeats>,
 }
 
-/// Leads to one of them.
+/// Sends Raft calls to one node.
 #[derive(Clone)]
 pub(super) struct Link {
     network: Network,
     target: NodeId,
 }
 
-/// What openraft has of a [`Link`].
+/// openraft's connection to one node: a [`Link`] and its append in flight.
 pub(crate) struct Connection {
     link: Link,
     appends: Appends,
@@ -81,7 +81,7 @@ impl Link {
                 let (id, target) = (node.0, self.target.0);
                 Err(RPCError::Timeout(Timeout { action, id, target, timeout: deadline }))
             }
-            // What is not understood is not sent again at once.
+            // `Unreachable` makes openraft back off, which also suits a node that does not support the call.
             Err(error @ (CallError::Unreachable { .. } | CallError::Behind { .. })) => {
                 Err(RPCError::Unreachable(Unreachable::new(&error)))
             }
@@ -89,12 +89,12 @@ impl Link {
         }
     }
 
-    /// Does `work` beside the caller, who may stop waiting for it.
+    /// Runs `work` in its own task, so that it continues when the caller stops waiting.
     pub(super) fn begin(&self, work: impl Future<Output = ()> + Send + 'static) -> Task {
         self.network.env.spawn.task("raft-append", Box::pin(work))
     }
 
-    /// A call failed here, for this reason.
+    /// Returns the network error for a call that failed locally with `reason`.
     pub(super) fn broken(reason: &'static str) -> RPCError<u64, BasicNode, RaftError<u64>> {
         RPCError::Network(NetworkError::new(&io::Error::other(reason)))
     }
@@ -109,7 +109,7 @@ impl RaftNetwork<Types> for Connection {
         match request.entries.last().map(|entry| entry.log_id) {
             Some(last) => self.appends.send(&self.link, request, last).await,
             None if self.link.network.heartbeats.step_aside() => Err(Link::broken("this leader steps aside")),
-            // A heartbeat that is late is of no use.
+            // A heartbeat keeps openraft's short timeout, because a late one is useless.
             None => self.link.ask(Method::RaftAppend, &request, option.hard_ttl()).await,
         }
     }
@@ -118,8 +118,7 @@ impl RaftNetwork<Types> for Connection {
         self.link.ask(Method::RaftVote, &request, option.hard_ttl()).await
     }
 
-    /// Announces the snapshot again and again until the node has it: what it fetched before a deadline passed is not
-    /// lost.
+    /// Announces the snapshot repeatedly until the node has installed it. Pages fetched before a timeout are kept.
     async fn full_snapshot(
         &mut self,
         vote: Vote<u64>,

@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 /// Entries read at a time.
 const STEP: u64 = 256;
 
-/// Refuses a log by which the data has a level that a program which reaches `highest` does not. Blocks on the disk.
+/// Refuses a log that raises the feature level above `highest`. Blocks on the disk.
 ///
 /// # Errors
 ///
@@ -31,13 +31,13 @@ pub(crate) fn refuse_unreached(log: &MetaLog, highest: Level) -> Result<()> {
     Ok(())
 }
 
-/// The entries that the log holds.
+/// Returns the range of indexes that the log holds.
 fn indexes(log: &MetaLog) -> Range<u64> {
     let state = log.state();
     state.purged.map_or(0, |id| id.index + 1)..state.last.map_or(0, |id| id.index + 1)
 }
 
-/// Who takes part by the newest word of the log, decided or not. Blocks on the disk.
+/// Returns the latest membership in the log, whether or not it is committed. Blocks on the disk.
 ///
 /// # Errors
 ///
@@ -59,7 +59,7 @@ pub(crate) fn effective_membership(opened: &Opened) -> Result<Membership<u64, Ba
     Ok(applied.map_err(unreadable)?.unwrap_or_default().membership().clone())
 }
 
-/// The vote of this node, if it ever voted.
+/// Returns this node's stored vote, if it has ever voted.
 ///
 /// # Errors
 ///
@@ -68,20 +68,20 @@ pub(crate) fn kept_vote(opened: &Opened) -> Result<Option<Vote<u64>>> {
     opened.log.vote().map(|bytes| postcard::from_bytes(&bytes)).transpose().map_err(unreadable)
 }
 
-/// Replaces the vote; durable on return.
+/// Replaces the stored vote. Durable on return.
 ///
 /// # Errors
 ///
-/// [`Error::Meta`] when no mirror takes it.
+/// [`Error::Meta`] when no mirror is writable.
 pub(crate) async fn keep_vote(opened: &Opened, vote: Vote<u64>) -> Result<()> {
     Ok(opened.log.save_vote(postcard::to_stdvec(&vote).map_err(unreadable)?.into()).await?)
 }
 
-/// Appends an entry by which `membership` takes part, in the term of `vote`; durable on return.
+/// Appends a membership entry in the term of `vote`. Durable on return.
 ///
 /// # Errors
 ///
-/// [`Error::Meta`] when no mirror takes it.
+/// [`Error::Meta`] when no mirror is writable.
 pub(crate) async fn append_membership(
     opened: &Opened,
     vote: Vote<u64>,

@@ -10,19 +10,19 @@ use placement::NodeId;
 use super::transfer::Source;
 use crate::rpc::{Call, Method, Peers};
 
-/// How long the start waits for a node that has a snapshot. Without one the node goes on with what it can read.
+/// How long startup tries to get a snapshot from a peer. After that, the node continues with what it can read.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Pause before all nodes are asked again.
+/// Backoff before all nodes are tried again.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// How long a node may take to make its state durable and tell of it.
+/// Timeout for a peer to flush its state and return the snapshot header.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Takes the metadata from one of `nodes`, if one of them has it at least as new.
+/// Restores the metadata from the first of `nodes` whose state is at least as new as the local one.
 ///
-/// What another node has applied was decided, so that it may stand in for any state that this node has had. The votes
-/// that this node has given, and the entries that it has taken, stay in its log.
+/// A state that another node has applied is committed, so it can replace any state of this node. This node's votes and
+/// log entries are kept.
 pub(crate) async fn restore_from_peers(engine: &MetaEngine, peers: &Arc<Peers>, nodes: &[NodeId], clock: &dyn Clock) {
     let ends = clock.monotonic() + PATIENCE;
     loop {

@@ -16,7 +16,7 @@ use super::fate::{self, Fate};
 use super::heartbeats::Heartbeats;
 use crate::timekeeping::{ERROR_MILLIS, PROVEN_FROM, Timekeeper, Times};
 
-/// Proposes batches while this node leads. Clones share everything.
+/// Proposes batches while this node is the leader. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Proposer {
     pub(super) env: Env,
@@ -27,7 +27,7 @@ pub(super) struct Proposer {
 }
 
 impl Proposer {
-    /// Has `commands`, each with its encoding, decided in one entry.
+    /// Proposes `commands`, each paired with its encoding, as one entry.
     pub(super) async fn decide(&self, commands: Vec<(Command, Vec<u8>)>) -> Fate {
         if self.heartbeats.step_aside() {
             return Fate::Nothing;
@@ -52,7 +52,8 @@ impl Proposer {
         }
     }
 
-    /// What time it is. Release 0.1 cannot tell its clock: at level 1 a node relies on its own, as it always did.
+    /// Returns the current and the confirmed time. At feature level 1, a node uses only its own clock, because release
+    /// 0.1 cannot report its clock.
     pub(super) fn times(&self) -> Times {
         let metrics = self.raft.metrics();
         let is_only_voter = {
@@ -62,8 +63,8 @@ impl Proposer {
         self.timekeeper.times(is_only_voter || self.engine.view().level() < PROVEN_FROM)
     }
 
-    /// Takes out the commands that the log's clock would let pass too early: where they were, and what they are
-    /// answered.
+    /// Removes the commands that the log's clock would allow too early. Returns the remaining commands, and the
+    /// position and refusal of each removed one.
     async fn hold_back(
         &self,
         commands: Vec<(Command, Vec<u8>)>,

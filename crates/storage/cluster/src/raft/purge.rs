@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use super::entry::Types;
 
-/// Follows the engine's flushes until it closes or the consensus stops.
+/// Purges the log after each flush of the engine, until the engine closes or Raft stops.
 pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft<Types>) {
     loop {
         let now = *durable.borrow_and_update();
@@ -23,7 +23,7 @@ pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft<Types>
 
 async fn purge(durable: Durable, raft: &Raft<Types>) -> Result<(), Fatal<u64>> {
     let Some(purgeable) = durable.purgeable else { return Ok(()) };
-    // openraft purges only what a snapshot covers; ours is a reference to the newest durable root.
+    // openraft purges only entries that a snapshot covers. Our snapshot is just a reference to the latest durable root.
     raft.trigger().snapshot().await?;
     raft.trigger().purge_log(purgeable.index).await
 }

@@ -22,19 +22,19 @@ use super::heartbeats::Heartbeats;
 use super::leader::LeaderWatch;
 use crate::rpc::{Call, Method, Peers};
 
-/// Reads that may wait for their round; one more is refused.
+/// Maximum number of queued reads. Further reads are refused.
 pub(super) const QUEUE_LENGTH: usize = 4096;
 
-/// How long voters may take to confirm a leader before they are asked again.
+/// Timeout for voters to confirm the leader, after which they are queried again.
 const CONFIRM_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Who waits, for the index that the read must see.
+/// The channel on which a waiting read receives its read index.
 pub(super) type Waiting = oneshot::Sender<Result<u64, NoIndex>>;
 
-/// Why nobody can say what a read must see.
+/// The reason why no read index is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NoIndex {
-    /// No leader with a majority was found in time.
+    /// No leader with a quorum was found in time.
     NoQuorum,
     /// The consensus has stopped.
     Stopped,
@@ -49,7 +49,7 @@ impl From<NoIndex> for meta::Error {
     }
 }
 
-/// Asks the leader, on behalf of all who wait.
+/// Runs ReadIndex rounds on behalf of all waiting reads.
 pub(super) struct Reader {
     pub(super) raft: Raft<Types>,
     pub(super) log: Arc<MetaLog>,
@@ -57,10 +57,10 @@ pub(super) struct Reader {
     pub(super) peers: Arc<Peers>,
     pub(super) leaders: LeaderWatch,
     pub(super) heartbeats: Arc<Heartbeats>,
-    /// The last entry that the log held when this node started. A leader that starts again in its own term goes on
-    /// leading (openraft 0.9), and does not know which of its entries had been committed: to be safe, all of them.
+    /// The last entry in the log when this node started. In openraft 0.9, a leader that restarts in its own term stays
+    /// leader, but does not know which entries were committed. Reads therefore wait for all of them.
     pub(super) inherited: Option<LogId<u64>>,
-    /// How long one round may take.
+    /// Timeout of one round.
     pub(super) deadline: Duration,
 }
 
@@ -71,13 +71,13 @@ impl Reader {
         while queue.recv_many(&mut waiting, QUEUE_LENGTH).await != 0 {
             let index = self.round().await;
             for reader in waiting.drain(..) {
-                // A reader may have gone.
+                // The reader may have stopped waiting.
                 let _ = reader.send(index);
             }
         }
     }
 
-    /// The index that reads that began before this call must see.
+    /// Returns the read index for all reads that started before this call.
     async fn round(&self) -> Result<u64, NoIndex> {
         let mut leaders = self.leaders.clone();
         let mut expired = leaders.expiry(self.deadline);
@@ -104,33 +104,33 @@ impl Reader {
         }
     }
 
-    /// What a read must see that this leader is asked for now, once a majority has said since that it still leads.
+    /// Returns the current read index, after a quorum has confirmed that this node is still the leader.
     ///
-    /// openraft's own round (`get_read_log_id`) gives every voter one heartbeat interval, and fails for as long as a
-    /// majority takes longer, which slow disks do.
+    /// openraft's own round (`get_read_log_id`) times out after one heartbeat interval. It therefore keeps failing
+    /// while slow disks delay a quorum.
     async fn confirm(&self) -> Option<u64> {
         if self.heartbeats.step_aside() {
             return None;
         }
         let asked = self.raft.with_raft_state(|state| {
             let voters = state.membership_state.effective().membership().get_joint_config().clone();
-            // The vote belongs to the same state. A later one may be that of a candidate, or of another leader.
+            // The vote is read from the same state. A later vote may belong to a candidate or to another leader.
             (state.server_state == ServerState::Leader).then_some((*state.vote_ref(), state.committed, voters))
         });
         let (vote, committed, voters) = asked.await.ok()??;
-        // Until it has decided an entry of its own term, a leader does not know what was decided before: all that it
-        // has, to be safe.
+        // A leader does not know the commit index until it has committed an entry of its own term. Until then, it uses
+        // the end of its log.
         let knows = committed.is_some_and(|id| id.leader_id.term == vote.leader_id().term);
         let decided = if knows { committed } else { self.log.state().last.map(entry::raft_log_id) };
         if decided < self.inherited {
             Moment::LeaderResumed.note();
         }
-        // Entries of a later term count for more: what it inherited may have been replaced then.
+        // Log IDs are compared by term first, because a later term may have overwritten the inherited entries.
         let index = decided.max(self.inherited).map_or(0, |id| id.index);
         self.has_majority(vote, voters).await.then_some(index)
     }
 
-    /// Whether majorities of `voters` take this node for the leader by `vote`, asked now.
+    /// Returns whether a majority of each configuration in `voters` currently accepts this node as leader with `vote`.
     async fn has_majority(&self, vote: Vote<u64>, voters: Vec<BTreeSet<u64>>) -> bool {
         let sign = AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let call = Call::new(Method::RaftAppend, &sign, CONFIRM_DEADLINE);
@@ -158,7 +158,7 @@ impl Reader {
         vote.is_committed()
     }
 
-    /// A leader that hangs is not waited for once there is another.
+    /// Requests the read index from `leader`. Gives up as soon as another leader is known.
     async fn ask(&self, leader: NodeId, mut leaders: LeaderWatch) -> Option<u64> {
         let answer = tokio::select! {
             biased;

@@ -17,7 +17,7 @@ use super::log_store::{Recent, failure, invalid};
 
 type StorageResult<T> = Result<T, StorageError<u64>>;
 
-/// The state machine as openraft sees it. Clones share everything.
+/// The metadata engine behind openraft's state machine interface. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct StateMachine {
     env: Env,
@@ -26,7 +26,7 @@ pub(crate) struct StateMachine {
     progress: Arc<Progress>,
 }
 
-/// What others wait for.
+/// The progress that other tasks wait for.
 struct Progress {
     /// Index of the entry applied last.
     applied: watch::Sender<u64>,
@@ -41,12 +41,12 @@ impl StateMachine {
         Self { env, engine, recent, progress: Arc::new(progress) }
     }
 
-    /// Index of the entry applied last, as it moves on.
+    /// Returns a receiver for the index of the last applied entry.
     pub(crate) fn applied(&self) -> watch::Receiver<u64> {
         self.progress.applied.subscribe()
     }
 
-    /// Changes whenever a document or the placement table may have changed.
+    /// Returns a receiver that signals possible changes to a document or the placement table.
     pub(crate) fn documents(&self) -> watch::Receiver<u64> {
         self.progress.documents.subscribe()
     }
@@ -88,7 +88,7 @@ impl StateMachine {
         }
     }
 
-    /// The newest durable state. It takes no building: the engine flushes by its own rules.
+    /// Returns the latest durable state as a snapshot. Nothing has to be built, because the engine flushes by itself.
     async fn snapshot(&self) -> StorageResult<Option<Snapshot<Types>>> {
         let header = self.engine.snapshot().await;
         let header = header.map_err(|error| failure(ErrorSubject::StateMachine, ErrorVerb::Read, error))?;
@@ -96,10 +96,11 @@ impl StateMachine {
         Ok(Some(Snapshot { meta: meta_of(&header)?, snapshot: Box::new(StateSnapshot::Header(header)) }))
     }
 
-    /// Makes a snapshot that this node can install of one that another node sent: fetches what it lacks from there.
+    /// Fetches the missing pages of another node's snapshot from `source`, and returns a snapshot that can be
+    /// installed.
     ///
-    /// To be awaited before the snapshot is handed to openraft, which takes a failed installation for a broken disk,
-    /// and applies nothing meanwhile. Dropped or failed, it goes on where it was when it is called again.
+    /// This must complete before the snapshot is passed to openraft, which applies nothing during an installation and
+    /// treats its failure as a storage failure. After a cancellation or an error, the next call resumes the fetch.
     ///
     /// # Errors
     ///
@@ -116,7 +117,7 @@ impl StateMachine {
     }
 }
 
-/// What openraft wants to know of a state.
+/// Returns openraft's metadata for a snapshot.
 fn meta_of(header: &SnapshotHeader) -> StorageResult<SnapshotMeta<u64, BasicNode>> {
     let applied = header.applied();
     let membership = header.membership().map(entry::decode_membership).transpose();
@@ -176,7 +177,7 @@ impl RaftStateMachine<Types> for StateMachine {
         let installed = self.engine.install_snapshot(fetched).await;
         installed.map_err(|error| failure(subject(), ErrorVerb::Write, error))?;
         self.recent.release(index);
-        // Whatever the entries changed that this node has never seen.
+        // The skipped entries may have changed anything, so all watchers are notified.
         self.progress.applied.send_replace(index);
         self.progress.documents.send_modify(|count| *count += 1);
         Ok(())

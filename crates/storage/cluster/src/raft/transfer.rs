@@ -17,10 +17,10 @@ use super::entry::Types;
 use super::state_machine::StateMachine;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
 
-/// How long one batch of pages may take.
+/// Timeout for one batch of pages.
 const PAGES_DEADLINE: Duration = Duration::from_secs(20);
 
-/// A snapshot of the leader that `vote` made.
+/// The announcement of a snapshot by the leader with `vote`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Transfer {
     pub(super) vote: Vote<u64>,
@@ -33,7 +33,7 @@ pub(crate) struct TransferHandler {
     pub(super) engine: Arc<MetaEngine>,
     pub(super) state_machine: StateMachine,
     pub(super) peers: Arc<Peers>,
-    /// Held while a snapshot is fetched: one at a time.
+    /// Held during a fetch, so that only one snapshot is fetched at a time.
     pub(super) fetching: Mutex<()>,
 }
 
@@ -44,10 +44,10 @@ pub(super) struct Source {
 }
 
 impl TransferHandler {
-    /// The methods that it answers.
+    /// The methods that it handles.
     pub(crate) const METHODS: [Method; 3] = [Method::RaftSnapshot, Method::Offer, Method::Pages];
 
-    /// What Raft answers once the state is here; `None` when it could not be fetched.
+    /// Fetches and installs the snapshot, and returns Raft's response. Returns `None` if either step fails.
     async fn take_over(&self, from: NodeId, transfer: Transfer) -> Option<SnapshotResponse<u64>> {
         let _turn = self.fetching.lock().await;
         let source = Source { node: from, peers: self.peers.clone() };

@@ -13,37 +13,37 @@ use crate::health::sightings::Noted;
 use crate::health::verdict::Verdict;
 use crate::topology::Topology;
 
-/// Disks, nodes and votes as this node sees them at one moment.
+/// This node's view of disks, nodes and voters at one time.
 pub(crate) struct Evidence {
     pub(super) topology: Arc<Topology>,
     pub(super) noted: Noted,
     pub(super) now: Duration,
-    /// The nodes that vote on metadata.
+    /// The Raft voters.
     pub(super) voters: BTreeSet<NodeId>,
-    /// Somebody leads whom a majority follows.
+    /// Whether there is a leader with a quorum.
     pub(super) is_deciding: bool,
-    /// On how many of its disks a node keeps its metadata.
+    /// The target number of metadata mirrors on each node.
     pub(super) mirror_count: usize,
-    /// Nodes that are to be judged as if they were down.
+    /// Nodes that are assumed to be down, for a what-if check.
     pub(super) without_nodes: BTreeSet<NodeId>,
-    /// Disks that are to be judged as if they were gone.
+    /// Disks that are assumed to be absent, for a what-if check.
     pub(super) without_disks: BTreeSet<DiskId>,
 }
 
 impl Evidence {
-    /// The same without a node.
+    /// Assumes that `node` is down.
     pub(crate) fn without_node(mut self, node: NodeId) -> Self {
         self.without_nodes.insert(node);
         self
     }
 
-    /// The same without some disks.
+    /// Assumes that `disks` are absent.
     pub(crate) fn without_disks(mut self, disks: BTreeSet<DiskId>) -> Self {
         self.without_disks = disks;
         self
     }
 
-    /// What may still be lost.
+    /// Computes how many further failures are tolerated.
     pub(crate) fn tolerance(&self) -> FaultTolerance {
         FaultTolerance::of(self.topology.table(), &self.live_disks(), &self.live_voters())
     }
@@ -64,7 +64,7 @@ impl Evidence {
         self.noted.racks.values().collect::<BTreeSet<_>>().len()
     }
 
-    /// Disks that answer. Those that have not said on which file system they are count as having one of their own.
+    /// Returns the available disks. A disk whose file system is unknown is assumed to have its own.
     fn live_disks(&self) -> BTreeMap<DiskId, LiveDisk> {
         let answers = |(id, member): &(&DiskId, &Member)| {
             member.answers() && !self.is_down(member.node) && !self.without_disks.contains(id)
@@ -83,7 +83,7 @@ impl Evidence {
         live.collect()
     }
 
-    /// Nobody answers for the metadata while nobody decides.
+    /// Returns the available voters. No voter counts as available while the cluster cannot commit.
     fn live_voters(&self) -> Voters {
         let disks = self.live_disks();
         let voter = |node: &NodeId| {
@@ -92,11 +92,11 @@ impl Evidence {
             LiveVoter { rack: self.rack(*node), mirrors }
         };
         let live = self.voters.iter().filter(|node| self.is_deciding && !self.is_down(**node)).map(voter);
-        // A node that has no disk left ends.
+        // A node without a working disk exits.
         Voters { count: self.voters.len(), live: live.filter(|voter| 0 < voter.mirrors).collect() }
     }
 
-    /// What is missing, as phrases.
+    /// Describes the nodes, disks and slots that are unavailable.
     pub(super) fn missing(&self) -> Vec<String> {
         let mut missing = self.missing_nodes();
         missing.extend(self.missing_disks());
@@ -126,7 +126,7 @@ impl Evidence {
         down.iter().map(phrase).collect()
     }
 
-    /// Those of nodes that are down go without saying.
+    /// Describes the unavailable disks, except those of nodes that are down.
     fn missing_disks(&self) -> Vec<String> {
         let is_missing = |(_, member): &(&DiskId, &Member)| !member.answers() && !self.is_down(member.node);
         let mut missing: Vec<(&DiskId, &Member)> = self.topology.members().iter().filter(is_missing).collect();
@@ -143,13 +143,13 @@ impl Evidence {
         missing.into_iter().map(phrase).collect()
     }
 
-    /// Whether metadata can be read and changed.
+    /// Returns whether a quorum of voters is available to read and change metadata.
     pub(super) fn has_majority(&self) -> bool {
         let voters = self.live_voters();
         voters.count / 2 < voters.live.len()
     }
 
-    /// What is not served, as a phrase without names; nothing when all is.
+    /// Describes which requests cannot be served, without naming nodes or disks. Returns `None` if all can be served.
     pub(crate) fn shortfall(&self) -> Option<String> {
         let tolerance = self.tolerance();
         if tolerance.reads.is_some() && tolerance.writes.is_some() {
@@ -168,15 +168,15 @@ impl Evidence {
         Some(too_few(takers, self.topology.table().profile().write_quorum()))
     }
 
-    /// Whether there never were disks enough for a write.
+    /// Returns whether the cluster has fewer disks in total than the write quorum.
     pub(super) fn is_incomplete(&self) -> bool {
         self.topology.members().len() < self.topology.table().profile().write_quorum()
     }
 
-    /// What is worth knowing, and is no fault.
+    /// Returns remarks on the configuration that are not faults.
     pub(super) fn notes(&self) -> Vec<String> {
         let mut live = self.live_disks();
-        // For a moment after a start, and in earlier releases, disks have not said on which file system they are.
+        // A disk's file system is unknown briefly after startup, and on nodes with earlier releases.
         live.retain(|id, _| self.noted.file_systems.contains_key(id));
         let file_systems: BTreeSet<u64> = live.values().map(|disk| disk.device).collect();
         if self.topology.table().profile().parity() == 0 {
@@ -194,7 +194,8 @@ impl Evidence {
     }
 }
 
-/// Why large objects are not taken when `takers` disks take new shards, and `quorum` have to.
+/// Returns the message that large objects cannot be written, because only `takers` disks accept shards and `quorum` are
+/// required.
 pub fn too_few(takers: usize, quorum: usize) -> String {
     format!("objects over 16 KiB cannot be written: {} new data, and {quorum} must", take(takers))
 }
@@ -203,12 +204,13 @@ fn take(disks: usize) -> String {
     if disks == 1 { "1 disk takes".to_owned() } else { format!("{disks} disks take") }
 }
 
-/// `1 disk is`, `2 disks are`.
+/// Formats a count with its verb: `1 disk is`, `2 disks are`.
 fn are(number: usize, what: &str) -> String {
     format!("{} {}", count(number, what), if number == 1 { "is" } else { "are" })
 }
 
-/// The fewest of the devices, given for each directory, that may have `wanted` of the directories, or all there are.
+/// Returns the smallest number of devices that could hold `wanted` directories, or all directories if there are fewer.
+/// `devices` has the device of each directory.
 fn fewest_with(mut devices: Vec<u64>, wanted: usize) -> usize {
     devices.sort_unstable();
     let mut sizes: Vec<usize> = devices.chunk_by(u64::eq).map(<[u64]>::len).collect();
@@ -223,7 +225,7 @@ fn fewest_with(mut devices: Vec<u64>, wanted: usize) -> usize {
 }
 
 impl Cluster {
-    /// What answers now, as far as this node knows. Does no I/O.
+    /// Returns this node's current observations. Performs no I/O.
     pub(crate) fn evidence(&self) -> Evidence {
         let (topology, now) = (self.topology(), self.env.clock.monotonic());
         self.sightings.see_disks(now, &topology);
@@ -241,12 +243,12 @@ impl Cluster {
         }
     }
 
-    /// How the cluster stands now, as far as this node knows. Does no I/O.
+    /// Returns the cluster's health status as this node sees it. Performs no I/O.
     pub fn verdict(&self) -> Verdict {
         Verdict::of(&self.evidence())
     }
 
-    /// How it would stand without `node`.
+    /// Returns the health status that the cluster would have if `node` were down.
     pub fn verdict_without(&self, node: NodeId) -> Verdict {
         Verdict::of(&self.evidence().without_node(node))
     }

@@ -14,16 +14,16 @@ pub use evidence::too_few;
 pub use unreadable::UnreadableObjects;
 use words::{BEING_REBUILT, first_of, outlook};
 
-/// How the cluster stands, from best to worst.
+/// The health state of the cluster, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grade {
-    /// Everything is there.
+    /// All nodes and disks are available.
     Healthy,
-    /// Something is missing or fails, and more may be lost.
+    /// Something is missing or failing, but another disk failure is tolerated.
     Degraded,
-    /// Everything is served, and the next disk that fails takes objects along.
+    /// All requests are served, but one more disk failure would make objects unreadable.
     AtRisk,
-    /// Objects can be read, and large ones cannot be written.
+    /// Objects can be read, but large ones cannot be written.
     Unwritable,
     /// Some objects cannot be read.
     Unavailable,
@@ -32,7 +32,7 @@ pub enum Grade {
 }
 
 impl Grade {
-    /// The word for machines.
+    /// Returns the machine-readable name.
     pub fn word(self) -> &'static str {
         match self {
             Self::Healthy => "healthy",
@@ -44,7 +44,7 @@ impl Grade {
         }
     }
 
-    /// The beginning of the sentence for people.
+    /// Returns the label that starts the status sentence.
     fn title(self) -> &'static str {
         match self {
             Self::Healthy => "HEALTHY",
@@ -57,31 +57,31 @@ impl Grade {
     }
 }
 
-/// How the cluster stands.
+/// The health status of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
-    /// How it stands, in a word.
+    /// The overall state.
     pub grade: Grade,
-    /// What may still be lost.
+    /// How many further failures are tolerated.
     pub tolerance: FaultTolerance,
-    /// What is missing, as phrases.
+    /// Descriptions of the unavailable nodes, disks and slots.
     pub missing: Vec<String>,
     /// Background work that fails while objects are served, as phrases.
     pub warnings: Vec<String>,
-    /// What cannot be served, as a phrase that says nothing of nodes and disks but their number.
+    /// The requests that cannot be served, as a phrase that names no node or disk.
     pub shortfall: Option<String>,
-    /// There never were enough disks for large objects.
+    /// Whether the cluster has too few disks in total to write large objects.
     pub is_incomplete: bool,
     /// How many objects lack more shards than their parity, as a phrase.
     unreadable: String,
-    /// What is worth knowing, and is no fault.
+    /// Remarks on the configuration that are not faults.
     notes: Vec<String>,
-    /// What may fail next, as a phrase.
+    /// The further failures that are tolerated, as a phrase.
     outlook: String,
 }
 
 impl Verdict {
-    /// Judges by what was found.
+    /// Computes the health status from `evidence`.
     pub(crate) fn of(evidence: &Evidence) -> Self {
         let tolerance = evidence.tolerance();
         let missing = evidence.missing();
@@ -98,7 +98,7 @@ impl Verdict {
         }
     }
 
-    /// The same when `stripes` are known to lack shards that have not been restored yet.
+    /// Adds the number of `stripes` that wait for repair. Any such stripe makes the status at least degraded.
     #[must_use]
     pub fn with_waiting_stripes(mut self, stripes: u64) -> Self {
         if 0 < stripes {
@@ -108,7 +108,7 @@ impl Verdict {
         self
     }
 
-    /// The same when `objects` lack more shards than their parity. Readiness does not change.
+    /// Adds the `objects` that lack more shards than their parity. Readiness does not change.
     #[must_use]
     pub fn with_unreadable(mut self, objects: &UnreadableObjects) -> Self {
         if objects.count == 0 {
@@ -126,7 +126,7 @@ impl Verdict {
         self
     }
 
-    /// The same when replication, notifications or backups fail. Readiness does not change.
+    /// Adds warnings about failing replication, notifications or backups. Readiness does not change.
     #[must_use]
     pub fn with_warnings(mut self, warnings: Vec<String>) -> Self {
         if !warnings.is_empty() {
@@ -136,12 +136,14 @@ impl Verdict {
         self
     }
 
-    /// Whether clients can be sent here: objects can be read, and there were disks enough to write them at some time.
+    /// Returns whether the node is ready for clients: objects can be read, and the cluster has enough disks for a write
+    /// quorum, whether or not they are available.
     pub fn is_ready(&self) -> bool {
         self.tolerance.reads.is_some() && !self.is_incomplete
     }
 
-    /// The sentence for people, such as `DEGRADED: node 3 is down since 12 s; one more disk may fail, no node`.
+    /// Returns the status as a sentence, such as `DEGRADED: node 3 is down since 12 s; one more disk may fail, no
+    /// node`.
     pub fn sentence(&self) -> String {
         let shortfall = self.shortfall.clone().unwrap_or_default();
         let (missing, warnings) = (self.missing.join(", "), first_of(&self.warnings));
@@ -154,7 +156,7 @@ impl Verdict {
 
 fn grade(evidence: &Evidence, tolerance: FaultTolerance, is_complete: bool) -> Grade {
     match (tolerance.reads, tolerance.writes) {
-        // Nothing that cannot be read has ever been written.
+        // A cluster that never had a write quorum has no large objects that could be unreadable.
         (_, None) if evidence.is_incomplete() && evidence.has_majority() => Grade::Unwritable,
         (None, _) => Grade::Unavailable,
         (_, None) => Grade::Unwritable,

@@ -27,12 +27,12 @@ pub struct UnreadableObjects {
 }
 
 impl UnreadableObjects {
-    /// Whether the loss is permanent: every disk was searched.
+    /// Returns whether the loss is permanent, which requires that every disk was searched.
     pub fn are_lost(&self) -> bool {
         0 < self.count && self.absent_disks.is_empty()
     }
 
-    /// The clauses of the verdict.
+    /// Describes the objects for the health status.
     pub(super) fn phrase(&self) -> String {
         let objects = format!("{}{}", if self.is_truncated { "at least " } else { "" }, count(self.count, "object"));
         match self.absent_disks.len() {
@@ -44,8 +44,8 @@ impl UnreadableObjects {
 }
 
 impl Cluster {
-    /// Returns a description of each disk that does not answer in `topology` and has not been removed or replaced. A
-    /// disk that was declared lost is among them: it can return with its shards.
+    /// Returns a description of each disk that is unavailable in `topology` and has not been removed or replaced. Disks
+    /// that were declared lost are included, because they can return with their shards.
     ///
     /// # Errors
     ///

@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use placement::{FaultTolerance, Losses};
 
-/// As many are named one by one; of more only the number is told.
+/// Maximum number of nodes or disks that are listed individually. Above it, only their number is shown.
 pub(super) const NAMED_MAX: usize = 3;
 
 /// The end of the phrase about slots that wait for their shards.
 pub(super) const BEING_REBUILT: &str = "slots are being rebuilt";
 
-/// `1 disk`, `2 disks`.
+/// Formats a count: `1 disk`, `2 disks`.
 pub(super) fn count(number: usize, what: &str) -> String {
     if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }
 }
 
-/// The first warning, and the number of the others.
+/// Formats the first warning and the number of the others.
 pub(super) fn first_of(warnings: &[String]) -> String {
     match warnings {
         [] => String::new(),
@@ -24,7 +24,7 @@ pub(super) fn first_of(warnings: &[String]) -> String {
     }
 }
 
-/// `since 12 s`.
+/// Formats a duration: `since 12 s`.
 pub(super) fn since(span: Duration) -> String {
     let seconds = span.as_secs();
     match seconds {
@@ -35,7 +35,7 @@ pub(super) fn since(span: Duration) -> String {
     }
 }
 
-/// What may fail next. Of nodes and racks only where there are several.
+/// Describes the further failures that are tolerated. Nodes and racks are mentioned only if there are several.
 pub(super) fn outlook(tolerance: FaultTolerance, is_degraded: bool, node_count: usize, rack_count: usize) -> String {
     let Some(reads) = tolerance.reads else { return String::new() };
     if reads.disks == 0 {
@@ -54,7 +54,7 @@ pub(super) fn outlook(tolerance: FaultTolerance, is_degraded: bool, node_count: 
     format!("{} may fail{fatal}{}", borne.join(" or "), end_of_writes(tolerance, node_count, rack_count))
 }
 
-/// With which loss writes stop, if that is sooner than reads.
+/// Describes the failure that stops writes, if writes stop before reads do.
 fn end_of_writes(tolerance: FaultTolerance, node_count: usize, rack_count: usize) -> String {
     let (Some(reads), Some(writes)) = (tolerance.reads, tolerance.writes) else { return String::new() };
     let pairs = kinds(reads, node_count, rack_count).into_iter().zip(kinds(writes, node_count, rack_count));

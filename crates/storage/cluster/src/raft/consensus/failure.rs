@@ -7,14 +7,14 @@ use openraft::{BasicNode, RaftMetrics};
 
 use super::{Queues, RaftConsensus, decides_alone};
 
-/// How often a node looks whether a disk takes its metadata.
+/// Interval between checks of the metadata mirrors.
 const MIRRORS_PERIOD: Duration = Duration::from_secs(1);
 
 const PANICKED: &str = "a task of the consensus has panicked";
 
 impl RaftConsensus {
-    /// Whether the Raft task, or the task behind one of the queues, has ended without a reason. The last metrics of a
-    /// Raft task that has panicked say that it runs.
+    /// Returns whether the Raft task, or a task that serves a queue, has ended without reporting an error. After a
+    /// panic, the last metrics of the Raft task still show it as running.
     pub(super) fn has_panicked(&self) -> bool {
         let is_closed = |queues: &Queues| queues.proposals.is_closed() || queues.reads.is_closed();
         let metrics = self.raft.metrics();
@@ -22,10 +22,11 @@ impl RaftConsensus {
         has_ended && metrics.borrow().running_state.is_ok()
     }
 
-    /// Waits until the consensus has stopped by itself, with no mirror left to write to most likely, and this node can
-    /// tell nobody anything any more; says why. A node that decides alone goes on reading what it has, and a condemned
-    /// one stays as it is, for inspection: started again it would serve what is wrong. A panic ends a node that decides
-    /// alone, too: only a restart brings the task back.
+    /// Waits until the consensus has failed and this node can no longer serve requests, and returns the reason. The
+    /// usual cause is that no mirror is writable.
+    ///
+    /// A sole voter continues to serve reads instead, unless a task has panicked: only a restart restores the task. A
+    /// diverged (condemned) node stays up for inspection, because it would serve wrong data after a restart.
     pub(crate) async fn failed(&self) -> String {
         let mut metrics = self.raft.metrics();
         let is_over = |metrics: &RaftMetrics<u64, BasicNode>| metrics.running_state.is_err() && !decides_alone(metrics);
@@ -42,13 +43,13 @@ impl RaftConsensus {
         };
         match reason {
             Some(reason) if self.queues.lock().is_some() && !self.condemned.load(Ordering::Acquire) => reason,
-            // It was asked to stop, or condemned.
+            // The node is shutting down, or has diverged.
             _ => std::future::pending().await,
         }
     }
 
-    /// Waits until some of the metadata turns out to be damaged in every copy while there are other nodes. A node that
-    /// has known it from its start on has not got it from them, and goes on with what it can read.
+    /// Waits until some metadata is damaged in every local copy, unless this node is the sole voter. Never returns if
+    /// the damage existed at startup: the restore from peers has then failed, and the node serves what it can read.
     async fn pages_lost(&self) {
         if self.began_damaged {
             return std::future::pending().await;
@@ -58,9 +59,10 @@ impl RaftConsensus {
         }
     }
 
-    /// Waits until no disk takes metadata any more. A mirror may be taken out of service without a write that fails,
-    /// and then there is none: a leader refuses all commands, so its Raft would not notice, and lead on for ever.
-    /// Also returns when a task has panicked.
+    /// Waits until no metadata mirror is in service, or a task has panicked.
+    ///
+    /// The last mirror can be taken out of service without a failed write. A leader then refuses all commands, so Raft
+    /// would never see an error, and the node would stay leader forever.
     async fn mirrors_or_task_lost(&self) -> &'static str {
         let has_mirror = || self.engine.mirrors().iter().any(|mirror| mirror.in_service);
         while has_mirror() || decides_alone(&self.raft.metrics().borrow()) {
@@ -72,8 +74,7 @@ impl RaftConsensus {
         "no mirror of the metadata works"
     }
 
-    /// Waits until a node that decides alone, and could not write its metadata any more, could do so after another
-    /// start.
+    /// Waits until a sole voter that can no longer write its metadata could do so again after a restart.
     pub(crate) async fn writable_again(&self) {
         loop {
             self.env.clock.sleep(MIRRORS_PERIOD).await;

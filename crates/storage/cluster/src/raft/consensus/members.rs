@@ -9,7 +9,7 @@ use super::{RaftConsensus, refused};
 use crate::error::Result;
 
 impl RaftConsensus {
-    /// Has `node`, reached at `address`, follow the log. Only the leader can; returns before the node has caught up.
+    /// Adds `node` at `address` as a learner, without waiting for it to catch up. Works only on the leader.
     ///
     /// # Errors
     ///
@@ -19,19 +19,20 @@ impl RaftConsensus {
         Ok(())
     }
 
-    /// Notes that `node`, which follows the log, is reached at `address`. Only the leader can.
+    /// Sets the address of the member `node`. Works only on the leader.
     ///
     /// # Errors
     ///
     /// [`Error::Consensus`].
     pub(crate) async fn set_address(&self, node: NodeId, address: &str) -> Result<()> {
-        // Adding a node that is there would leave its address as it is.
+        // Adding an existing node again would not change its address.
         let moved = ChangeMembers::SetNodes(BTreeMap::from([(node.0, BasicNode::new(address))]));
         self.raft.change_membership(moved, true).await.map_err(refused)?;
         Ok(())
     }
 
-    /// Has exactly these nodes, all of which follow the log, vote. Former voters go on following. Only the leader can.
+    /// Replaces the voters with `voters`, which must be members. Former voters become learners. Works only on the
+    /// leader.
     ///
     /// # Errors
     ///
@@ -42,7 +43,7 @@ impl RaftConsensus {
         Ok(())
     }
 
-    /// Has `node` follow the log no more. Only the leader can, and not with a voter.
+    /// Removes the learner `node`, which must not be a voter. Works only on the leader.
     ///
     /// # Errors
     ///

@@ -37,24 +37,24 @@ use crate::error::{Error, Result};
 use crate::rpc::{Peers, Server};
 use crate::timekeeping::{Timekeeper, Times};
 
-/// Milliseconds between heartbeats, and bounds of the election timeout. openraft lets nobody vote before a timeout has
-/// passed since the last heartbeat, and waits for one more: a dead leader is replaced after 1.0 to 1.6 seconds.
+/// The heartbeat interval and the range of election timeouts, in milliseconds. openraft refuses votes for one timeout
+/// after the last heartbeat, and then waits for another. A dead leader is replaced after 1.0 to 1.6 seconds.
 const HEARTBEAT_MILLIS: u64 = 150;
 const ELECTION_MILLIS: (u64, u64) = (500, 800);
 
-/// A leader that has heard nothing from a majority for so long says that nothing can be decided.
+/// A leader without a quorum acknowledgement for this long reports that it cannot commit.
 const FOLLOWERS_SILENT_MILLIS_MAX: u64 = 3000;
 
-/// How long a leader that steps aside waits for another: twice as long as an election takes.
+/// How long a leader that steps down waits for a successor: twice the duration of an election.
 const STEP_ASIDE_MAX: Duration = Duration::from_secs(4);
 
-/// Tasks that follow the consensus until it ends, the last ones of all.
+/// The number of tasks, at the end of the task list, that run until Raft stops.
 const FOLLOWERS: usize = 3;
 
-/// Entries sent to a follower at once.
+/// Maximum entries in one call to a follower.
 const ENTRIES_PER_CALL_MAX: u64 = 64;
 
-/// The metadata's consensus on this node.
+/// This node's Raft instance for the metadata.
 pub(crate) struct RaftConsensus {
     env: Env,
     node: NodeId,
@@ -64,12 +64,12 @@ pub(crate) struct RaftConsensus {
     state_machine: StateMachine,
     peers: Arc<Peers>,
     deadline: Duration,
-    /// This node's state is not what the log says: it must not be read, nor decide.
+    /// Set when this node's state has diverged. The node must then neither serve reads nor commit.
     condemned: AtomicBool,
-    /// Whether some of its metadata was damaged in every copy when it started.
+    /// Whether some metadata was damaged in every local copy at startup.
     began_damaged: bool,
     heartbeats: Arc<Heartbeats>,
-    /// How many wait for a majority as long as it takes. See [`Self::be_patient`].
+    /// The number of guards that make requests wait indefinitely for a quorum. See [`Self::be_patient`].
     patient: Arc<AtomicUsize>,
     /// `None` once the node is stopping.
     queues: Mutex<Option<Queues>>,
@@ -83,8 +83,8 @@ struct Queues {
 }
 
 impl RaftConsensus {
-    /// Starts consensus on the metadata that was `opened`, for `node`. Others reach it once it [serves](Self::serve);
-    /// decides nothing before it is [begun](Self::begin), or a leader has made this node a member.
+    /// Starts Raft for `node` on the `opened` metadata. Other nodes can reach it once it [serves](Self::serve). It
+    /// commits nothing until it is [initialized](Self::begin) or a leader adds it as a member.
     ///
     /// # Errors
     ///
@@ -108,7 +108,7 @@ impl RaftConsensus {
         let raft = match raft {
             Ok(raft) => raft,
             Err(fatal) => {
-                // Most likely it read what a later release wrote; that is said in plain words.
+                // The likely cause is a log written by a later release, which gets a clearer error.
                 let (log, highest) = (log.clone(), opened.engine.highest_level());
                 let reached = env.blocking(move || offline::refuse_unreached(&log, highest)).await;
                 opened.engine.close().await;
@@ -175,8 +175,8 @@ impl RaftConsensus {
         }))
     }
 
-    /// Makes this node the leader of a group of its own at the first start, reached at `address`. A node that is its
-    /// group's only voter leads on return, and every command that was ever answered has been applied.
+    /// Initializes a Raft group of this node at `address`, if this is the first start. If the node is the only voter,
+    /// it is the leader on return, and every acknowledged command has been applied.
     ///
     /// # Errors
     ///
@@ -186,7 +186,7 @@ impl RaftConsensus {
             let members = BTreeMap::from([(self.node.0, BasicNode::new(address))]);
             self.raft.initialize(members).await.map_err(refused)?;
         }
-        // The metrics come later than the state.
+        // The metrics lag behind the Raft state.
         let voters = self.raft.with_raft_state(|state| state.membership_state.effective().voter_ids().collect());
         let voters: BTreeSet<u64> = voters.await.map_err(stopped)?;
         if voters != BTreeSet::from([self.node.0]) {
@@ -195,12 +195,12 @@ impl RaftConsensus {
         self.raft.trigger().elect().await.map_err(stopped)?;
         let wait = self.raft.wait(None);
         wait.current_leader(self.node.0, "a group of one elects its only voter").await.map_err(refused)?;
-        // An entry of the new term: once it is applied, so is every entry before it.
+        // Once this entry of the new term is applied, all earlier entries are applied too.
         let empty = entry::Batch::new(env::UnixMillis(0), Vec::new());
         self.raft.client_write(empty).await.map_err(refused)?;
         let highest = self.engine.highest_level();
         if level::FIRST < highest && query::is_blank(self.engine.view().as_ref())? {
-            // The first command of a cluster: there is no earlier release to go back to.
+            // A new cluster starts at the highest feature level, because it has no earlier release to roll back to.
             let raised = self.propose(Command::RaiseLevel(RaiseLevel { to: highest })).await?;
             raised.map_err(|refusal| Error::Refused { what: "level", refusal })?;
         }
@@ -220,7 +220,7 @@ impl RaftConsensus {
         }
     }
 
-    /// Has `server` answer the other nodes' calls.
+    /// Registers the handlers for consensus calls with `server`.
     pub(crate) fn serve(&self, server: &Server) {
         server.answer(&ConsensusHandler::METHODS, Arc::new(self.handler()));
         let transfers = TransferHandler {
@@ -233,23 +233,23 @@ impl RaftConsensus {
         server.answer(&TransferHandler::METHODS, Arc::new(transfers));
     }
 
-    /// The state machine's engine, for its condition.
+    /// Returns the state machine's storage engine.
     pub(crate) fn engine(&self) -> &Arc<MetaEngine> {
         &self.engine
     }
 
-    /// What tells this node's times.
+    /// Returns this node's timekeeper.
     pub(crate) fn timekeeper(&self) -> &Arc<Timekeeper> {
         &self.proposer.timekeeper
     }
 
-    /// What time it is.
+    /// Returns the current and the confirmed time.
     pub(crate) fn times(&self) -> Times {
         self.proposer.times()
     }
 
-    /// Has another node lead, which takes as long as when a leader has died; goes on leading if none is elected.
-    /// Commands wait meanwhile. openraft 0.9 cannot hand leadership over.
+    /// Gives up leadership by suspending heartbeats, because openraft 0.9 has no leadership transfer. This takes as
+    /// long as a failover, and commands wait meanwhile. The node stays leader if no other is elected.
     pub(crate) async fn step_aside(&self) {
         let _silence = self.heartbeats.fall_silent();
         let mut leaders = LeaderWatch::new(self.raft.metrics(), self.env.clock.clone());
@@ -260,18 +260,19 @@ impl RaftConsensus {
         }
     }
 
-    /// Changes whenever a document or the placement table may have changed in [`Self::engine`]'s view.
+    /// Returns a receiver that signals possible changes to a document or the placement table in [`Self::engine`]'s
+    /// view.
     pub(crate) fn documents(&self) -> watch::Receiver<u64> {
         self.state_machine.documents()
     }
 
-    /// Where the members of the group are, as far as the log says.
+    /// Returns the members' addresses according to the log.
     ///
     /// # Errors
     ///
     /// [`Error::Consensus`] when the log has failed.
     pub(crate) async fn addresses(&self) -> Result<Vec<(NodeId, String)>> {
-        // The metrics come later than the state.
+        // The metrics lag behind the Raft state.
         let nodes = self.raft.with_raft_state(|state| {
             let membership = state.membership_state.effective();
             membership.nodes().map(|(id, node)| (NodeId(*id), node.addr.clone())).collect::<Vec<_>>()
@@ -288,17 +289,17 @@ impl RaftConsensus {
         found.await.map_err(stopped)
     }
 
-    /// Who leads, who votes, how far the others are.
+    /// Returns Raft's metrics, which include the leader, the voters and the replication progress.
     pub(crate) fn metrics(&self) -> watch::Receiver<RaftMetrics<u64, BasicNode>> {
         self.raft.metrics()
     }
 
-    /// Whether this node leads, as far as it knows.
+    /// Returns whether this node believes that it is the leader.
     pub(crate) fn is_leader(&self) -> bool {
         self.raft.metrics().borrow().current_leader == Some(self.node.0)
     }
 
-    /// Whether commands can be decided: the consensus runs, and somebody leads whom a majority follows.
+    /// Returns whether commands can be committed: Raft is running, and there is a leader with a quorum.
     pub(crate) fn is_deciding(&self) -> bool {
         if self.has_panicked() {
             return false;
@@ -308,22 +309,22 @@ impl RaftConsensus {
         let is_sound = !self.condemned.load(Ordering::Acquire) && metrics.running_state.is_ok();
         is_sound
             && metrics.current_leader.is_some_and(|leader| {
-                // openraft 0.9 lets a leader that has lost everybody lead for ever.
+                // In openraft 0.9, a leader that has lost its quorum never steps down.
                 let silence = metrics.millis_since_quorum_ack;
                 leader != metrics.id || silence.is_some_and(|silence| silence < FOLLOWERS_SILENT_MILLIS_MAX)
             })
     }
 
-    /// Answers what is queued, flushes, and stops. Later proposals are refused.
+    /// Completes the queued requests, flushes, and stops. Later proposals are refused.
     ///
     /// # Errors
     ///
-    /// [`Error::Meta`] when the flush failed: nothing answered is lost, the next start replays more.
-    /// [`Error::Task`] when a task panicked.
+    /// [`Error::Meta`] when the flush failed; no acknowledged change is lost, but the next start replays more of the
+    /// log. [`Error::Task`] when a task panicked.
     pub(crate) async fn close(&self) -> Result<()> {
         drop(self.queues.lock().take());
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
-        // These end with Raft.
+        // These tasks run until Raft stops.
         let followers = tasks.split_off(tasks.len().saturating_sub(FOLLOWERS));
         for task in tasks {
             task.join().await?;
@@ -336,7 +337,7 @@ impl RaftConsensus {
         Ok(flushed?)
     }
 
-    /// Serves nobody any more, and leads nobody: this node's state has turned out to be wrong.
+    /// Marks this node's state as diverged. The node refuses all further requests and stops Raft.
     pub(crate) async fn condemn(&self) {
         self.condemned.store(true, Ordering::Release);
         if let Err(error) = self.raft.shutdown().await {
@@ -353,11 +354,11 @@ impl RaftConsensus {
 
     async fn enqueue(&self, command: Command) -> meta::Result<Outcome> {
         let queue = self.queues()?.proposals;
-        // Elsewhere it may not be understood before the level has risen.
+        // Other nodes may not support the command until the feature level is raised.
         if !matches!(command, Command::RaiseLevel(_)) && self.engine.view().level() < command.level() {
             return Err(meta::Error::UpgradeUnfinished);
         }
-        // What is in the log must be applied: a full disk, or memory that cannot be flushed, refuses before.
+        // A logged command must be applied, so a full disk or a flush backlog refuses it before it is logged.
         if !self.engine.admits() {
             return Err(meta::Error::Overloaded);
         }
@@ -386,7 +387,7 @@ impl RaftConsensus {
         }
     }
 
-    /// Waits until this node has applied everything that was answered before the call.
+    /// Waits until this node has applied every change that was acknowledged before the call.
     async fn catch_up(&self) -> meta::Result<()> {
         let queues = self.queues()?;
         if decides_alone(&self.raft.metrics().borrow()) || Bug::ReadsWithoutRound.is_planted() {
@@ -398,7 +399,7 @@ impl RaftConsensus {
         let mut applied = self.state_machine.applied();
         let caught_up = async {
             let index = receiver.await.map_err(|_| meta::Error::Stopping)??;
-            // The state machine lives as long as this value.
+            // The state machine lives as long as `self`.
             let is_seen = |applied: &u64| index <= *applied || Bug::ReadsBeforeApplied.is_planted();
             applied.wait_for(is_seen).await.map_err(|_| meta::Error::Stopping)?;
             Ok(())
@@ -425,17 +426,17 @@ impl Consensus for RaftConsensus {
     }
 
     fn newest(&self) -> Reading {
-        // The index first: the view may only be newer than it says.
+        // The index is read first, so that the view is at least as new as the index.
         let index = self.engine.applied().map_or(0, |id| id.index);
         Reading { index, view: self.engine.view() }
     }
 }
 
-/// Whether nobody but this node can decide anything: then what was answered has been applied here, and reads need no
-/// round.
+/// Returns whether this node is the leader and the only voter. All acknowledged changes are then applied locally, and
+/// reads need no ReadIndex round.
 ///
-/// By the membership that the log holds, not by the one applied last: a node that starts again may lead before it has
-/// applied the entries that gave it company, and those that were answered since.
+/// The check uses the latest membership in the log, not the last applied one. A restarted node may become leader before
+/// it has applied the entries that added other voters, or the entries acknowledged after those.
 fn decides_alone(metrics: &RaftMetrics<u64, BasicNode>) -> bool {
     metrics.current_leader == Some(metrics.id) && metrics.membership_config.voter_ids().eq([metrics.id])
 }
@@ -446,19 +447,19 @@ fn config(node: NodeId) -> Result<Config> {
         cluster_name: "stonecrop".to_owned(),
         heartbeat_interval: HEARTBEAT_MILLIS,
         election_timeout_min: election,
-        // A range of one number: openraft would draw by randomness of its own.
+        // The range has a single value, because openraft would otherwise use its own random number generator.
         election_timeout_max: election + 1,
         max_payload_entries: ENTRIES_PER_CALL_MAX,
         snapshot_policy: SnapshotPolicy::Never,
-        // Purging follows the engine's flushes alone.
+        // Only the engine's flushes trigger a purge of the log.
         max_in_snapshot_log_to_keep: u64::MAX,
         ..Config::default()
     };
     config.validate().map_err(|error| Error::Consensus { reason: error.to_string() })
 }
 
-/// The election timeout of a node. Nodes differ, so that their elections do not collide for ever: multiples of the
-/// golden ratio spread over the range, wherever they end (Knuth, volume 3, §6.4).
+/// Returns a node's election timeout. Timeouts differ between nodes, so that split votes do not repeat forever.
+/// Multiples of the golden ratio spread evenly over the range (Fibonacci hashing; Knuth, volume 3, §6.4).
 fn election_millis(node: NodeId) -> u64 {
     const RATIO: (u64, u64) = (618_034, 1_000_000);
     let share = node.0.wrapping_mul(RATIO.0) % RATIO.1;

@@ -11,10 +11,10 @@ use meta::{Command, Outcome};
 
 use super::RaftConsensus;
 
-/// Between two attempts.
+/// Backoff between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// While it exists, whoever asks this node's consensus waits for a majority.
+/// A guard. While it exists, reads and proposals on this node wait for a quorum instead of timing out.
 pub struct Patience {
     patient: Arc<AtomicUsize>,
 }
@@ -26,13 +26,13 @@ impl Drop for Patience {
 }
 
 impl RaftConsensus {
-    /// Has everybody wait for a majority, until the value is dropped.
+    /// Makes reads and proposals wait for a quorum until the returned guard is dropped.
     pub(crate) fn be_patient(&self) -> Patience {
         self.patient.fetch_add(1, Ordering::AcqRel);
         Patience { patient: self.patient.clone() }
     }
 
-    /// After an error: whether to try again, which is so after a pause.
+    /// Returns whether to retry after `error`. If so, it first sleeps for the backoff.
     async fn waits_after(&self, error: &meta::Error) -> bool {
         let passes = matches!(error, meta::Error::NoQuorum | meta::Error::Overloaded | meta::Error::Undecided);
         let waits = passes && 0 < self.patient.load(Ordering::Acquire);
@@ -53,11 +53,11 @@ impl RaftConsensus {
     }
 
     pub(super) async fn propose_patiently(&self, command: Command) -> meta::Result<Outcome> {
-        // Most proposals are made when nobody is patient: they are not copied.
+        // This is the common case, and it avoids cloning the command.
         if self.patient.load(Ordering::Acquire) == 0 {
             return self.enqueue(command).await;
         }
-        // A document is compared before it is set: who sets it twice is told that it has changed, and reads it again.
+        // Setting a document is a compare-and-swap. A repeat fails with a version conflict, and the caller rereads it.
         let is_repeatable = command.is_replayable() || command.sets_document();
         loop {
             match self.enqueue(command.clone()).await {
