@@ -32,20 +32,20 @@ use crate::tables::TableKeeper;
 use crate::timekeeping::MovedClock;
 use crate::topology::{Publisher, Topology};
 
-/// A slot of a group, and what it was when somebody looked.
+/// The state of a slot when a shard audit observed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SlotSeen {
     /// The group.
     pub group: GroupId,
     /// The slot's position, which is the shard index.
     pub index: u8,
-    /// What it was.
+    /// The observed state.
     pub slot: Slot,
-    /// The group's epoch then.
+    /// The group's epoch at that time.
     pub epoch: Epoch,
 }
 
-/// This node: its disks, the metadata's consensus, the placement table.
+/// A running node: its disks, the consensus on the metadata, and the placement table.
 pub struct Cluster {
     pub(crate) cluster_id: u128,
     pub(crate) consensus: Arc<RaftConsensus>,
@@ -69,28 +69,28 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the node on its storage directories; begins a cluster in directories that are all blank.
+    /// Starts the node on its storage directories. Creates or joins a cluster if all of them are blank.
     ///
-    /// Directories that are missing or unreadable leave the node degraded, as long as one of the others has the
-    /// metadata. An empty directory where a disk was becomes its replacement; one at a new place becomes an additional
-    /// disk. On return everything that was ever acknowledged is visible.
+    /// Missing or unreadable directories leave the node degraded, provided that another one has the metadata. An empty
+    /// directory in place of a disk becomes its replacement. One at a new path becomes an additional disk. On return,
+    /// every acknowledged change is visible.
     ///
     /// # Errors
     ///
-    /// [`Error`](crate::Error) says what the operator can do.
-    //
-    // The future is boxed here, as those of other large functions at the borders of crates are: the compiler makes the
-    // code of a future where it is polled, so each crate that opens a cluster would compile all that runs in one.
+    /// An [`Error`](crate::Error) that tells the operator what to do.
+    // The future is boxed, like other large futures at crate boundaries. The compiler generates a future's code where
+    // it is polled, so every crate that opens a cluster would otherwise compile all of it again.
     pub fn open(env: &Env, config: ClusterConfig) -> BoxFuture<'_, Result<Self>> {
         Box::pin(start::start(env, config))
     }
 
-    /// Identity of the cluster, chosen when it began.
+    /// Returns the cluster ID, which was chosen when the cluster was created.
     pub fn id(&self) -> u128 {
         self.cluster_id
     }
 
-    /// Makes a token with which nodes can join for as long as `valid_for`; print it on purpose only. Durable on return.
+    /// Creates a join token that is valid for `valid_for`. The token is a secret and must not be logged. Durable on
+    /// return.
     ///
     /// # Errors
     ///
@@ -101,8 +101,7 @@ impl Cluster {
         Ok(token.to_string())
     }
 
-    /// What all nodes agreed to call `name`: the value that is kept, or else `proposal`, if there is one, from now on.
-    /// Durable on return.
+    /// Returns the cluster-wide value `name`. If it is not set yet, it is first set to `proposal`. Durable on return.
     ///
     /// # Errors
     ///
@@ -118,7 +117,7 @@ impl Cluster {
         .await
     }
 
-    /// Replaces the value that all nodes call `name`. Durable on return.
+    /// Replaces the cluster-wide value `name`. Durable on return.
     ///
     /// # Errors
     ///
@@ -137,46 +136,47 @@ impl Cluster {
         *self.disk_hook.lock() = Some(hook);
     }
 
-    /// Where metadata is changed and read.
+    /// Returns the interface for reading and changing metadata.
     pub fn consensus(&self) -> Arc<dyn Consensus> {
         self.consensus.clone()
     }
 
-    /// Has everybody on this node wait for a majority instead of failing, until the value is dropped: for what a start
-    /// does. `None` for a node that decides without others.
+    /// Makes reads and proposals on this node wait for a quorum instead of failing, until the guard is dropped.
+    /// Intended for startup work. Returns `None` for a standalone node.
     pub fn be_patient(&self) -> Option<Patience> {
         self.links.server().map(|_| self.consensus.be_patient())
     }
 
-    /// The metadata's engine on this node.
+    /// Returns this node's metadata engine.
     pub fn engine(&self) -> &Arc<MetaEngine> {
         self.consensus.engine()
     }
 
-    /// The placement table and the disks now. Cheap; take it once an operation.
+    /// Returns the current placement table and disks. The call is cheap. Call it once per operation.
     pub fn topology(&self) -> Arc<Topology> {
         self.publisher.current()
     }
 
-    /// What time has certainly passed, as far as this node knows: what is due by then may end.
+    /// Returns the confirmed time, which has certainly passed. Anything that is due by then may expire.
     pub fn proven_time(&self) -> UnixMillis {
         self.consensus.times().proven
     }
 
-    /// The clock that clients see: this machine's, unless most nodes have another time.
+    /// Returns the clock for client requests: the local clock, corrected if the majority of nodes disagrees with it.
     pub fn clock(&self) -> Arc<dyn Clock> {
         Arc::new(MovedClock::new(self.env.clock.clone(), self.consensus.clone()))
     }
 
-    /// Tells of every new topology: disks that fail, return or are replaced, and slots that begin or end to move.
+    /// Subscribes to topology changes: disks that fail, return or are replaced, and slot moves that start or finish.
     pub fn subscribe(&self) -> watch::Receiver<Arc<Topology>> {
         self.publisher.subscribe()
     }
 
-    /// Notes that a census found every shard of these slots on its write target: moves and rebuilds end. Slots that
-    /// changed since are left alone, and so are those of groups that lost a write target since, though the slot be the
-    /// same again: the census did not look for what was written meanwhile. Returns how many were settled. Durable on
-    /// return.
+    /// Completes the moves and rebuilds of `slots`, for which a shard audit found every shard on the write target.
+    /// Returns the number of slots that were settled. Durable on return.
+    ///
+    /// A slot that has changed since the audit is skipped. So is a slot whose group has lost a write target since, even
+    /// if the slot has its old state again: the audit did not cover the writes in between.
     ///
     /// # Errors
     ///
@@ -186,42 +186,45 @@ impl Cluster {
         self.tables.change(move |view, table| Ok(settle(table, &still_counted(view, &slots)?))).await
     }
 
-    /// Whether this start brought disks that the cluster did not have.
+    /// Returns whether this start admitted new disks.
     pub fn has_new_disks(&self) -> bool {
         self.has_new_disks
     }
 
-    /// How the node is.
+    /// Returns the health of this node.
     pub fn health(&self) -> Health {
         Health::of(self.node(), &self.publisher.current(), &self.consensus, self.mirror_count)
     }
 
-    /// Waits until this node can serve nobody any more, as none of its disks takes metadata: end the process, so that
-    /// it starts again with what the disks really have. The other nodes go on. Never resolves while there is hope, nor
-    /// for a node that has no others: that serves reads as long as it can.
+    /// Waits until this node can no longer serve requests, typically because none of its disks accepts metadata.
+    ///
+    /// The caller should then exit, so that the process restarts from the state on the disks. The other nodes continue.
+    /// A sole voter serves reads for as long as it can, so for it this resolves only after a panic.
     pub async fn failed(&self) -> Error {
         Error::Consensus { reason: self.consensus.failed().await }
     }
 
-    /// Waits until a node without others, whose metadata could not be written any more, could do so after another
-    /// start: close it and open it again. It has served reads meanwhile. Never resolves while the node is healthy.
+    /// Waits until a sole voter whose metadata became unwritable could write again after a restart.
+    ///
+    /// The caller should then close and reopen the node, which serves reads meanwhile. Never resolves on a healthy
+    /// node.
     pub async fn writable_again(&self) {
         self.consensus.writable_again().await;
     }
 
-    /// Tells the other nodes that this one is about to stop, so that they count on it no more. It answers as before
-    /// until it is closed.
+    /// Notifies the other nodes that this one is about to stop, so that they stop relying on it. The node continues to
+    /// respond until it is closed.
     pub fn announce_stop(&self) {
         self.leaving.send_replace(true);
     }
 
-    /// Stops in reverse order of the start: the monitor, the consensus (which answers what is queued), the disks. Users
-    /// of the topology have stopped before.
+    /// Stops the node in reverse order of startup: the background tasks, the consensus (which completes queued
+    /// requests), then the disks. Users of the topology must have stopped before.
     ///
     /// # Errors
     ///
-    /// The first failure; everything is stopped nevertheless, and nothing acknowledged is lost. A disk that does not
-    /// close cleanly is no failure: its next start only takes longer.
+    /// The first failure. Everything is stopped regardless, and no acknowledged change is lost. A disk that does not
+    /// close cleanly is not an error, but its next start takes longer.
     pub fn close(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(self.stop_all())
     }
@@ -252,7 +255,7 @@ impl Cluster {
     }
 }
 
-/// Those of `slots` whose group still accepts commits of the epoch in which they were seen.
+/// Returns the `slots` whose group still accepts commits from the epoch in which they were observed.
 fn still_counted(view: &dyn View, slots: &[SlotSeen]) -> Result<Vec<SlotSeen>> {
     let mut counted = Vec::new();
     for seen in slots {

@@ -9,58 +9,59 @@ use placement::Profile;
 
 use crate::security::ClusterSecret;
 
-/// What the node is started for.
+/// The purpose for which the node is started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// To serve: begins the cluster, admits new disks, watches the disks.
+    /// Normal operation: the node may create the cluster, admits new disks, and monitors its disks.
     Serve,
-    /// To look at what is there: changes neither disks nor placement.
+    /// Inspection: the node changes neither its disks nor the placement.
     Inspect,
 }
 
-/// How a node is one of several.
+/// Settings of a node in a multi-node cluster.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// Where it listens for other nodes, and where they reach it: `HOST:PORT`.
+    /// The `HOST:PORT` on which the node listens, and at which other nodes reach it.
     pub address: String,
-    /// What fails together with it: the name of a rack, a room or a zone. Empty when nothing does.
+    /// The node's failure domain: the name of a rack, a room or a zone. Empty if it has none.
     pub rack: String,
-    /// What to do when the storage directories are blank.
+    /// The action to take when the storage directories are blank.
     pub entry: Entry,
-    /// With whom it becomes a cluster when nobody has said more than [`Entry::Member`].
+    /// Settings for cluster discovery, which runs on blank directories if `entry` is [`Entry::Member`].
     pub gathering: Option<Gathering>,
 }
 
-/// Machines that are started by the same command, and become a cluster by themselves.
+/// Settings for cluster discovery, with which machines started by the same command form a cluster.
 #[derive(Clone, Debug)]
 pub struct Gathering {
-    /// What only they know. It also admits machines that come later.
+    /// The shared secret. It also admits machines that join later.
     pub secret: ClusterSecret,
-    /// Where they listen for other nodes, `HOST:PORT`; the first one begins.
+    /// The `HOST:PORT` of each machine. The first machine creates the cluster.
     pub listed: Vec<String>,
 }
 
-/// How a node whose storage directories are blank comes to a cluster.
+/// How a node with blank storage directories enters a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Entry {
-    /// Not at all: the directories are those of a member.
+    /// The node neither creates nor joins a cluster. Its directories must belong to one, unless discovery is
+    /// configured.
     Member {
-        /// Addresses where other members may be, `HOST:PORT`: for a cluster whose nodes have all moved.
+        /// Additional `HOST:PORT` addresses of other members, for a cluster whose nodes have all moved.
         seeds: Vec<String>,
     },
-    /// It begins one.
+    /// The node creates a cluster.
     Init,
-    /// It joins one.
+    /// The node joins an existing cluster.
     Join {
         /// Addresses of members, `HOST:PORT`.
         seeds: Vec<String>,
-        /// The token to join with, as printed.
+        /// The join token, in its printed form.
         token: String,
     },
 }
 
 impl Entry {
-    /// Addresses where other nodes may be.
+    /// Returns the seed addresses at which other nodes may be found.
     pub fn seeds(&self) -> &[String] {
         match self {
             Self::Init => &[],
@@ -74,19 +75,20 @@ impl Entry {
 pub struct ClusterConfig {
     /// The storage directories of this node.
     pub disks: Vec<PathBuf>,
-    /// What the node is started for.
+    /// The purpose for which the node is started.
     pub purpose: Purpose,
-    /// How it is one of several; `None` for a node that is alone.
+    /// The multi-node settings. `None` for a standalone node.
     pub node: Option<NodeConfig>,
-    /// Redundancy to begin with; by the number of disks when `None`. Later starts may repeat it, not change it.
+    /// The erasure coding profile of a new cluster. `None` chooses it by the number of disks. Later starts may repeat
+    /// the profile, but not change it.
     pub profile: Option<Profile>,
     /// Asks the operator whether a store without parity may take the new directories. It may block.
     pub confirm_disks_without_parity: Option<fn() -> bool>,
     /// Largest size of a disk's extents, in bytes.
     pub extent_size_max: u64,
-    /// Files that each disk may keep open for reading.
+    /// Maximum number of files that each disk keeps open for reading.
     pub disk_files_max: usize,
-    /// Bytes of shards that may wait to be written to each disk, and as many of reads.
+    /// The size of each disk's write queue, and of its read queue, in bytes.
     pub disk_queue_bytes: u32,
     /// Memory for the index of each disk, in bytes. What does not fit is kept on the disk.
     pub disk_index_bytes: usize,
@@ -94,18 +96,18 @@ pub struct ClusterConfig {
     pub maintenance: Maintenance,
     /// Settings of the metadata.
     pub meta: MetaConfig,
-    /// How long a command may take to be decided.
+    /// Timeout for committing a command.
     pub propose_deadline: Duration,
-    /// How often disks are looked at.
+    /// Interval between disk checks.
     pub probe_interval: Duration,
-    /// How often the log of the metadata is reread in all its copies.
+    /// Interval between scrubs of all copies of the metadata log.
     pub log_reread_period: Duration,
-    /// How long a disk may be absent before others take over what it held.
+    /// How long a disk may be absent before it is declared lost and its shards are rebuilt elsewhere.
     pub absence_max: Duration,
 }
 
 impl ClusterConfig {
-    /// The defaults for `disks`.
+    /// Returns the default settings for `disks`.
     pub fn new(disks: Vec<PathBuf>) -> Self {
         Self {
             disks,

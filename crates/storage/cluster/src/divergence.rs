@@ -17,13 +17,13 @@ use tokio::sync::watch;
 use crate::raft::RaftConsensus;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
 
-/// How often a node compares itself with the others.
+/// Interval between comparisons.
 const PERIOD: Duration = Duration::from_secs(20);
 
-/// How long another may take to answer.
+/// Timeout for another node to respond.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Tells what this node made of its entries.
+/// Reports the hashes of the effects of the entries that this node has applied.
 pub(crate) struct MarksHandler(pub(crate) Arc<RaftConsensus>);
 
 impl Handler for MarksHandler {
@@ -41,20 +41,20 @@ pub(crate) struct Comparison {
     pub(crate) peers: Arc<Peers>,
 }
 
-/// What the voters made of the entries, compared with this node.
+/// The result of comparing this node's effects with those of the voters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Tally {
     voters: usize,
-    /// Voters that made the same of them, this node among them if it votes.
+    /// The number of voters with the same effects, including this node if it votes.
     like: usize,
-    /// Voters that made something else of them.
+    /// The number of voters with different effects.
     unlike: usize,
-    /// The leader, which is another node, did.
+    /// Whether the leader is another node and has different effects.
     differs_from_leader: bool,
 }
 
 impl Tally {
-    /// Whether this node is the one that is wrong, as far as can be told.
+    /// Returns whether this node is presumed to be the one that has diverged.
     fn condemns(self) -> bool {
         let is_majority = |count: usize| self.voters < 2 * count;
         is_majority(self.unlike) || (self.differs_from_leader && !is_majority(self.like))
@@ -62,7 +62,7 @@ impl Tally {
 }
 
 impl Comparison {
-    /// Compares, until `stopping` says so or this node is found to have diverged.
+    /// Compares periodically until `stopping` is set or this node has diverged.
     pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
         loop {
             tokio::select! {
@@ -81,7 +81,7 @@ impl Comparison {
         }
     }
 
-    /// Asks the voters, and the leader, what they made of the entries.
+    /// Compares this node's effects with those of each other voter.
     async fn compare(&self) -> Tally {
         let (voters, leader): (BTreeSet<NodeId>, Option<NodeId>) = {
             let metrics = self.consensus.metrics();
@@ -151,7 +151,7 @@ mod tests {
         }
     }
 
-    /// As [`MarksHandler`], of a node that made something else of its entries while `lies`.
+    /// As [`MarksHandler`], but reports different effects while `lies` is set.
     struct Liar {
         marks: MarksHandler,
         lies: Arc<AtomicBool>,
@@ -174,7 +174,7 @@ mod tests {
         lies: Arc<AtomicBool>,
     }
 
-    /// Three nodes that vote, the first of which leads.
+    /// Starts three voters. The first is the leader.
     async fn three_nodes() -> Vec<Node> {
         let door = Door::open(Env::real());
         let ids = [1, 2, 3].map(NodeId);
@@ -225,7 +225,7 @@ mod tests {
     async fn a_leader_that_differs_from_the_others_stops_and_the_others_go_on() {
         let mut nodes = three_nodes().await;
         create_bucket(&nodes[0].consensus, "before").await.unwrap();
-        // Read, and therefore applied, everywhere.
+        // After a linearizable read, each node has applied the entry.
         for node in &nodes {
             node.consensus.read().await.unwrap();
         }
@@ -234,12 +234,12 @@ mod tests {
             assert_eq!(tally, Tally { voters: 3, like: 3, unlike: 0, differs_from_leader: false });
         }
 
-        // One follower is found to differ: the others go on.
+        // One follower differs, and the other nodes continue.
         nodes[2].lies.store(true, Ordering::SeqCst);
         assert!(!nodes[0].comparison.compare().await.condemns());
         assert!(!nodes[1].comparison.compare().await.condemns());
 
-        // For the leader, both others differ.
+        // Both followers now differ from the leader.
         nodes[1].lies.store(true, Ordering::SeqCst);
         let Node { listening, consensus, comparison, .. } = nodes.remove(0);
         let stopping = watch::Sender::new(false);
@@ -247,9 +247,9 @@ mod tests {
         let refused = create_bucket(&consensus, "after").await;
         assert!(matches!(refused, Err(meta::Error::Inconsistent(_))), "{refused:?}");
         assert!(consensus.read().await.is_err() && !consensus.is_deciding());
-        // Started again it would serve what is wrong.
+        // After a restart, the node would serve wrong data.
         assert!(consensus.failed().now_or_never().is_none(), "it is to stay as it is, for inspection");
-        // Commands that were on their way to the former leader are undecided; another leads soon.
+        // Commands sent to the former leader have an unknown outcome. A new leader is elected soon.
         let goes_on = async { while create_bucket(&nodes[0].consensus, "after").await.is_err() {} };
         assert!(tokio::time::timeout(Duration::from_secs(30), goes_on).await.is_ok(), "the others elect nobody");
         for node in nodes {

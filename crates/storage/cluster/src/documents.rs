@@ -7,15 +7,15 @@ use meta::{Command, Consensus, Refusal, Reply, View, query};
 
 use crate::error::{Error, Result};
 
-/// Somebody else changing a document again and again is no way of life.
+/// Maximum number of compare-and-swap attempts under contention.
 const ATTEMPTS_MAX: usize = 16;
 
-/// What a document holds. A document that does not exist holds the default.
+/// The value of a metadata document. A missing document reads as the default value.
 pub(crate) trait Document: Clone + PartialEq + Default + Send + Sync {
-    /// What it is, for people.
+    /// The document's description in error messages.
     const WHAT: &'static str;
 
-    /// Its bytes; equal for equal values.
+    /// Encodes the value. Equal values give equal bytes.
     fn encode(&self) -> Vec<u8>;
 
     /// The inverse of [`Document::encode`].
@@ -26,7 +26,7 @@ pub(crate) trait Document: Clone + PartialEq + Default + Send + Sync {
     fn decode(bytes: &[u8]) -> Result<Self>;
 }
 
-/// The document `name` in `view`.
+/// Reads the document `name` from `view`.
 ///
 /// # Errors
 ///
@@ -35,7 +35,7 @@ pub(crate) fn read<T: Document>(view: &dyn View, name: &str) -> Result<T> {
     Ok(read_versioned(view, name)?.1)
 }
 
-/// The same with its version, which rises with every change; 0 for one that does not exist.
+/// Reads the document `name` and its version. The version rises with every change, and is 0 for a missing document.
 ///
 /// # Errors
 ///
@@ -47,12 +47,12 @@ pub(crate) fn read_versioned<T: Document>(view: &dyn View, name: &str) -> Result
     }
 }
 
-/// Makes `change` in the newest document `name`, and keeps it; nothing is proposed when it changes nothing. Durable on
-/// return. `change` is asked again when somebody else changed the document meanwhile.
+/// Applies `change` to the latest version of the document `name` and commits the result, unless nothing changed.
+/// `change` is called again after a concurrent update. Durable on return.
 ///
 /// # Errors
 ///
-/// What `change` refuses; [`Error::Meta`]; [`Error::Refused`] when others change it again and again.
+/// The errors of `change`; [`Error::Meta`]; [`Error::Refused`]; [`Error::Contended`] after too many concurrent updates.
 pub(crate) async fn change<T: Document, R: Send>(
     consensus: &Arc<dyn Consensus>,
     name: &str,
@@ -61,7 +61,7 @@ pub(crate) async fn change<T: Document, R: Send>(
     Ok(change_versioned(consensus, name, change).await?.1)
 }
 
-/// As [`change`], with the version that the document has now.
+/// As [`change`], but also returns the document's resulting version.
 ///
 /// # Errors
 ///
@@ -88,8 +88,8 @@ pub(crate) async fn change_versioned<T: Document, R: Send>(
 
 /// Sets the document `name` if it still has `version`, and returns its new version. Durable on return.
 ///
-/// Returns `None` if the document has changed. The change may be this call's own: a proposal that was taken for lost
-/// can take effect.
+/// Returns `None` if the document has changed. The change may be this call's own, because a proposal that appeared to
+/// fail can still be committed.
 ///
 /// # Errors
 ///

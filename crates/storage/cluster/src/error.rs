@@ -7,80 +7,80 @@ use placement::Profile;
 /// Result of this crate's operations.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why the node cannot start or change its shape. Messages say what the operator can do.
+/// An error of startup or of an operator command. The messages tell the operator what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Name at least one storage directory.
+    /// No storage directory was given.
     #[error("no storage directory was named: name at least one")]
     NoDisks,
-    /// Name each directory once.
+    /// A storage directory was given twice.
     #[error("{path:?} is named twice: name each storage directory once")]
     DuplicateDirectory {
         /// The directory.
         path: PathBuf,
     },
-    /// Remove the copy.
+    /// Two directories contain the same disk. The copy must be removed.
     #[error("{first:?} and {second:?} hold the same disk: one is a copy of the other, remove the copy")]
     DuplicateDisk {
         /// A directory.
         first: PathBuf,
-        /// Another one with the same disk.
+        /// Another directory with the same disk.
         second: PathBuf,
     },
-    /// Give each cluster its own directories.
+    /// The directories belong to different clusters.
     #[error("{first:?} and {second:?} belong to different clusters: name directories of one cluster only")]
     MixedClusters {
         /// A directory.
         first: PathBuf,
-        /// One of another cluster.
+        /// A directory of another cluster.
         second: PathBuf,
     },
-    /// Mount the device, or remove the directory and create it again to replace the disk.
+    /// A former mount point is now an empty directory. Mount the disk, or a replacement for it.
     #[error("{path:?} used to be a mounted disk and is an empty directory now: mount the disk that belongs there")]
     Unmounted {
         /// The directory.
         path: PathBuf,
     },
-    /// Bring the disks back that hold the metadata.
+    /// No available disk has the metadata. The missing disks must be brought back.
     #[error(
         "none of the {present} directories found holds the cluster's metadata: \
          bring back the disks that are missing ({missing:?})"
     )]
     MetadataMissing {
-        /// Directories of this cluster that are there.
+        /// The number of this cluster's directories that were found.
         present: usize,
-        /// Directories that were named and are not there, or cannot be read.
+        /// The configured directories that are missing or unreadable.
         missing: Vec<PathBuf>,
     },
-    /// Name the directories of a cluster.
+    /// A directory to inspect does not belong to the cluster.
     #[error("{path:?} is not part of the cluster: name the directories that the server was started with")]
     NotMember {
         /// The directory.
         path: PathBuf,
     },
-    /// Name more directories, or choose a narrower profile.
+    /// The erasure coding profile needs more directories than were given.
     #[error("erasure profile {profile} needs {} storage directories, {disks} are named: name more, or choose another profile", profile.shards())]
     TooFewDisks {
         /// The profile.
         profile: Profile,
-        /// Directories named.
+        /// The number of directories given.
         disks: usize,
     },
-    /// Name only the former directories, or confirm the new ones.
+    /// The operator declined to add disks to a store without parity.
     #[error("no disk was added: name only the former directories, or confirm the new ones with --erasure {profile}")]
     DisksDeclined {
         /// The store's profile, which has no parity.
         profile: Profile,
     },
-    /// Start without choosing a profile: it was chosen when the cluster began.
+    /// The requested profile differs from the one that was fixed when the cluster was created.
     #[error("the cluster keeps its data as {existing}, which cannot become {wanted}: start without another profile")]
     ProfileChanged {
-        /// What the data is kept as.
+        /// The cluster's profile.
         existing: Profile,
-        /// What was asked for.
+        /// The requested profile.
         wanted: Profile,
     },
-    /// Run the version that wrote it, or a newer one.
+    /// A document or file has an unknown format version. Run the release that wrote it, or a later one.
     #[error("the {what} has format version {found}, this program reads version {known}: run the version that wrote it")]
     UnknownFormat {
         /// The document.
@@ -90,26 +90,26 @@ pub enum Error {
         /// Version that this program reads.
         known: u8,
     },
-    /// Restore from a backup.
+    /// A document or file is corrupt. Restore from a backup.
     #[error("the {what} is damaged: {reason}")]
     Damaged {
         /// The document.
         what: &'static str,
-        /// What is wrong with it.
+        /// The kind of damage.
         reason: &'static str,
     },
-    /// The state machine refused what only this crate proposes: a mistake of ours.
+    /// The state machine refused a command that only this crate proposes. This indicates a bug.
     #[error("the cluster's own {what} was refused: {refusal}")]
     Refused {
-        /// What was proposed.
+        /// The subject of the command.
         what: &'static str,
-        /// The answer.
+        /// The state machine's refusal.
         refusal: meta::Refusal,
     },
-    /// Try again.
+    /// An update failed repeatedly because of concurrent changes. It can be retried.
     #[error("the {what} was changed by others again and again: try again")]
     Contended {
-        /// What was to be changed.
+        /// The document that was to be changed.
         what: &'static str,
     },
     /// A storage directory cannot be used; the message says why and what to do.
@@ -121,78 +121,78 @@ pub enum Error {
     /// The placement table cannot be used.
     #[error(transparent)]
     Placement(#[from] placement::Error),
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("{operation} failed on {path:?}")]
     Io {
-        /// What was tried.
+        /// The operation.
         operation: &'static str,
-        /// On what.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: std::io::Error,
     },
     /// The consensus cannot be started or has stopped; restart the node.
     #[error("the consensus has stopped: {reason}")]
     Consensus {
-        /// What it says.
+        /// The cause.
         reason: String,
     },
-    /// Start the node.
+    /// Recovery is unnecessary, because the node is already the only voter.
     #[error("node {} decides alone already: there is nothing to recover", node.0)]
     NotNeeded {
         /// The node.
         node: placement::NodeId,
     },
-    /// Use another node.
+    /// The node to recover is no longer a member. Use another node.
     #[error("node {} is no member of the cluster any more, by what it knows: recover another node", node.0)]
     NoMember {
         /// The node.
         node: placement::NodeId,
     },
-    /// A key or certificate cannot be made or read.
+    /// A key or certificate cannot be created or read.
     #[error("cannot make or read a certificate: {reason}")]
     Certificate {
-        /// What is wrong.
+        /// The cause.
         reason: String,
     },
-    /// Ask for another token, or have the members' addresses checked.
+    /// The node could not join. Use a new token, or check the members' addresses.
     #[error("the cluster did not admit this node: {reason}")]
     NotAdmitted {
-        /// What the members said, or why they were not reached.
+        /// The members' responses, or the reasons why they were unreachable.
         reason: String,
     },
-    /// Say how the node comes to its cluster.
+    /// The directories are blank, and neither `--init` nor `--join` was given.
     #[error("these directories are new: begin a cluster with --init, or join one with --join and --token")]
     NeitherInitNorJoin,
-    /// Name one disk by the first digits of its identity, as the overview lists it.
+    /// The ID prefix matches no disk, or more than one.
     #[error("no disk, or more than one, has an identity that begins with {disk:?}")]
     NoSuchDisk {
-        /// What was asked for.
+        /// The prefix that was given.
         disk: String,
     },
-    /// Mend what the reason says, and measure again.
+    /// A speed test failed.
     #[error("{reason}")]
     NotMeasured {
-        /// What the disk or its node says.
+        /// The error from the disk or its node.
         reason: String,
     },
-    /// Name a node by its number, as the overview lists it.
+    /// No node has the given ID.
     #[error("there is no node {node}")]
     NoSuchNode {
-        /// What was asked for.
+        /// The ID that was given.
         node: u64,
     },
-    /// Add disks first.
+    /// The command would leave fewer working disks than a stripe has shards.
     #[error(
         "only {left} working disks would be left, and {profile} needs {}: add disks first", profile.shards()
     )]
     TooFewLeft {
-        /// What data is kept as.
+        /// The erasure coding profile.
         profile: Profile,
         /// Disks that would be left.
         left: usize,
     },
-    /// Add disks, or delete data, first.
+    /// The remaining disks lack space for the shards that would have to move.
     #[error("the other disks have space for {free} more bytes, and {needed} would have to move there: add disks first")]
     NoRoom {
         /// Bytes that would have to move.
@@ -200,67 +200,67 @@ pub enum Error {
         /// Bytes that fit.
         free: u64,
     },
-    /// Wait until the cluster is healthy, or bring back what is missing.
+    /// Reads or writes would fail without the disk. Wait until the cluster is healthy.
     #[error("without it {shortfall}: wait until what is missing is back, or rebuilt")]
     Shortfall {
-        /// What could not be done.
+        /// The requests that could not be served.
         shortfall: String,
     },
-    /// Drain the disk first, and wait.
+    /// The disk still holds slots. Drain it, and wait until it is empty.
     #[error("disk {disk} still holds {slots} slots: drain it, and wait until `admin info` calls it empty")]
     DiskInUse {
         /// The disk.
         disk: placement::DiskId,
-        /// Slots that name it.
+        /// The number of slots that reference it.
         slots: usize,
     },
-    /// Drain the disk first.
+    /// The disk must be drained before it can be removed.
     #[error("disk {disk} is in service and can get slots: drain it, and wait until `admin info` calls it empty")]
     NotDrained {
         /// The disk.
         disk: placement::DiskId,
     },
-    /// Check the state of the disk, and repeat the command if it still applies.
+    /// Another command changed the disk's state during the checks. Repeat the command if it still applies.
     #[error("another command changed the state of disk {disk} during the checks: see `admin info`, and try again")]
     DiskChanged {
         /// The disk.
         disk: placement::DiskId,
     },
-    /// Wait.
+    /// The disk still holds handoff shards. Retry after they have been moved.
     #[error("{shards} shards still lie on disk {disk} in place of others: they are being moved, try again in a minute")]
     SubstitutesLeft {
         /// The disk.
         disk: placement::DiskId,
-        /// Shards that manifests expect there.
+        /// The number of handoff shards that manifests reference on it.
         shards: usize,
     },
-    /// Remove the node, or add another disk to it first.
+    /// The node would have no working disk left. Remove the node, or add another disk to it first.
     #[error("node {} would have no working disk left, and it keeps metadata on its disks: remove, or stop, the node instead", node.0)]
     LastDisk {
         /// The node.
         node: placement::NodeId,
     },
-    /// The node's reason says what to do.
+    /// The node did not add the directory.
     #[error("node {node} did not add it: {reason}")]
     NotAdded {
         /// The node.
         node: u64,
-        /// What it, or the connection to it, says.
+        /// The error from the node, or from the connection to it.
         reason: String,
     },
-    /// Do what is said of each node, and try again.
+    /// Some nodes prevent the feature level from being raised.
     #[error("the upgrade cannot be finished: {obstacles}")]
     NotFinished {
-        /// The nodes because of which the level cannot rise, and what to do with them.
+        /// Those nodes, each with its remedy.
         obstacles: String,
     },
-    /// Name the directory from the root.
+    /// The path of the directory to add is not absolute.
     #[error("{path:?} is relative: name the directory by its whole path on that node")]
     RelativePath {
         /// The directory.
         path: PathBuf,
     },
-    /// Nothing is to be done.
+    /// The directory is already a disk of this node.
     #[error("{path:?} is a disk of this node already: {disk}")]
     AlreadyAdded {
         /// The directory.
@@ -268,15 +268,15 @@ pub enum Error {
         /// The disk.
         disk: placement::DiskId,
     },
-    /// Name a directory of its own.
+    /// The directory contains another storage directory, or is contained in one.
     #[error("{path:?} and the storage directory {other:?} lie in one another: name a directory of its own")]
     Nested {
         /// The directory.
         path: PathBuf,
-        /// The disk that is there already.
+        /// The existing storage directory.
         other: PathBuf,
     },
-    /// Have the other node let it go first.
+    /// The directory holds a disk of another node, which must remove it first.
     #[error("{path:?} holds disk {disk} of node {}: drain and remove it there first", node.0)]
     DiskElsewhere {
         /// The directory.
@@ -286,25 +286,25 @@ pub enum Error {
         /// The node that it belongs to.
         node: placement::NodeId,
     },
-    /// Empty the directories, and have the node join anew.
+    /// The node was removed from the cluster. It can join again with empty directories.
     #[error("node {} was removed from the cluster: empty its directories and join anew", node.0)]
     Removed {
         /// The node.
         node: placement::NodeId,
     },
-    /// Start without `--init`.
+    /// `--init` was given, but the directories already belong to a cluster.
     #[error("{path:?} belongs to a cluster already: start without --init")]
     AlreadyBegun {
         /// A directory.
         path: PathBuf,
     },
-    /// Use the token of the cluster that the directories belong to.
+    /// The join token is for a different cluster than the directories.
     #[error("the token is for another cluster than the one that {path:?} belongs to")]
     WrongCluster {
         /// A directory.
         path: PathBuf,
     },
-    /// Check the running cluster instead.
+    /// A node of a multi-node cluster cannot be inspected offline. Check the running cluster instead.
     #[error(
         "node {} is one of several, and its metadata cannot be read without the others: check the running cluster with \
          `stonecrop admin scrub start`, `stonecrop admin heal lost` and `stonecrop key usage`",
@@ -314,21 +314,21 @@ pub enum Error {
         /// The node.
         node: placement::NodeId,
     },
-    /// Say where the other nodes reach this one.
+    /// A node of a multi-node cluster was started without its address.
     #[error("node {} is one of several: start it with --node-address", node.0)]
     NeedsAddress {
         /// The node.
         node: placement::NodeId,
     },
-    /// Copy the token again.
+    /// The join token cannot be parsed.
     #[error("this is no join token: it begins with `stonecrop1.` and is printed whole by the first node")]
     MalformedToken,
-    /// The address for other nodes cannot be listened on.
+    /// The address for calls from other nodes cannot be bound.
     #[error("cannot listen on {address} for other nodes")]
     Listen {
         /// The address.
         address: String,
-        /// What the system said.
+        /// The operating system's error.
         source: std::io::Error,
     },
     /// A background task panicked.
@@ -343,7 +343,7 @@ impl From<meta_engine::Error> for Error {
 }
 
 impl Error {
-    /// Whether it is about something that the cluster has only once its upgrade is finished.
+    /// Returns whether the operation needs a feature that is available only after the upgrade is finished.
     pub fn needs_finished_upgrade(&self) -> bool {
         matches!(self, Self::Meta(meta::Error::UpgradeUnfinished))
     }

@@ -20,7 +20,7 @@ use crate::rpc::{Peers, Server};
 use crate::shards::RemoteDisks;
 use crate::topology::Publisher;
 
-/// Keeps topology and addresses as the metadata says.
+/// The task that updates the topology and the peer addresses from the metadata.
 pub(crate) struct Follower {
     pub(crate) env: Env,
     pub(crate) node: NodeId,
@@ -36,7 +36,7 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    /// Runs until `stopping` says so.
+    /// Runs until `stopping` is set.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         let mut documents = self.consensus.documents();
         loop {
@@ -54,11 +54,11 @@ impl Follower {
         }
     }
 
-    /// Takes over what the state applied last says.
+    /// Updates this node's view from the last applied state.
     ///
     /// # Errors
     ///
-    /// [`crate::Error::Meta`] when it cannot be read.
+    /// [`crate::Error::Meta`] when the state cannot be read.
     pub(crate) fn refresh(&self, down: &BTreeSet<NodeId>) -> Result<()> {
         let view = self.consensus.engine().view();
         let fleet = Fleet::read(view.as_ref())?;

@@ -18,7 +18,7 @@ use crate::paused_work::PausedWork;
 use crate::rpc::Method;
 use crate::security::PublicKey;
 
-/// Where the flags of a roster's first disk are.
+/// The offset of the flags byte of a roster's first disk.
 const FLAGS_AT: usize = 21;
 
 fn add<D: Document + std::fmt::Debug>(samples: &mut Samples, name: &str, document: &D) {
@@ -60,7 +60,7 @@ fn golden_documents() {
             add(&mut samples, name, &roster);
             continue;
         }
-        // Whoever removes a disk declares it lost too. The sample says the one without the other: it is only read.
+        // A removed disk is always written with the lost flag too. The sample lacks that flag, so it is only decoded.
         let mut bytes = roster.encode();
         assert_eq!(bytes[FLAGS_AT], 0x42);
         bytes[FLAGS_AT] = 0x40;
@@ -70,7 +70,7 @@ fn golden_documents() {
     samples.check();
 }
 
-/// The level of the release that was the first to know a call, if that was not 0.1.
+/// Returns the feature level of the first release that supported `method`.
 fn release_of(method: Method) -> Level {
     match method {
         Method::Addresses | Method::ReadClock => 2,
@@ -89,7 +89,7 @@ fn golden_paths_of_calls() {
     samples.check();
 }
 
-/// Questions whose heads are plain values.
+/// Checks the calls whose heads are plain values.
 #[test]
 fn golden_plain_calls() {
     let mut samples = Samples::new("calls-plain");

@@ -15,15 +15,15 @@ use crate::membership::gathering::Introduction;
 use crate::rpc::{Levels, Method, Peers, Server, Tls};
 use crate::security::{ClusterSecret, NodeCredentials};
 
-/// Calls others, and answers them once it has a certificate.
+/// The RPC client, and the RPC server once the node has a certificate.
 pub(crate) struct Links {
     env: Env,
     pub(crate) levels: Arc<Levels>,
-    /// Addresses where other nodes may be, by the settings.
+    /// The configured addresses at which other nodes may be found.
     seeds: Vec<String>,
     secret: Option<ClusterSecret>,
     pub(crate) peers: Arc<Peers>,
-    /// The socket of a node that nobody knows yet.
+    /// The listener that is bound before the node has created or joined a cluster.
     bound: Mutex<Option<Box<dyn Listener>>>,
     open: Mutex<Option<Open>>,
     stopping: watch::Sender<bool>,
@@ -36,8 +36,10 @@ struct Open {
     announcer: Task,
 }
 
-/// Takes connections of other nodes to `address`. A machine's own name may mean its loopback interface there, as Debian
-/// has it in `/etc/hosts`, where no other machine arrives: then all interfaces are meant.
+/// Listens for other nodes on `address`.
+///
+/// A machine's own host name may resolve to loopback, as in Debian's `/etc/hosts`, which other machines cannot reach.
+/// The node then listens on all interfaces.
 ///
 /// # Errors
 ///
@@ -57,8 +59,8 @@ pub(crate) async fn listen(env: &Env, address: &str) -> Result<Box<dyn Listener>
 }
 
 impl Links {
-    /// No connections yet, of a node whose program reaches the level `highest`. Others may be found at `seeds`, and who
-    /// knows `secret` may join.
+    /// Creates unconnected links for a release that supports feature level `highest`. `seeds` are addresses of other
+    /// nodes. Machines that know `secret` may join.
     pub(crate) fn new(env: &Env, highest: Level, seeds: Vec<String>, secret: Option<ClusterSecret>) -> Self {
         let levels = Arc::new(Levels::new(highest));
         let peers = Arc::new(Peers::new(env.clone(), levels.clone()));
@@ -67,7 +69,7 @@ impl Links {
         Self { env: env.clone(), levels, seeds, secret, peers, bound, open, stopping }
     }
 
-    /// Takes `address` for a node that is about to begin or to join a cluster, before anything is changed for it.
+    /// Binds `address` before the node creates or joins a cluster, so that a failure leaves nothing changed.
     ///
     /// # Errors
     ///
@@ -78,7 +80,7 @@ impl Links {
         Ok(())
     }
 
-    /// Listens at `address`, calls others and tells them where this node is, as the node of `credentials`.
+    /// Starts the RPC server on `address`, enables outgoing calls with `credentials`, and announces the address.
     ///
     /// # Errors
     ///
@@ -105,17 +107,17 @@ impl Links {
         Ok(server)
     }
 
-    /// What admits machines without a token.
+    /// Returns the cluster secret, which admits machines without a token.
     pub(crate) fn secret(&self) -> Option<&ClusterSecret> {
         self.secret.as_ref()
     }
 
-    /// What answers other nodes; `None` for a node that is alone.
+    /// Returns the RPC server, or `None` for a standalone node.
     pub(crate) fn server(&self) -> Option<Arc<Server>> {
         self.open.lock().as_ref().map(|open| open.server.clone())
     }
 
-    /// Shows another certificate from now on.
+    /// Uses the certificate of `credentials` for new connections.
     ///
     /// # Errors
     ///
@@ -124,12 +126,12 @@ impl Links {
         self.open.lock().as_ref().map_or(Ok(()), |open| open.tls.renew(credentials))
     }
 
-    /// Where the other nodes are, as known before the metadata can be read.
+    /// Sets the peer addresses that are used until the metadata can be read.
     pub(crate) fn expect(&self, peers: impl IntoIterator<Item = (NodeId, String)>) {
         self.peers.set_addresses(peers.into_iter().collect());
     }
 
-    /// Drops all connections that others made.
+    /// Stops the listener and closes all incoming connections.
     ///
     /// # Errors
     ///

@@ -20,7 +20,7 @@ pub(crate) struct Local {
 }
 
 impl Local {
-    /// Finds out who this node is, joining a cluster or beginning one as `config` says, and opens its disks.
+    /// Determines this node's identity, creating or joining a cluster as `config` specifies, and opens its disks.
     pub(crate) async fn open(env: &Env, config: &mut ClusterConfig, links: &Links) -> Result<Self> {
         if config.disks.is_empty() {
             return Err(Error::NoDisks);

@@ -11,10 +11,10 @@ use placement::NodeId;
 use crate::cluster::Cluster;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Server};
 
-/// How long a node may take to answer.
+/// Timeout for a node to respond.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Answers a question; `None` when it makes no sense.
+/// Handles a query and returns the response, or `None` if the query is malformed.
 pub type QueryHandler = Arc<dyn Fn(Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
 
 /// The subject of a query. Each has its own call between nodes.
@@ -26,7 +26,7 @@ pub enum Topic {
     RootSecret,
 }
 
-/// Sends and answers the queries of one topic.
+/// Sends and handles the queries of one topic.
 pub struct Queries<'a> {
     cluster: &'a Cluster,
     method: Method,
@@ -40,7 +40,7 @@ pub(crate) struct NodeQueries {
     root_secret: Arc<Responder>,
 }
 
-/// Answers the queries of other nodes, once it has a handler. The heads of the call and of its response are bytes.
+/// Responds to other nodes' queries once it has a handler. The heads of the call and of its response are bytes.
 #[derive(Default)]
 struct Responder(RwLock<Option<QueryHandler>>);
 
@@ -73,12 +73,12 @@ impl Cluster {
 }
 
 impl Queries<'_> {
-    /// Has `handler` answer the questions of other nodes.
+    /// Registers `handler` for the queries of other nodes.
     pub fn respond(self, handler: QueryHandler) {
         *self.responder.0.write() = Some(handler);
     }
 
-    /// Asks all other nodes; returns what each says, or why it says nothing.
+    /// Sends `question` to all other nodes, and returns each node's response or error.
     pub async fn ask_others(self, question: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
         let Self { cluster, method, .. } = self;
         let others = cluster.links.peers.nodes().into_iter().filter(|node| *node != cluster.node());

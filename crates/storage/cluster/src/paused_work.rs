@@ -14,7 +14,7 @@ use crate::membership::nodes::{decode, encode};
 /// Name of the document that holds the [`PausedWork`].
 pub(crate) const PAUSED_WORK: &str = "cluster/halts";
 
-/// What operators have paused.
+/// The kinds of background work that operators have paused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PausedWork {
     /// Missing shards are not repaired or rebuilt.
@@ -23,7 +23,7 @@ pub struct PausedWork {
     pub rebalance: bool,
 }
 
-/// What can be paused.
+/// A kind of background work that can be paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Work {
     /// Repairing and rebuilding missing shards.
@@ -54,17 +54,17 @@ impl PausedWork {
 }
 
 impl Cluster {
-    /// What is paused now, as far as this node knows. Cheap.
+    /// Returns the paused work as this node knows it. The call is cheap.
     pub fn paused_work(&self) -> PausedWork {
         *self.paused.borrow()
     }
 
-    /// Tells when something is paused or goes on.
+    /// Subscribes to changes of the paused work.
     pub fn subscribe_paused_work(&self) -> watch::Receiver<PausedWork> {
         self.paused.subscribe()
     }
 
-    /// Pauses `work` on all nodes, also after restarts. Durable on return; each node ends what it is at first.
+    /// Pauses `work` on all nodes, also across restarts. Durable on return. Each node first finishes its current step.
     ///
     /// # Errors
     ///
@@ -73,7 +73,7 @@ impl Cluster {
         self.change_paused_work(|paused| *paused.of(work) = true).await
     }
 
-    /// Has `work` go on, on all nodes. Durable on return.
+    /// Resumes `work` on all nodes. Durable on return.
     ///
     /// # Errors
     ///

@@ -18,23 +18,23 @@ use placement::NodeId;
 use crate::cluster::Cluster;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
 
-/// How long a node may take to answer.
+/// Timeout for a node to respond.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// How long nothing is freed for the sake of a node that does not answer.
+/// How long an unresponsive node blocks the deletion of retired shards.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// Tells the index of the oldest state that a reader of this node may still read from; readers that begin later read
-/// from that or a newer one. `None` when that cannot be told now.
+/// Returns the log index of the oldest state that a reader on this node may still use, or `None` if it is currently
+/// unknown. Readers that start later use that state or a newer one.
 pub type ReadWatermark = Arc<dyn Fn() -> BoxFuture<'static, Option<u64>> + Send + Sync>;
 
-/// Asks other nodes for their read watermarks, and tells them this node's.
+/// Queries the read watermarks of other nodes, and reports this node's.
 pub(crate) struct ReadWatermarks {
     env: Env,
     node: NodeId,
     peers: Arc<Peers>,
     own: RwLock<Option<ReadWatermark>>,
-    /// When each node answered last, or was first asked, on the monotonic clock.
+    /// When each node last reported a watermark, or was first queried, on the monotonic clock.
     heard: Mutex<BTreeMap<NodeId, Duration>>,
 }
 
@@ -51,7 +51,7 @@ impl ReadWatermarks {
         answers.into_iter().try_fold(u64::MAX, |oldest, answer| Some(oldest.min(answer?)))
     }
 
-    /// The read watermark of `node`; `None` while it has to be waited for.
+    /// Returns the read watermark of `node`: `None` while it must be waited for, and `u64::MAX` after the timeout.
     async fn ask(&self, node: NodeId) -> Option<u64> {
         let asked = self.env.clock.monotonic();
         let answer = self.peers.call(node, Call::new(Method::OldestReader, &(), DEADLINE)).await;
@@ -78,7 +78,7 @@ impl Handler for ReadWatermarks {
             let own = self.own.read().clone();
             let oldest = match own {
                 Some(own) => own().await,
-                // It serves nobody yet; whoever comes reads what is newest then. But that is not known to be so.
+                // The node probably has no readers yet, but that is not guaranteed, so it reports no watermark.
                 None => None,
             };
             Some(Answer::new(&oldest))
@@ -88,23 +88,23 @@ impl Handler for ReadWatermarks {
 }
 
 impl Cluster {
-    /// Has this node answer other nodes who ask for its read watermark.
+    /// Registers the function that reports this node's read watermark to other nodes.
     pub fn tell_read_watermark(&self, oldest: ReadWatermark) {
         *self.read_watermarks.own.write() = Some(oldest);
     }
 
-    /// Index of the oldest state that a reader of another node may still read from; `u64::MAX` when there are no other
-    /// nodes. `None` when a node does not say: nothing may be freed now.
+    /// Returns the log index of the oldest state that a reader on another node may still use, or `u64::MAX` if there
+    /// are no other nodes. `None` means that a node has not reported, and no shard may be deleted now.
     pub async fn read_watermark_elsewhere(&self) -> Option<u64> {
         self.read_watermarks.oldest_elsewhere().await
     }
 
-    /// This node.
+    /// Returns this node's ID.
     pub fn node(&self) -> NodeId {
         self.read_watermarks.node
     }
 
-    /// Whether this node leads the cluster, as far as it knows: it does what one node has to do for all.
+    /// Returns whether this node believes that it is the leader. The leader runs the tasks that only one node may run.
     pub fn is_leader(&self) -> bool {
         self.consensus.is_leader()
     }
@@ -122,7 +122,7 @@ mod tests {
     const LEADER: NodeId = NodeId(1);
     const READER: NodeId = NodeId(2);
 
-    /// The real clock, and what the test adds to it.
+    /// The real clock, with an offset that the test controls.
     struct ShiftedClock {
         real: Arc<dyn Clock>,
         shift_seconds: AtomicU64,

@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use placement::{DiskId, Group, GroupId, Slot, Table};
 
-/// What a silence has to last, as a part of the time after which a disk is declared lost, by the group's spare shards.
+/// Divisors of the timeout for lost disks that give the rebuild delay, indexed by the group's number of spare shards.
 const SHARES: [u32; 2] = [30, 3];
 
-/// The slots, by group and write target, that others shall take over before their disks are declared lost.
+/// Returns the slots, as group and write target, that should be reassigned before their disks are declared lost.
 ///
-/// `silent` says for how long each disk that does not answer has not; `is_there` which disks are members, `leaves`
-/// which of them were told to leave.
+/// `silent` gives the downtime of each unresponsive disk. `is_there` tests whether a disk is a member, and `leaves`
+/// whether it is draining.
 pub(crate) fn early_replacements(
     table: &Table,
     silent: &BTreeMap<DiskId, Duration>,
@@ -43,7 +43,7 @@ pub(crate) fn early_replacements(
     wanted
 }
 
-/// Shards that every stripe of a group has on disks that answer.
+/// Returns the number of slots of a group whose shards are all on available disks.
 fn readable(row: &Group, answers: impl Fn(DiskId) -> bool) -> usize {
     let is_readable = |slot: &&Slot| match **slot {
         Slot::Stable(disk) => answers(disk),

@@ -49,7 +49,7 @@ use crate::timekeeping::{ClockHandler, ClockReader, Keeper};
 use crate::topology::Publisher;
 use crate::upgrade::Upgrader;
 
-/// Pause between attempts to reach a majority at the start.
+/// Backoff between attempts to reach a quorum at startup.
 const WAIT_PAUSE: Duration = Duration::from_millis(500);
 
 /// See [`Cluster::open`].
@@ -76,7 +76,7 @@ pub(crate) async fn start(env: &Env, mut config: ClusterConfig) -> Result<Cluste
     }
 }
 
-/// Opens the metadata, reaches the other nodes, and takes part in deciding.
+/// Opens the metadata, connects to the other nodes, and starts Raft.
 async fn start_consensus(
     env: &Env,
     config: &ClusterConfig,
@@ -109,7 +109,7 @@ async fn start_consensus(
     }
     let consensus = RaftConsensus::start(env, opened, identity.node, peers, config.propose_deadline).await?;
     if let (Some(server), Some(file)) = (listening, &identity.file) {
-        // What the log says is newer than what was known when the file was written.
+        // The addresses in the log are newer than those in the node file, and take precedence.
         let known = file.peers.iter().cloned().chain(consensus.addresses().await?);
         links.expect(known.filter(|(node, _)| *node != identity.node));
         consensus.serve(&server);
@@ -117,7 +117,7 @@ async fn start_consensus(
     Ok(consensus)
 }
 
-/// An inspection takes an empty directory for a missing disk, and refuses one that never was part of the cluster.
+/// Adapts `steps` for an inspection: a replacement counts as a missing disk, and a new directory is an error.
 fn without_admissions(steps: Vec<Step>) -> Result<Vec<Step>> {
     let inspected = |step| match step {
         Step::Admit { path, replaces: Some(disk), .. } => Ok(Step::Miss { disk, reason: format!("{path:?} is empty") }),
@@ -127,7 +127,7 @@ fn without_admissions(steps: Vec<Step>) -> Result<Vec<Step>> {
     steps.into_iter().map(inspected).collect()
 }
 
-/// What has been started so far.
+/// The components that have been started so far.
 struct Parts {
     env: Env,
     config: ClusterConfig,
@@ -163,7 +163,7 @@ impl Parts {
         self.config.purpose == Purpose::Inspect
     }
 
-    /// Compares disks and metadata, admits who is new, and starts to watch.
+    /// Reconciles the disks with the roster, admits new disks, and starts the background tasks.
     async fn bring_together(self, mut sites: Vec<Site>, mut open: OpenDisks) -> Result<Cluster> {
         if self.inspects() && self.consensus.has_other_voters(self.node()).await? {
             return Err(Error::NotAlone { node: self.node() });
@@ -232,7 +232,7 @@ impl Parts {
         let present = members.values().filter(|member| member.disk().is_some());
         disks.begin_start(present.map(|member| member.path.clone()).collect()).await?;
         for path in admitted {
-            // The certificate was kept before these were disks.
+            // The node file was written before these directories were formatted.
             let others = members.values().map(|member| member.path.clone()).filter(|other| *other != path).collect();
             copy_node_file(&self.env, others, path).await;
         }
@@ -259,7 +259,7 @@ impl Parts {
         Ok(cluster)
     }
 
-    /// Starts the tasks that keep the node in step with its disks and with the others.
+    /// Starts the background tasks, and registers the remaining RPC handlers.
     async fn begin_to_watch(
         self,
         cluster: &Cluster,
@@ -297,11 +297,11 @@ impl Parts {
             needed_at: BTreeMap::new(),
         };
         if self.consensus.is_leader() {
-            // A node that is alone can be written to as soon as it has started.
+            // This round places the disks, so that a standalone node is writable as soon as it has started.
             controller.work_at_start().await?;
         }
         if begins {
-            // A first start that was interrupted may have found one disk only. Later the node serves meanwhile.
+            // An interrupted first start may have left only one mirror. Later starts add mirrors in the background.
             monitor.mirror().await;
         }
         let stopping = || cluster.stopping.subscribe();
@@ -359,7 +359,7 @@ impl Parts {
         Ok(())
     }
 
-    /// Opens the disks that operators added to the running node: their directories count as named.
+    /// Opens the disks that operators added at run time, as if their directories were configured.
     async fn open_added(&self, roster: &Roster, sites: &mut Vec<Site>, open: &mut OpenDisks) -> Result<()> {
         let mut paths = roster.added();
         paths.retain(|path| sites.iter().all(|site| site.path != *path));
@@ -378,8 +378,7 @@ impl Parts {
         Ok(())
     }
 
-    /// Closes disks that operators have removed, or taken offline for long, although the settings name them. Their
-    /// metadata is old.
+    /// Closes configured disks that were removed, or are offline and were declared lost. Their metadata is stale.
     async fn leave_alone(&self, removed: OpenDisks) {
         for disk in removed.values() {
             tracing::warn!(path = %disk.path().display(), "a disk that was removed, or is offline, is left alone");
@@ -388,15 +387,15 @@ impl Parts {
         close_disks(removed.into_values()).await;
     }
 
-    /// Finds out what time has certainly passed. What a new store has decided by now is no witness, and older than now
-    /// by as long as that took.
+    /// Initializes the confirmed time. A new store ignores the log's clock, because its first entries confirm nothing
+    /// and would make the confirmed time lag by the duration of the startup.
     async fn read_clock(&self, open: &OpenDisks, is_new: bool) -> Result<Keeper> {
         let disks = open.values().map(|disk| disk.path().to_path_buf()).collect();
         let log = if is_new { None } else { query::last_change(self.consensus.newest().view.as_ref())? };
         Ok(Keeper::begin(&self.env, self.consensus.timekeeper().clone(), disks, log).await)
     }
 
-    /// Waits until the metadata can be read: at once for a node that is alone, else until enough others are there.
+    /// Waits until a quorum is available and the metadata can be read. Returns immediately on a standalone node.
     async fn wait_for_majority(&self) -> Result<()> {
         let mut attempts = 0_u32;
         loop {
@@ -417,7 +416,7 @@ impl Parts {
         }
     }
 
-    /// Enters this node, as it is now, into the list of nodes. One that begins to have others gets its certificate.
+    /// Records this node's address and rack in the list of nodes. A node with an address also gets a new certificate.
     async fn become_member(&self, consensus: &Arc<dyn Consensus>, sites: &[Site]) -> Result<Option<Renewal>> {
         let rack = self.config.node.as_ref().map_or("", |node| node.rack.as_str());
         let (id, address) = (self.node().0, self.address());
@@ -453,7 +452,7 @@ impl Parts {
         Ok(Some(renewal))
     }
 
-    /// The table that is kept, or a vacant one for a cluster that begins.
+    /// Loads the placement table, or returns a vacant one for a new cluster.
     async fn table(&self, consensus: &dyn Consensus, disks: usize) -> Result<Kept> {
         loop {
             match Kept::load(consensus).await? {
@@ -468,7 +467,7 @@ impl Parts {
                     let profile = initial_profile(&self.config, disks)?;
                     return Ok(Kept::unborn(Table::vacant(profile, disks.max(profile.shards()))));
                 }
-                // The bootstrap node was interrupted between its first start and the table.
+                // The bootstrap node was interrupted before it stored the first table.
                 None => self.env.clock.sleep(WAIT_PAUSE).await,
             }
         }

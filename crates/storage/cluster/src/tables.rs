@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 use crate::error::{Error, Result};
 use crate::topology::Publisher;
 
-/// Somebody else changing the table again and again is no way of life. Many nodes may settle slots at the same time.
+/// Maximum number of compare-and-swap attempts. Many nodes may settle slots at the same time.
 const ATTEMPTS_MAX: usize = 32;
 
 /// The table, and the version of the document that holds it.
@@ -39,7 +39,7 @@ impl Kept {
         self.version == 0
     }
 
-    /// A table that is not kept yet.
+    /// Wraps a table that has not been stored yet.
     pub(crate) fn unborn(table: Table) -> Self {
         Self { table: Arc::new(table), version: 0 }
     }
@@ -50,7 +50,7 @@ pub(crate) struct TableKeeper {
     env: Env,
     consensus: Arc<dyn Consensus>,
     publisher: Arc<Publisher>,
-    /// Held while a change is decided.
+    /// The latest known table. The lock is held while a change is committed.
     kept: Mutex<Kept>,
 }
 
@@ -59,15 +59,14 @@ impl TableKeeper {
         Self { env, consensus, publisher, kept: Mutex::new(kept) }
     }
 
-    /// Makes the change that `plan` proposes for the current table, and publishes the result. Durable on return.
+    /// Applies the change that `plan` returns for the current table, and publishes the result. Durable on return.
     ///
-    /// Returns the number of slots that changed. `plan`, which is given the state that holds the table too, runs off
-    /// the reactor: a large cluster is planned for a second. It is asked again when somebody else changed the table
-    /// meanwhile.
+    /// Returns the number of slots that changed. `plan` also receives the state that contains the table, and is called
+    /// again after a concurrent change. It runs off the reactor, because planning a large cluster takes a second.
     ///
     /// # Errors
     ///
-    /// [`Error::Placement`] when the plan is illegal, [`Error::Meta`], [`Error::Refused`], and what `plan` refuses.
+    /// [`Error::Placement`] when the plan is illegal, [`Error::Meta`], [`Error::Refused`], and the errors of `plan`.
     pub(crate) async fn change<P>(&self, plan: P) -> Result<usize>
     where
         P: Fn(&dyn View, &Table) -> Result<Plan> + Clone + Send + 'static,
@@ -124,7 +123,7 @@ impl TableKeeper {
         Err(Error::Contended { what: "placement table" })
     }
 
-    /// Takes over the table of `view`, which other nodes may have changed.
+    /// Reloads the table from `view` if another node has stored a newer one.
     fn refresh(&self, kept: &mut Kept, view: &dyn View) -> Result<()> {
         if let Some(document) = query::placement_table(view)?.filter(|document| kept.version < document.version) {
             *kept = Kept { table: Arc::new(Table::decode(&document.value)?), version: document.version };
@@ -133,12 +132,12 @@ impl TableKeeper {
         Ok(())
     }
 
-    /// The redundancy profile.
+    /// Returns the erasure coding profile.
     pub(crate) fn profile(&self) -> Profile {
         self.publisher.current().table().profile()
     }
 
-    /// How many slots name one of these disks.
+    /// Returns the number of slots that reference any of `disks`.
     ///
     /// # Errors
     ///
@@ -163,7 +162,7 @@ impl TableKeeper {
     }
 }
 
-/// The fences of the groups that differ between two tables.
+/// Returns the fences of the groups that differ between two tables.
 fn fences(view: &dyn View, before: &Table, after: &Table) -> Result<Vec<GroupFence>> {
     let mut fences = Vec::new();
     for (group, row) in after.groups().filter(|(_, row)| row.epoch == after.version()) {
@@ -174,11 +173,11 @@ fn fences(view: &dyn View, before: &Table, after: &Table) -> Result<Vec<GroupFen
     Ok(fences)
 }
 
-/// From which epoch on commits to `group`, which differs between two tables, are accepted.
+/// Returns the oldest epoch from which commits to `group` are accepted after the table has changed.
 ///
-/// A group goes on accepting commits of the epochs it accepted before, unless one of its slots has another target now:
-/// a shard that was written to the old target would be missed by whoever copies or rebuilds the slot. A split ends all
-/// older epochs: the stripes of half of those commits belong to another group, whose fence they would get round.
+/// A group keeps accepting its earlier epochs unless one of its slots has a new write target. The copy or rebuild of
+/// that slot would miss a shard that was written to the old target. A split also ends all earlier epochs: half of their
+/// stripes now belong to another group, whose fence those commits would bypass.
 fn accepted_from(before: &Table, after: &Table, group: GroupId, accepted_before: Option<Epoch>) -> Epoch {
     let is_split = before.groups().len() != after.groups().len();
     let slots = |table: &Table| table.group(group).map(|row| row.slots.clone()).unwrap_or_default();

@@ -12,14 +12,14 @@ use crate::security::{Authority, NodeCredentials, NodeKey};
 
 pub(crate) const CLUSTER: u128 = 77;
 
-/// What makes nodes members of one cluster.
+/// A test cluster's certificate authority, which issues node credentials.
 pub(crate) struct Door {
     pub(crate) env: Env,
     pub(crate) authority: Authority,
 }
 
 impl Door {
-    /// A new cluster.
+    /// Creates a new cluster.
     pub(crate) fn open(env: Env) -> Self {
         let authority = Authority::create(&env, CLUSTER).unwrap();
         Self { env, authority }
@@ -41,12 +41,12 @@ impl Door {
         Arc::new(Tls::new(&self.env, &self.credentials(node)).unwrap())
     }
 
-    /// The connections of `node`, which knows the others by these addresses.
+    /// Returns the RPC client of `node`, with `addresses` as its peers.
     pub(crate) fn peers(&self, node: NodeId, addresses: &[(NodeId, &str)]) -> Arc<Peers> {
         self.peers_with(node, addresses, Arc::new(Levels::new(level::HIGHEST)))
     }
 
-    /// As [`Door::peers`], of a node with these levels.
+    /// As [`Door::peers`], with the given feature levels.
     pub(crate) fn peers_with(&self, node: NodeId, addresses: &[(NodeId, &str)], levels: Arc<Levels>) -> Arc<Peers> {
         let peers = Peers::new(self.env.clone(), levels);
         peers.use_tls(self.tls(node));
@@ -55,7 +55,7 @@ impl Door {
     }
 }
 
-/// A server that runs.
+/// A running RPC server.
 pub(crate) struct Listening {
     pub(crate) server: Arc<Server>,
     pub(crate) address: String,
@@ -64,12 +64,12 @@ pub(crate) struct Listening {
 }
 
 impl Listening {
-    /// `node` listens; what it answers is up to the test.
+    /// Starts a server for `node`. The test registers the handlers.
     pub(crate) async fn start(door: &Door, node: NodeId) -> Self {
         Self::start_with(door, node, Arc::new(Levels::new(level::HIGHEST))).await
     }
 
-    /// A node with these levels.
+    /// Starts a server for `node` with the given feature levels.
     pub(crate) async fn start_with(door: &Door, node: NodeId, levels: Arc<Levels>) -> Self {
         let listener = door.env.net.listen("127.0.0.1:0".to_owned()).await.unwrap();
         let address = listener.local_address().unwrap().to_string();

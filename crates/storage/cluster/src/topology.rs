@@ -11,21 +11,21 @@ use crate::disks::handle::DiskHandle;
 use crate::disks::member::Member;
 use crate::disks::state::ObservedState;
 
-/// Why no group takes new stripes.
+/// The reason why no group accepts new stripes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoGroup {
     /// Too many disks are absent.
     TooFewDisks,
-    /// Enough disks are there, and too many of them are full.
+    /// Enough disks are present, but too many of them are full.
     DisksFull,
 }
 
-/// The placement table and the disks at one moment.
+/// An immutable view of the placement table and the disks.
 #[derive(Clone)]
 pub struct Topology {
     table: Arc<Table>,
     writable: WritableGroups,
-    /// The disks that some slot names.
+    /// The disks that at least one slot references.
     holders: BTreeSet<DiskId>,
     members: BTreeMap<DiskId, Member>,
 }
@@ -38,17 +38,17 @@ impl Topology {
         Self { table, writable, holders, members }
     }
 
-    /// The placement table.
+    /// Returns the placement table.
     pub fn table(&self) -> &Arc<Table> {
         &self.table
     }
 
-    /// The group for a new stripe and its row: one in which a write quorum of disks takes new shards; when there is
-    /// none, one that has a write quorum together with disks outside of it.
+    /// Chooses the group for a new stripe, and returns it with its row. Prefers groups in which a write quorum of disks
+    /// accepts shards. If there is none, it chooses a group that reaches the quorum with handoff disks.
     ///
     /// # Errors
     ///
-    /// [`NoGroup`] when there is none.
+    /// [`NoGroup`] when no group qualifies.
     pub fn choose(&self, stripe: StripeId) -> Result<(GroupId, &Group), NoGroup> {
         let chosen = self.writable.choose(stripe);
         let row = chosen.and_then(|group| Some((group, self.table.group(group)?)));
@@ -58,7 +58,7 @@ impl Topology {
         })
     }
 
-    /// The disk `disk`; `None` when it is absent or unknown.
+    /// Returns the handle of `disk`, or `None` if it is absent or unknown.
     pub fn disk(&self, disk: DiskId) -> Option<&DiskHandle> {
         self.members.get(&disk)?.disk()
     }
@@ -74,37 +74,36 @@ impl Topology {
         }
     }
 
-    /// The open disks of this node.
+    /// Returns the open disks of this node.
     pub fn local_disks(&self) -> impl Iterator<Item = &Arc<Disk>> {
         self.members.values().filter_map(Member::local)
     }
 
-    /// The disks that are being emptied and have no slot any more. Shards may lie there nevertheless, in place of
-    /// others.
+    /// Returns the draining disks that have no slot left. They may still hold handoff shards.
     pub fn emptied(&self) -> BTreeSet<DiskId> {
         let draining =
             self.members.iter().filter(|(_, member)| member.state().is_draining() && member.disk().is_some());
         draining.map(|(id, _)| *id).filter(|id| !self.has_slot(*id)).collect()
     }
 
-    /// Whether some slot names `disk`. A disk without a slot can be removed, so it takes no shards in place of others
-    /// (decision 0039).
+    /// Returns whether any slot references `disk`. A disk without a slot can be removed, so it receives no handoff
+    /// shards (decision 0039).
     pub fn has_slot(&self, disk: DiskId) -> bool {
         self.holders.contains(&disk)
     }
 
-    /// Whether `disk` is open and takes new shards.
+    /// Returns whether `disk` is open and accepts new shards.
     pub fn is_writable(&self, disk: DiskId) -> bool {
         self.members.get(&disk).is_some_and(takes_shards)
     }
 
-    /// Whether `node` does not answer, as far as it has a disk that could.
+    /// Returns whether `node` is unreachable. This is derived from its disks, so it is false if all of them are absent.
     pub(crate) fn is_down(&self, node: NodeId) -> bool {
         let is_silent = |member: &Member| matches!(member.state().observed(), ObservedState::Unreachable { .. });
         self.members.values().any(|member| member.node == node && is_silent(member))
     }
 
-    /// All disks of the cluster, absent ones included.
+    /// Returns all disks of the cluster, including absent ones.
     pub fn members(&self) -> &BTreeMap<DiskId, Member> {
         &self.members
     }
@@ -114,7 +113,7 @@ fn takes_shards(member: &Member) -> bool {
     member.state().takes_shards()
 }
 
-/// The groups for new stripes when the disks that `takes` says take new shards.
+/// Returns the groups that can receive new stripes. `takes` tests whether a disk accepts new shards.
 fn groups_that_take(
     table: &Table,
     members: &BTreeMap<DiskId, Member>,
@@ -147,7 +146,8 @@ impl Publisher {
         self.current.subscribe()
     }
 
-    /// Publishes `table`, unless a newer one has been: what this node changed may be applied here only later.
+    /// Publishes `table` unless a newer one is already published. This node may apply its own table change only after
+    /// it has published the result.
     pub(crate) fn set_table(&self, table: Arc<Table>) {
         self.current.send_if_modified(|current| {
             let is_newer = current.table.version() < table.version();
@@ -158,7 +158,7 @@ impl Publisher {
         });
     }
 
-    /// Puts `remote` in place of the disks of all nodes but `node`. Subscribers are told if that changes anything.
+    /// Replaces the disks of all nodes except `node` with `remote`. Notifies subscribers if anything changed.
     pub(crate) fn set_remote_members(&self, node: NodeId, remote: BTreeMap<DiskId, Member>) {
         self.current.send_if_modified(|current| {
             let before = current.members.iter().filter(|(_, member)| member.node != node);
@@ -175,7 +175,7 @@ impl Publisher {
         });
     }
 
-    /// Changes the members; subscribers are told.
+    /// Applies `change` to the members, and notifies subscribers.
     pub(crate) fn change_members(&self, change: impl FnOnce(&mut BTreeMap<DiskId, Member>)) {
         self.current.send_modify(|current| {
             let mut members = current.members.clone();

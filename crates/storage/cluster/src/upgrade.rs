@@ -21,43 +21,42 @@ use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::rpc::Peers;
 
-/// How long a node may take to answer.
+/// Timeout for a node to respond.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// How often the leader asks all nodes.
+/// Interval at which the leader polls all nodes.
 const PERIOD: Duration = Duration::from_secs(60);
 
-/// How long nothing may have spoken against it before the leader proposes a higher level by itself: as long as the
-/// older release can be put back.
+/// The grace period before the leader raises the feature level automatically. A rollback is possible during it.
 const PATIENCE: Duration = Duration::from_secs(3 * 24 * 3600);
 
-/// How far the upgrade of a cluster is.
+/// The progress of a cluster's upgrade.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Upgrade {
-    /// The level of the data.
+    /// The cluster's current feature level.
     pub level: Level,
-    /// The highest that the release of the node reaches that was asked.
+    /// The highest feature level that the responding node supports.
     pub highest: Level,
-    /// All members, by number.
+    /// All members, ordered by ID.
     pub nodes: Vec<NodeReach>,
 }
 
-/// What the release of a member reaches.
+/// The feature level that one member supports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeReach {
     /// The node.
     pub node: u64,
-    /// The highest level; `None` when it does not answer.
+    /// Its highest supported feature level, or `None` if it does not respond.
     pub highest: Option<Level>,
 }
 
 impl Upgrade {
-    /// The highest level that all members reach which answer.
+    /// Returns the highest feature level that all responding members support.
     fn common(&self) -> Level {
         self.nodes.iter().filter_map(|node| node.highest).min().unwrap_or(self.highest)
     }
 
-    /// Why the level cannot rise, node by node.
+    /// Returns a message for each node that prevents a higher feature level.
     fn obstacles(&self) -> Vec<String> {
         let obstacle = |node: &NodeReach| match node.highest {
             Some(highest) if self.level < highest => None,
@@ -71,15 +70,15 @@ impl Upgrade {
     }
 }
 
-/// Since when nothing speaks against a higher level.
+/// Tracks how long all responding members have supported a higher feature level.
 #[derive(Default)]
 struct GracePeriod {
-    /// The beginning, on the monotonic clock, and the highest level that all answers since then allowed.
+    /// The start of the period on the monotonic clock, and the highest level that all responses since then supported.
     held: Option<(Duration, Level)>,
 }
 
 impl GracePeriod {
-    /// Takes what the members answered at `now`; returns the level that is to be proposed, if any.
+    /// Records the members' responses at `now`. Returns the feature level to propose, if the grace period is over.
     fn note(&mut self, now: Duration, upgrade: &Upgrade) -> Option<Level> {
         let common = upgrade.common();
         if common <= upgrade.level {
@@ -94,7 +93,7 @@ impl GracePeriod {
     }
 }
 
-/// Asks the members which levels they reach, and raises the level.
+/// Queries the feature levels that the members support, and raises the cluster's level.
 pub(crate) struct Upgrader {
     pub(crate) env: Env,
     pub(crate) node: NodeId,
@@ -103,7 +102,7 @@ pub(crate) struct Upgrader {
 }
 
 impl Upgrader {
-    /// Proposes a higher level wherever this node leads, once its time has come; until `stopping` says so.
+    /// Raises the feature level after the grace period while this node is the leader. Runs until `stopping` is set.
     pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
         let mut grace = GracePeriod::default();
         loop {
@@ -132,7 +131,7 @@ impl Upgrader {
         }
     }
 
-    /// Which level the data has, and which ones the members reach.
+    /// Returns the current feature level, and queries the levels that the members support.
     async fn ask(&self) -> Result<Upgrade> {
         let view = self.consensus.read().await?.view;
         let nodes: Nodes = documents::read(view.as_ref(), NODES)?;
@@ -161,7 +160,7 @@ impl Upgrader {
             self.raise(upgrade.highest).await?;
             return self.ask().await;
         }
-        // Also when it was finished before: an order that is repeated is no mistake.
+        // Finishing an upgrade is idempotent.
         if upgrade.level == upgrade.highest && upgrade.nodes.iter().all(|node| node.highest >= Some(upgrade.level)) {
             return Ok(upgrade);
         }
@@ -184,7 +183,7 @@ impl Cluster {
         }
     }
 
-    /// How far the upgrade of the cluster is: asks all members.
+    /// Queries all members and returns the progress of the upgrade.
     ///
     /// # Errors
     ///
@@ -193,12 +192,14 @@ impl Cluster {
         self.upgrader().ask().await
     }
 
-    /// Raises the level of the data to the highest that all members reach, after which no older release can be put
-    /// back. Changes nothing where this release reaches no higher one, and all members that level. Durable on return.
+    /// Raises the feature level to the highest that all members support. Afterwards, a rollback to an older release is
+    /// impossible. Durable on return.
+    ///
+    /// Does nothing if the cluster is already at this release's highest level, and all members support it.
     ///
     /// # Errors
     ///
-    /// [`Error::NotFinished`] names the members because of which it cannot rise; [`Error::Meta`].
+    /// [`Error::NotFinished`], with the members that prevent it; [`Error::Meta`].
     pub async fn finish_upgrade(&self) -> Result<Upgrade> {
         self.upgrader().finish().await
     }
@@ -233,10 +234,10 @@ mod tests {
         for (hours, nodes, expected) in [
             (0, ready, None),
             (71, ready, None),
-            // What does not answer speaks not against it, but has to be there in the end.
+            // An unresponsive node does not reset the grace period, but it must respond before the level is raised.
             (72, silent, None),
             (73, ready, Some(2)),
-            // One goes back to the older release: the days begin anew.
+            // A node is rolled back, which restarts the grace period.
             (74, old, None),
             (75, ready, None),
             (146, ready, None),

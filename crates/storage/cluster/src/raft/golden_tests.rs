@@ -40,7 +40,7 @@ fn deletion() -> Vec<(Command, Vec<u8>)> {
 
 const TIME: UnixMillis = UnixMillis(1_700_000_000_000);
 
-/// Every kind of entry, and the level from which on it is written.
+/// Returns every kind of entry, with the feature level that introduced it.
 fn entries() -> Vec<(u16, &'static str, Entry)> {
     let raise = encoded(Command::RaiseLevel(RaiseLevel { to: 2 }));
     let entries = [
@@ -97,7 +97,7 @@ fn golden_raft_calls() {
     samples.check();
 }
 
-/// Tells of a snapshot. Only an engine makes one, but its bytes are known.
+/// Returns a snapshot header. Only an engine can create one, so it is decoded from known bytes.
 fn header() -> SnapshotHeader {
     let trees = vec![([1_u8; 9], vec![2_u8; 5])];
     let header =

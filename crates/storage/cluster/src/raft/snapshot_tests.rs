@@ -35,7 +35,7 @@ fn entry(index: u64, payload: EntryPayload<super::entry::Types>) -> Entry {
     Entry { log_id: raft_log_id(meta_engine::LogId { term: 1, node: 1, index }), payload }
 }
 
-/// The way to another node's engine.
+/// A page source that reads directly from another node's engine.
 struct Road(Arc<MetaEngine>);
 
 impl PageSource for Road {
@@ -44,7 +44,7 @@ impl PageSource for Road {
     }
 }
 
-/// What is sent of a snapshot: it travels as its encoding.
+/// Returns the snapshot's header after a round trip through its wire encoding.
 fn sent(snapshot: &StateSnapshot) -> SnapshotHeader {
     let StateSnapshot::Header(header) = snapshot else { panic!("what is built can be sent") };
     postcard::from_bytes(&postcard::to_stdvec(header).unwrap()).unwrap()
@@ -64,7 +64,7 @@ async fn a_snapshot_is_received_installed_and_the_log_goes_on_behind_it() {
     let last = raft_log_id(header.applied());
     let (mut documents, applied) = (follower.machine.documents(), follower.machine.applied());
     documents.borrow_and_update();
-    // openraft asks for the purge at once; it waits for the state that makes up for the entries.
+    // openraft requests the purge immediately. The purge waits until the snapshot that replaces the entries is durable.
     let install = follower.machine.install_snapshot(&snapshot.meta, snapshot.snapshot);
     let (purged, installed) = tokio::join!(follower.log.purge(last), install);
     purged.unwrap();

@@ -8,18 +8,18 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use env::{Buffer, Buffers};
 
-/// Messages of these sizes, shards above all, take a buffer that was used before: fresh memory costs page faults.
-/// Larger ones get memory for what has arrived, not for what the sender has declared.
+/// Messages in this size range, mostly shards, use a pooled buffer, because fresh memory costs page faults. Larger
+/// messages get memory as their data arrives, not for the size that the sender declares.
 const POOLED_SIZES: RangeInclusive<usize> = 256 << 10..=2 << 20;
 
-/// What has arrived of a message.
+/// A partly received message.
 pub(super) enum Assembly {
     Growing(Vec<u8>),
     Pooled { buffer: Buffer, size: usize },
 }
 
 impl Assembly {
-    /// For a message of the size that the sender has `declared`, if any.
+    /// Creates a buffer for a message of the size that the sender has `declared`, if any.
     pub(super) fn new(buffers: &Buffers, declared: Option<u64>) -> Self {
         let declared = declared.and_then(|size| usize::try_from(size).ok()).unwrap_or(0);
         if POOLED_SIZES.contains(&declared) {
@@ -29,7 +29,7 @@ impl Assembly {
         }
     }
 
-    /// Adds the next frame; `None` if there is no space, as it goes beyond what was declared.
+    /// Appends the next frame. Returns `None` if it exceeds the pooled buffer for the declared size.
     pub(super) fn push(&mut self, frame: &[u8]) -> Option<()> {
         match self {
             Self::Growing(bytes) => bytes.extend_from_slice(frame),

@@ -9,70 +9,70 @@ use placement::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Which pool of connections a call uses, and how many may be under way to one peer.
+/// The traffic class of a call, which selects its connection pool and its concurrency limit for each peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Class {
-    /// Heartbeats, votes, liveness: small, and never late.
+    /// Small, latency-sensitive calls, such as votes and gossip.
     Control,
-    /// Log entries, commands, questions.
+    /// Log entries and Raft heartbeats, commands and queries.
     Metadata,
     /// Shards and pages.
     Bulk,
 }
 
-/// What a node can be asked. Variants are called as their paths, which other releases know.
+/// An RPC method. The variants are named after their paths, which other releases depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Method {
-    /// Become a member.
+    /// Requests admission to the cluster.
     Join,
-    /// Say who is there, to somebody who knows the cluster secret. Release 0.1 does not know it.
+    /// A cluster discovery query from a machine that knows the cluster secret. Not supported by release 0.1.
     Introduce,
-    /// Raft: replicate entries.
+    /// Raft's AppendEntries.
     RaftAppend,
-    /// Raft: elect.
+    /// Raft's RequestVote.
     RaftVote,
-    /// Raft: take over a state; its pages are fetched with [`Method::Pages`].
+    /// Raft's InstallSnapshot. The pages are fetched with [`Method::Pages`].
     RaftSnapshot,
-    /// Have commands decided by the leader.
+    /// Forwards commands to the leader.
     Propose,
-    /// Learn from the leader up to which entry a read must see.
+    /// Requests the log index that a linearizable read must see.
     ReadIndex,
-    /// Tell of the metadata's newest snapshot; its pages are fetched with [`Method::Pages`].
+    /// Requests the header of the latest metadata snapshot. The pages are fetched with [`Method::Pages`].
     Offer,
-    /// Pages of the metadata's trees.
+    /// Fetches pages of the metadata's trees.
     Pages,
-    /// Liveness hints.
+    /// A message of the failure detector.
     Gossip,
-    /// Where nodes are, as they say themselves. Release 0.1 does not know it.
+    /// Exchanges address announcements. Not supported by release 0.1.
     Addresses,
-    /// What the node made of the entries that it applied.
+    /// Requests the hashes of the effects of applied entries, for divergence detection.
     EffectsMarks,
-    /// What the node's clock says. From level 2 on.
+    /// Reads the node's clock. Used from feature level 2 on.
     ReadClock,
-    /// The node's read watermark: the oldest state that a reader of it may still read from.
+    /// Requests the node's read watermark: the oldest state that its readers may still use.
     OldestReader,
-    /// Make a directory one of the node's disks.
+    /// Adds a directory as a disk of the node.
     AddDisk,
-    /// How much the node's disks hold, and how much more they take.
+    /// Requests the used and free space of the node's disks.
     DiskRooms,
-    /// A question about background work, or an order to it.
+    /// A query or command for background work.
     Work,
-    /// Operations on a disk's shards; which one is in the head.
+    /// Stores a shard. Like the other shard operations, it identifies the disk in its head.
     ShardAppend,
-    /// See [`Method::ShardAppend`].
+    /// Reads part of a shard. See [`Method::ShardAppend`].
     ShardRead,
-    /// See [`Method::ShardAppend`].
+    /// Looks up shards in a disk's index. See [`Method::ShardAppend`].
     ShardLookup,
-    /// See [`Method::ShardAppend`].
+    /// Deletes the shards of some writes. See [`Method::ShardAppend`].
     ShardDelete,
-    /// Measure a disk or a link. Release 0.1 does not know it.
+    /// Runs a speed test of a disk or a link. Not supported by release 0.1.
     Measure,
-    /// Prepare or finish a rotation of the root secret. Releases up to 0.6.1 do not know it.
+    /// Prepares or finishes a rotation of the root secret. Not supported by releases up to 0.6.1.
     RootSecret,
 }
 
 impl Method {
-    /// All of them.
+    /// All methods.
     pub(crate) const ALL: [Self; 23] = [
         Self::Join,
         Self::Introduce,
@@ -99,7 +99,7 @@ impl Method {
         Self::RootSecret,
     ];
 
-    /// Its name in the path.
+    /// Returns the method's name in the request path.
     fn name(self) -> &'static str {
         match self {
             Self::Join => "join",
@@ -128,25 +128,26 @@ impl Method {
         }
     }
 
-    /// Whether it is for those who have no certificate.
+    /// Returns whether callers without a certificate may use the method.
     pub(crate) fn is_open(self) -> bool {
         matches!(self, Self::Join | Self::Introduce)
     }
 
-    /// Its path in the request line of a caller that has this level. Whoever has no certificate has none yet.
+    /// Returns the request path for a caller at feature level `level`. Methods that need no certificate always use the
+    /// first level, because their callers have no state yet.
     pub(crate) fn path(self, level: Level) -> String {
         let level = if self.is_open() { level::FIRST } else { level };
         format!("/{level}/{}", self.name())
     }
 
-    /// The caller's level and the method of a path; `None` for an unknown one.
+    /// Parses a request path into the caller's feature level and the method. Returns `None` for an unknown path.
     pub(crate) fn of_path(path: &str) -> Option<(Level, Self)> {
         let (level, name) = path.strip_prefix('/')?.split_once('/')?;
         let method = Self::ALL.into_iter().find(|method| method.name() == name)?;
         Some((level.parse().ok()?, method))
     }
 
-    /// The pool that it uses.
+    /// Returns the method's traffic class.
     pub(crate) fn class(self) -> Class {
         match self {
             Self::Join | Self::RaftVote | Self::Gossip | Self::EffectsMarks | Self::OldestReader => Class::Control,
@@ -161,73 +162,72 @@ impl Method {
     }
 }
 
-/// One call.
+/// An RPC request.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
-    /// What is asked.
+    /// The method to call.
     pub(crate) method: Method,
-    /// The method's own postcard value.
+    /// The method's postcard-encoded arguments.
     pub(crate) head: Bytes,
-    /// Bytes that go with it, in pieces that follow each other.
+    /// The bulk data, in consecutive pieces.
     pub(crate) body: Vec<Bytes>,
-    /// How long the caller waits, and the callee works at most.
+    /// The timeout, which limits both the caller's wait and the callee's work.
     pub(crate) deadline: Duration,
-    /// The highest level that the caller's program reaches: noted by who receives the call.
+    /// The highest feature level that the caller supports. The receiver fills it in.
     pub(crate) reaches: Level,
 }
 
-/// The answer to a call. Whatever the method itself can refuse is in its head.
+/// An RPC response. Errors that are specific to the method are encoded in its head.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Answer {
-    /// The method's own postcard value.
+    /// The method's postcard-encoded result.
     pub(crate) head: Bytes,
-    /// Bytes that go with it, in pieces that follow each other; received, it is one piece or none.
+    /// The bulk data, in consecutive pieces. A received body has at most one piece.
     pub(crate) body: Vec<Bytes>,
-    /// Sent in place of an answer as 'overloaded': the call has had no effect, and may be tried again later or
-    /// elsewhere.
+    /// If set, the response is sent as 'overloaded': the call had no effect, and can be retried later or elsewhere.
     pub(crate) is_refusal: bool,
 }
 
-/// Why a call has no answer.
+/// The reason why a call got no response.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum CallError {
-    /// No connection, or it broke before the call was sent: it had no effect. Try another node, or later.
+    /// No connection was available, so the call was not sent and had no effect. Try another node, or retry later.
     #[error("node {} cannot be reached: {reason}", node.0)]
     Unreachable {
         /// The node.
         node: NodeId,
-        /// What failed.
+        /// The cause.
         reason: String,
     },
-    /// The call was sent, and no answer came in time: it may have an effect.
+    /// The call was sent and timed out. It may have taken effect.
     #[error("node {} did not answer in time", node.0)]
     Expired {
         /// The node.
         node: NodeId,
     },
-    /// The call was sent and the connection broke, or what came was no answer: it may have an effect.
+    /// The call was sent, but the connection broke or the response was invalid. It may have taken effect.
     #[error("the call to node {} broke off: {reason}", node.0)]
     Broken {
         /// The node.
         node: NodeId,
-        /// What was wrong.
+        /// The cause.
         reason: String,
     },
-    /// The node does not take this one for a member: it was removed from the cluster. The call had no effect.
+    /// The peer rejects this node because it was removed from the cluster. The call had no effect.
     #[error("node {} takes this node for none of the cluster", node.0)]
     Forbidden {
         /// The node.
         node: NodeId,
     },
-    /// The node runs an earlier release, which does not understand the call. Try again once it runs this one.
+    /// The node runs an earlier release that does not support the call. Retry after it has been upgraded.
     #[error("node {} reaches level {highest} only, and does not understand the call", node.0)]
     Behind {
         /// The node.
         node: NodeId,
-        /// The highest level that it reaches.
+        /// The highest feature level that it supports.
         highest: Level,
     },
-    /// Too many calls are under way to the node, or it refuses more: it had no effect. Try later.
+    /// Too many calls to the node are in flight, or the node refused the call. It had no effect. Retry later.
     #[error("node {} is overloaded", node.0)]
     Overloaded {
         /// The node.
@@ -236,44 +236,44 @@ pub(crate) enum CallError {
 }
 
 impl CallError {
-    /// Whether the call can have had an effect.
+    /// Returns whether the call may have taken effect.
     pub(crate) fn may_have_effect(&self) -> bool {
         matches!(self, Self::Expired { .. } | Self::Broken { .. } | Self::Behind { .. })
     }
 }
 
 impl Call {
-    /// A call with a head and no body.
+    /// Creates a call with a head and no body.
     ///
     /// # Panics
     ///
-    /// Panics when the head has no encoding, which only a mistake in its type can cause.
+    /// Panics if the head cannot be encoded, which only a mistake in its type can cause.
     pub(crate) fn new(method: Method, head: &impl Serialize, deadline: Duration) -> Self {
         Self { method, head: encode(head), body: Vec::new(), deadline, reaches: level::FIRST }
     }
 
-    /// The head as its method's type; `None` when the caller sent something else.
+    /// Decodes the head. Returns `None` if it is malformed.
     pub(crate) fn parse<T: DeserializeOwned>(&self) -> Option<T> {
         postcard::from_bytes(&self.head).ok()
     }
 }
 
 impl Answer {
-    /// An answer with a head and no body.
+    /// Creates a response with a head and no body.
     pub(crate) fn new(head: &impl Serialize) -> Self {
         Self { head: encode(head), ..Self::default() }
     }
 
-    /// Says that the call has had no effect, and may be tried again later or elsewhere.
+    /// Creates a refusal: the call had no effect, and can be retried later or elsewhere.
     pub(crate) fn refusal() -> Self {
         Self { is_refusal: true, ..Self::default() }
     }
 
-    /// The head as its method's type.
+    /// Decodes the head.
     ///
     /// # Errors
     ///
-    /// [`CallError::Broken`] when `node` sent something else.
+    /// [`CallError::Broken`] when `node` sent a malformed head.
     pub(crate) fn parse<T: DeserializeOwned>(&self, node: NodeId) -> Result<T, CallError> {
         postcard::from_bytes(&self.head).map_err(|error| CallError::Broken { node, reason: error.to_string() })
     }
@@ -283,13 +283,13 @@ fn encode(head: &impl Serialize) -> Bytes {
     postcard::to_stdvec(head).expect("heads are plain values, which always encode").into()
 }
 
-/// What a [`Handler`] returns; `None` answers that the call makes no sense.
+/// The result of a [`Handler`]. `None` rejects the call as malformed.
 pub(crate) type HandlerFuture<'a> = Pin<Box<dyn Future<Output = Option<Answer>> + Send + 'a>>;
 
-/// Answers the calls of some methods.
+/// Handles the calls of one or more methods.
 pub(crate) trait Handler: Send + Sync + 'static {
-    /// Answers `call` of the node `from`, whose certificate was checked. A received body is one piece or none. Dropped
-    /// when the caller's deadline has passed.
+    /// Handles `call` from the authenticated node `from`. A received body has at most one piece. The future is dropped
+    /// when the caller's timeout expires.
     fn handle(&self, from: NodeId, call: Call) -> HandlerFuture<'_>;
 }
 

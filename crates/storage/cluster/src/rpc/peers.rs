@@ -22,15 +22,16 @@ use super::resolver::Resolver;
 use super::tls::{Tls, connect_as_stranger, is_of_another_cluster};
 use super::wire::{self, Pieces};
 
-/// A node that does not take a connection within this time is not there.
+/// Connection timeout, after which a node counts as unreachable.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 
-/// How long idle connections are kept: less than the peer does. There are never more than calls may be under way: a
-/// node that closed some after each burst of calls would shake hands, which costs more than most calls, before the next
-/// one.
+/// How long idle connections are kept. This is shorter than the server's idle timeout.
+///
+/// Only the limit on concurrent calls bounds their number. Closing some after each burst would force new TLS
+/// handshakes, which cost more than most calls.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(120);
 
-/// Rounds of calls that may end behind the back of whoever made them.
+/// Maximum number of rounds whose remaining calls are completed in the background.
 const STRAGGLERS_MAX: usize = 8;
 
 /// The addresses of the nodes, `HOST:PORT`.
@@ -40,13 +41,13 @@ pub(crate) type Addresses = BTreeMap<NodeId, String>;
 pub(crate) struct Peers {
     env: Env,
     levels: Arc<Levels>,
-    /// Nothing until the node has a certificate: it reaches nobody.
+    /// Unset until the node has a certificate. No call can be made before.
     tls: OnceLock<Arc<Tls>>,
-    /// By the list of nodes.
+    /// The addresses from the list of nodes.
     addresses: ArcSwap<Addresses>,
-    /// By what nodes say themselves.
+    /// The addresses that nodes have announced.
     announced: ArcSwap<Addresses>,
-    /// Where a node was not found the last time.
+    /// The address at which the last failed connection attempt to each node was made.
     failed: Mutex<Addresses>,
     resolver: Resolver,
     pools: Mutex<BTreeMap<(NodeId, Class), Arc<Pool>>>,
@@ -56,12 +57,12 @@ pub(crate) struct Peers {
 
 /// The connections to one node for one class of calls.
 struct Pool {
-    /// One permit a call under way (a bulkhead: a node that hangs absorbs no more than these).
+    /// One permit per call in flight. This bulkhead limits the calls that a hung node can block.
     permits: Semaphore,
     idle: Mutex<Vec<Connection>>,
 }
 
-/// An open connection that nobody uses, and the address that it leads to.
+/// An open connection, and the address that it leads to.
 struct Connection {
     address: String,
     sender: SendRequest<Pieces>,
@@ -69,16 +70,16 @@ struct Connection {
     used_at: Duration,
 }
 
-/// How far a call has come.
+/// The progress of a call.
 #[derive(Default)]
 struct Progress {
     sent: bool,
-    /// The highest level that the node reaches, once it has answered anything.
+    /// The highest feature level that the node supports, once any response has arrived.
     highest: Option<Level>,
 }
 
 impl Class {
-    /// Calls that may be under way to one node.
+    /// Returns the maximum number of concurrent calls to one node.
     fn width(self) -> usize {
         match self {
             Self::Control => 16,
@@ -89,7 +90,7 @@ impl Class {
 }
 
 impl Peers {
-    /// Reaches nobody before it is told with which certificate, and where.
+    /// Creates a client that reaches no node until it has a certificate and addresses.
     pub(crate) fn new(env: Env, levels: Arc<Levels>) -> Self {
         Self {
             env,
@@ -104,34 +105,34 @@ impl Peers {
         }
     }
 
-    /// The levels that all calls tell.
+    /// Returns the feature levels that are sent with every call.
     pub(crate) fn levels(&self) -> &Levels {
         &self.levels
     }
 
-    /// Shows the certificate of `tls` from now on. Only the first call counts: that is exchanged in place.
+    /// Sets the TLS configuration. Later calls are ignored, because certificates are renewed within it.
     pub(crate) fn use_tls(&self, tls: Arc<Tls>) {
         self.tls.get_or_init(|| tls);
     }
 
-    /// Where the nodes are, from now on.
+    /// Replaces the addresses from the list of nodes.
     pub(crate) fn set_addresses(&self, addresses: Addresses) {
         self.pools.lock().retain(|(node, _), _| addresses.contains_key(node));
         self.addresses.store(Arc::new(addresses));
     }
 
-    /// Where nodes say that they are: tried before the others.
+    /// Replaces the announced addresses, which are tried first.
     pub(crate) fn set_announced(&self, addresses: Addresses) {
         self.announced.store(Arc::new(addresses));
     }
 
-    /// Every address where a node may be.
+    /// Returns all listed and announced addresses.
     pub(crate) fn all_addresses(&self) -> Vec<String> {
         let (listed, announced) = (self.addresses.load(), self.announced.load());
         listed.values().chain(announced.values()).filter(|address| !address.is_empty()).cloned().collect()
     }
 
-    /// Where to look for `node`: not where it was missed the last time, if there is another place.
+    /// Returns the address to dial for `node`. Avoids the address that failed last, if there is another.
     fn address(&self, node: NodeId) -> Option<String> {
         let (listed, announced) = (self.addresses.load(), self.announced.load());
         let places = [announced.get(&node), listed.get(&node)];
@@ -142,46 +143,46 @@ impl Peers {
         Some(other.unwrap_or(first).clone())
     }
 
-    /// The nodes that have an address.
+    /// Returns the known peers.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.addresses.load().keys().copied().collect()
     }
 
-    /// Whether another node says that this one was removed from the cluster; removal is for ever.
+    /// Returns whether any peer reports that this node was removed from the cluster. Removal is permanent.
     pub(crate) async fn say_removed(&self) -> bool {
         let ask = |node| self.call(node, Call::new(Method::OldestReader, &(), CONNECT_DEADLINE));
         let answers = join_all(self.nodes().into_iter().map(ask)).await;
         answers.iter().any(|answer| matches!(answer, Err(CallError::Forbidden { .. })))
     }
 
-    /// Asks `node`. Dropped before it resolves, the call may have an effect.
+    /// Calls `node`. If the future is dropped, the call may still take effect.
     ///
     /// # Errors
     ///
-    /// [`CallError`] says whether the call can have had an effect.
+    /// A [`CallError`], which shows whether the call may have taken effect.
     pub(crate) async fn call(&self, node: NodeId, call: Call) -> Result<Answer, CallError> {
         self.follow(node, call, &mut Progress::default()).await
     }
 
-    /// Has calls come to an end that nobody waits for any more. Broken off, each would cost its connection, and the
-    /// next one a handshake: whoever needs a majority asks all, and does not wait for the slowest. For nodes that hang
-    /// no more is done than for a few.
+    /// Completes `calls` in the background, after their caller has stopped waiting.
+    ///
+    /// A caller that needs a quorum calls all voters and does not wait for the slowest. Cancelling those calls would
+    /// close their connections and force new TLS handshakes. The number of such tasks is limited, in case nodes hang.
     pub(crate) fn see_out(&self, calls: impl Stream<Item: Send> + Send + 'static) {
         if let Ok(permit) = self.stragglers.clone().try_acquire_owned() {
             let ending = async move {
                 calls.for_each(|_| std::future::ready(())).await;
                 drop(permit);
             };
-            // Ends with the calls, which have deadlines.
+            // The task ends with the calls, which have timeouts.
             self.env.spawn.task("stragglers", Box::pin(ending));
         }
     }
 
-    /// The highest level that the program of `node` reaches, as it says now; `None` when it does not answer within
-    /// `deadline`.
+    /// Queries the highest feature level that `node` supports. Returns `None` if it does not respond within `deadline`.
     pub(crate) async fn highest_level_of(&self, node: NodeId, deadline: Duration) -> Option<Level> {
         let mut progress = Progress::default();
-        // A call that every release knows. Whatever is answered says it, a refusal too.
+        // Every release supports this call. Any response reveals the level, even a refusal.
         let _ = self.follow(node, Call::new(Method::OldestReader, &(), deadline), &mut progress).await;
         progress.highest
     }
@@ -265,19 +266,19 @@ impl Peers {
     }
 }
 
-/// Why nobody answers at a door.
+/// The failure of a call to an address rather than to a known node.
 #[derive(Debug)]
 pub(crate) enum DoorFault {
-    /// The node there is of another cluster: it will never admit this one.
+    /// The node at the address belongs to another cluster, and will never admit this one.
     AnotherCluster,
-    /// It does not know such a call: an older release runs there.
+    /// The node rejected the call as unknown or malformed, as an older release does.
     NotUnderstood,
-    /// What went wrong. It may work later.
+    /// Another failure, which may be temporary.
     Failed(String),
 }
 
-/// Asks the node at `address` as one with these `levels` and no certificate, if it is of the cluster whose authority
-/// has the `expected` fingerprint, or else of whichever. Says which fingerprint it was.
+/// Calls the node at `address` without a client certificate. If `expected` is set, the node's certificate authority
+/// must have that fingerprint. Returns the response and the authority's fingerprint.
 ///
 /// # Errors
 ///
@@ -305,7 +306,7 @@ pub(crate) async fn ask_stranger(
     }
 }
 
-/// A node that is being looked for, and where. Whoever is not found before the caller gives up was not there.
+/// A connection attempt. Dropped before it succeeds, it records its address as failed.
 struct Search<'a> {
     peers: &'a Peers,
     node: NodeId,
@@ -321,7 +322,7 @@ impl Drop for Search<'_> {
 }
 
 impl Tls {
-    /// Asks whichever member of the cluster is at `address`.
+    /// Calls the member at `address`, whichever node it is.
     ///
     /// # Errors
     ///
@@ -351,7 +352,7 @@ impl Tls {
     }
 }
 
-/// Makes one call over a connection of its own.
+/// Makes one call over a dedicated connection.
 async fn exchange<S: env::Stream>(
     env: &Env,
     stream: S,
@@ -382,12 +383,12 @@ impl Pool {
         loop {
             let mut connection = {
                 let mut idle = self.idle.lock();
-                // Others lead to where the node was, have been closed, or are about to be.
+                // Drop connections that lead to an old address, are closed, or are about to time out.
                 let is_fresh = |connection: &Connection| now < connection.used_at + IDLE_TIME_MAX;
                 idle.retain(|it| it.address == address && !it.sender.is_closed() && is_fresh(it));
                 idle.pop()?
             };
-            // Its task may not have seen yet that the answer before was read to the end.
+            // The connection's task may not have noticed yet that the previous response was fully read.
             if connection.sender.ready().await.is_ok() {
                 return Some(connection);
             }

@@ -13,14 +13,14 @@ use env::{Env, Stream};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// How long a lookup may take before the last answer is used.
+/// Timeout of a DNS lookup, after which the cached result is used.
 const LOOKUP_PATIENCE: Duration = Duration::from_millis(500);
-/// How long a name is not looked up after a failure: a lookup that hangs holds a thread.
+/// Backoff after a failed lookup, because each hung lookup occupies a thread.
 const LOOKUP_PAUSE: Duration = Duration::from_secs(2);
-/// Names that are remembered; far more than a cluster has at a time.
+/// Maximum number of cached names, far more than a cluster has at a time.
 const NAMES_MAX: usize = 4096;
 
-/// The last answers of DNS, by `HOST:PORT`.
+/// A cache of the last DNS results, by `HOST:PORT`.
 #[derive(Clone, Default)]
 pub(super) struct Resolver {
     known: Arc<Mutex<BTreeMap<String, Known>>>,
@@ -29,12 +29,12 @@ pub(super) struct Resolver {
 #[derive(Clone)]
 struct Known {
     addresses: Vec<SocketAddr>,
-    /// From when on the name is looked up again, on the monotonic clock.
+    /// The earliest time of the next lookup, on the monotonic clock.
     next_lookup: Duration,
 }
 
 impl Resolver {
-    /// Connects to `HOST:PORT`. Has no deadline of its own. Cancel safe.
+    /// Connects to `HOST:PORT`. Has no timeout of its own. Cancel safe.
     pub(super) async fn connect(&self, env: &Env, name: &str) -> io::Result<Box<dyn Stream>> {
         let parts = name.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
         let Some((host, port)) = parts.filter(|_| name.parse::<SocketAddr>().is_err()) else {
@@ -44,7 +44,7 @@ impl Resolver {
         let lookup = || {
             let (resolver, name, resolving) = (self.clone(), name.to_owned(), env.net.resolve(host.to_owned(), port));
             let (sender, answer) = oneshot::channel();
-            // A task of its own, so that a late answer serves the next connection. Ends with the lookup.
+            // The lookup runs in its own task, so that a late result is cached for the next connection.
             let task = async move {
                 let known = |addresses: &Vec<_>| Known { addresses: addresses.clone(), next_lookup: Duration::ZERO };
                 drop(sender.send(resolving.await.inspect(|addresses| resolver.remember(&name, known(addresses)))));
@@ -57,7 +57,7 @@ impl Resolver {
         if now < next_lookup {
             return connect_any(env, &addresses).await;
         }
-        // In advance, as the caller may give up first.
+        // The backoff is set before the lookup, because the caller may be cancelled during it.
         self.remember(name, Known { addresses: addresses.clone(), next_lookup: now + LOOKUP_PAUSE });
         let found = tokio::select! {
             biased;
@@ -100,7 +100,7 @@ mod tests {
         Hangs,
     }
 
-    /// Notes where it is asked to connect to, and connects nowhere.
+    /// A mock network that records the dialled addresses and makes no real connection.
     struct Network {
         dns: Mutex<Dns>,
         dialled: Mutex<Vec<String>>,

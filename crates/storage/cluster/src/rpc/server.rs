@@ -21,30 +21,30 @@ use super::levels::{self, Levels};
 use super::tls::Tls;
 use super::wire::{self, Pieces};
 
-/// Whoever connects has to greet within this time.
+/// Timeout of the TLS handshake.
 const GREETING_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Connections that may be open; one more is closed at once.
+/// Maximum number of open connections. Further ones are closed immediately.
 const CONNECTIONS_MAX: usize = 4096;
 
-/// A connection without a call for this long is closed: its node has others, or has vanished without a word. Nodes give
-/// up their own side earlier (`peers.rs`).
+/// Idle timeout of a connection, whose client uses others or has vanished. Clients close idle connections earlier
+/// (`peers.rs`).
 const IDLE_TIME_MAX: Duration = Duration::from_secs(300);
 
-/// How long a call waits for its turn.
+/// Timeout for a call to get a concurrency permit.
 const TURN_PATIENCE: Duration = Duration::from_secs(2);
 
-/// Pause after the system refused a connection, for want of file descriptors most likely.
+/// Backoff after `accept` fails, most likely for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// What happens on one connection.
+/// Counts the calls that have started and ended on one connection.
 #[derive(Clone, Default)]
 struct Activity {
     begun: Arc<AtomicU64>,
     ended: Arc<AtomicU64>,
 }
 
-/// A call under way; over when dropped.
+/// A guard that counts a call as in flight until it is dropped.
 struct CallUnderWay(Activity);
 
 impl Activity {
@@ -53,7 +53,7 @@ impl Activity {
         CallUnderWay(self.clone())
     }
 
-    /// Resolves once no call has begun or been under way for [`IDLE_TIME_MAX`].
+    /// Resolves once the connection has been idle for [`IDLE_TIME_MAX`].
     async fn cease(&self, clock: &dyn Clock) {
         loop {
             let before = self.begun.load(Ordering::Relaxed);
@@ -72,13 +72,13 @@ impl Drop for CallUnderWay {
     }
 }
 
-/// Who answers what, and who may ask.
+/// Authorizes incoming calls and dispatches them to their handlers.
 pub(crate) struct Server {
     env: Env,
     levels: Arc<Levels>,
     tls: Arc<Tls>,
     handlers: RwLock<BTreeMap<Method, Arc<dyn Handler>>>,
-    /// Nodes that were members and are none any more.
+    /// The nodes that were removed from the cluster.
     banned: RwLock<Vec<NodeId>>,
     control: Semaphore,
     metadata: Semaphore,
@@ -101,7 +101,7 @@ impl Server {
         })
     }
 
-    /// Has `handler` answer calls of `methods`. Methods without one are refused as overload: try later.
+    /// Registers `handler` for `methods`. A call without a handler is refused as overload, so that the caller retries.
     pub(crate) fn answer(&self, methods: &[Method], handler: Arc<dyn Handler>) {
         let mut handlers = self.handlers.write();
         for &method in methods {
@@ -109,12 +109,12 @@ impl Server {
         }
     }
 
-    /// Refuses these nodes, whatever certificate they have.
+    /// Refuses calls from `nodes`, even with a valid certificate.
     pub(crate) fn ban(&self, nodes: Vec<NodeId>) {
         *self.banned.write() = nodes;
     }
 
-    /// Takes connections until `stopping` says so; then all are dropped.
+    /// Accepts connections until `stopping` is set, and then closes all of them.
     pub(crate) async fn run(self: Arc<Self>, mut listener: Box<dyn Listener>, stopping: watch::Receiver<bool>) {
         let mut stopped = stopping.clone();
         loop {
@@ -201,13 +201,13 @@ impl Server {
         if self.levels.highest() < level {
             return Err(StatusCode::BAD_REQUEST);
         }
-        // Who joins is told the reason.
+        // A joining node is exempt, so that its handler can return the reason for the refusal.
         if !method.is_open() && levels::highest_of(request.headers()) < self.levels.own() {
             return Err(StatusCode::SERVICE_UNAVAILABLE);
         }
         let handler = self.handlers.read().get(&method).cloned();
         let handler = handler.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-        // Before the body is read: what waits for its turn takes no memory.
+        // The permit is acquired before the body is read, so that waiting calls hold no buffers.
         let _permit = tokio::select! {
             biased;
             permit = self.turns(method.class()).acquire() => permit.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?,
@@ -226,7 +226,7 @@ impl Server {
         let answer = tokio::select! {
             biased;
             answer = handler.handle(from, call) => answer,
-            // Nobody waits for the answer any more.
+            // The caller has timed out.
             () = &mut expired => return Err(StatusCode::REQUEST_TIMEOUT),
         };
         let answer = answer.ok_or(StatusCode::BAD_REQUEST)?;

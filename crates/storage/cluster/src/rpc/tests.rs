@@ -20,7 +20,7 @@ use crate::testing::{CLUSTER, Door, Listening};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// Answers with what it was sent, and who sent it.
+/// Responds with the request and the caller's node ID.
 struct Echo;
 
 impl Handler for Echo {
@@ -29,7 +29,7 @@ impl Handler for Echo {
     }
 }
 
-/// Never answers.
+/// Never responds.
 struct Silent;
 
 impl Handler for Silent {
@@ -59,7 +59,7 @@ impl Net for Counted {
     }
 }
 
-/// Node 2, which echoes shards and is silent about pages.
+/// Starts node 2, which echoes shard reads and never responds to page requests.
 async fn start(door: &Door) -> Listening {
     let listening = Listening::start(door, NodeId(2)).await;
     listening.server.answer(&[Method::ShardRead], Arc::new(Echo));
@@ -68,7 +68,7 @@ async fn start(door: &Door) -> Listening {
     listening
 }
 
-/// Node 1, which expects nodes 2 and 3 where node 2 is.
+/// Returns the client of node 1, which has the address of node 2 for both node 2 and node 3.
 fn caller(door: &Door, running: &Listening) -> Arc<Peers> {
     door.peers(NodeId(1), &[(NodeId(2), &running.address), (NodeId(3), &running.address)])
 }
@@ -193,7 +193,7 @@ async fn a_renewed_certificate_is_used_without_a_restart() {
     running.stop().await;
 }
 
-/// The levels of a node whose data has level `own`.
+/// Returns the levels of a node whose data is at feature level `own`.
 async fn levels(env: &Env, own: Level, highest: Level) -> Arc<Levels> {
     let files = SimFiles::new(1);
     files.mount(Path::new("/disk"));
@@ -227,10 +227,11 @@ async fn nodes_answer_each_other_as_far_as_their_programs_reach() {
         listening.server.answer(&[Method::ShardRead], Arc::new(Echo));
         let levels = levels(&door.env, caller.0, caller.1).await;
         let peers = door.peers_with(NodeId(1), &[(NodeId(2), &listening.address)], levels);
-        // A refusal may come before a long call has been sent, and is lost then with the connection.
+        // The call is small. A refusal can arrive before a large call is fully sent, and is then lost with the
+        // connection.
         let answer = peers.call(NodeId(2), Call::new(Method::ShardRead, &"question", DEADLINE)).await;
         assert!(expected(&answer), "{name}: {answer:?}");
-        // Refusals tell it, too.
+        // A refusal also reports the level.
         assert_eq!(peers.highest_level_of(NodeId(2), DEADLINE).await, Some(callee.1), "{name}");
         listening.stop().await;
         assert_eq!(peers.highest_level_of(NodeId(2), DEADLINE).await, None, "{name}");

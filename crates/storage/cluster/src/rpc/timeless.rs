@@ -14,11 +14,11 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 
 type Result<T> = std::result::Result<T, Error>;
 
-/// A verifier whose judgement does not depend on the time.
+/// A verifier that ignores the validity period of certificates.
 #[derive(Debug)]
 pub(super) struct Timeless<V: ?Sized>(pub(super) Arc<V>);
 
-/// Has `verify` judge at `now` or, where only that is wrong with a certificate, at a time at which it is valid.
+/// Runs `verify` at `now`. If the certificate is outside its validity period, retries at a time within it.
 fn at_its_time<T>(now: UnixTime, verify: impl Fn(UnixTime) -> Result<T>) -> Result<T> {
     match verify(now) {
         Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => verify(not_after),

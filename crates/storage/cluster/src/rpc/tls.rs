@@ -21,17 +21,19 @@ use super::timeless::Timeless;
 use crate::error::{Error, Result};
 use crate::security::{NodeCredentials, fingerprint, node_of_certificate, server_name};
 
-/// This node's end of all connections. Its certificate may be exchanged while connections are open.
+/// This node's TLS configuration. Its certificate can be replaced while connections are open.
 pub(crate) struct Tls {
     cluster_id: u128,
     certificate: Arc<Current>,
     acceptor: TlsAcceptor,
     connector: TlsConnector,
-    /// Takes any member for the right one.
+    /// A connector that accepts any member of the cluster.
     introducer: TlsConnector,
 }
 
 impl Tls {
+    /// Creates the TLS configuration from `credentials`.
+    ///
     /// # Errors
     ///
     /// [`Error::Certificate`] when the node's key or certificates cannot be used.
@@ -75,17 +77,17 @@ impl Tls {
         })
     }
 
-    /// Uses another certificate for connections made from now on.
+    /// Uses the certificate of `credentials` for new connections.
     ///
     /// # Errors
     ///
-    /// [`Error::Certificate`] when it cannot be used; the one before stays.
+    /// [`Error::Certificate`] when it cannot be used. The previous certificate then stays in use.
     pub(crate) fn renew(&self, credentials: &NodeCredentials) -> Result<()> {
         self.certificate.0.store(certified(&ring::default_provider(), credentials)?);
         Ok(())
     }
 
-    /// Greets `node`, which must prove that it is that node.
+    /// Performs the client handshake. The peer must present the certificate of `node`.
     pub(crate) async fn connect(
         &self,
         node: NodeId,
@@ -94,7 +96,7 @@ impl Tls {
         self.connector.connect(server_name(self.cluster_id, node), stream).await
     }
 
-    /// Greets whichever member is at the other end.
+    /// Performs the client handshake with any member of the cluster.
     pub(super) async fn introduce(
         &self,
         stream: Box<dyn Stream>,
@@ -102,7 +104,7 @@ impl Tls {
         self.introducer.connect(any_member(), stream).await
     }
 
-    /// Answers whoever has connected. `None` has shown no certificate of the cluster.
+    /// Performs the server handshake. The returned node is `None` if the client has no certificate of the cluster.
     pub(crate) async fn accept(
         &self,
         stream: Box<dyn Stream>,
@@ -115,8 +117,8 @@ impl Tls {
     }
 }
 
-/// Greets a member of the cluster whose authority has the `expected` fingerprint, or of whichever, without a
-/// certificate of one's own. Says which fingerprint it has.
+/// Performs the client handshake without a client certificate. If `expected` is set, the peer's certificate authority
+/// must have that fingerprint. Returns the stream and the authority's fingerprint.
 pub(crate) async fn connect_as_stranger(
     env: &Env,
     expected: Option<[u8; 32]>,
@@ -131,24 +133,24 @@ pub(crate) async fn connect_as_stranger(
         .with_custom_certificate_verifier(verifier)
         .with_no_client_auth();
     let stream = TlsConnector::from(Arc::new(config)).connect(any_member(), stream).await?;
-    // The verifier has let nobody pass without one.
+    // The verifier accepts no peer without a CA certificate.
     let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::last);
     let authority = shown.map(|certificate| fingerprint(certificate)).unwrap_or_default();
     Ok((stream, expected.unwrap_or(authority)))
 }
 
-/// A name that whoever is asked for it need not have.
+/// Returns a placeholder server name, which is not checked against the certificate.
 fn any_member() -> ServerName<'static> {
     ServerName::try_from("join.stonecrop.internal").expect("a DNS name")
 }
 
-/// Whether [`connect_as_stranger`] failed because the other end is of another cluster.
+/// Returns whether [`connect_as_stranger`] failed because the peer belongs to another cluster.
 pub(crate) fn is_of_another_cluster(error: &std::io::Error) -> bool {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
     cause == Some(&rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer))
 }
 
-/// The certificate and key that this node shows, and the authority's certificate behind it for those who join.
+/// Returns this node's key and certificate chain. The chain includes the CA certificate, which joining nodes need.
 fn certified(provider: &CryptoProvider, credentials: &NodeCredentials) -> Result<Arc<CertifiedKey>> {
     let chain = [&credentials.certificate, &credentials.authority].map(|der| CertificateDer::from(der.clone()));
     let certified = CertifiedKey::from_der(chain.to_vec(), credentials.key.for_tls(), provider).map_err(unusable)?;
@@ -159,7 +161,7 @@ fn unusable(error: rustls::Error) -> Error {
     Error::Certificate { reason: error.to_string() }
 }
 
-/// Whatever certificate is current.
+/// Supplies the current certificate to each handshake.
 struct Current(ArcSwap<CertifiedKey>);
 
 impl fmt::Debug for Current {
@@ -199,8 +201,8 @@ impl TimeProvider for Time {
     }
 }
 
-/// Accepts a node whose chain ends in the authority with the expected fingerprint, whichever node it is; with none, one
-/// whose chain ends in the last certificate that it shows.
+/// Accepts any node whose certificate is signed by the CA with the expected fingerprint. Without an expected
+/// fingerprint, it trusts the last certificate of the peer's chain as the CA.
 #[derive(Debug)]
 struct ByFingerprint {
     expected: Option<[u8; 32]>,

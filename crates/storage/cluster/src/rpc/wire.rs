@@ -26,20 +26,20 @@ use super::levels::{self, Levels};
 const HEAD: HeaderName = HeaderName::from_static("x-head");
 const DEADLINE: HeaderName = HeaderName::from_static("x-deadline");
 
-/// Largest body of a call or an answer, head included: a batch of log entries takes half of it at most.
+/// Maximum size of a request or response, including the head. A batch of log entries takes at most half of it.
 const SIZE_MAX: usize = 72 << 20;
 
-/// Longest time that a callee works for one call.
+/// Maximum time that the server works on one call.
 pub(crate) const DEADLINE_MAX: Duration = Duration::from_secs(120);
 
-/// A transfer of which nothing comes or goes for this long has stalled; noticed before twice that time. Longer than a
-/// callee lets a call wait before it reads its body.
+/// A transfer without progress for this long has stalled. The stall is detected within twice this time. The value
+/// exceeds the time that the server may queue a call before reading its body.
 pub(crate) const PROGRESS_DEADLINE: Duration = Duration::from_secs(3);
 
-/// Bytes handed over at a time: as fine as progress is seen.
+/// Maximum size of a body frame, which is the granularity of progress tracking.
 const FRAME_SIZE: usize = 256 << 10;
 
-/// Head and body in pieces, of known length, without copying.
+/// An HTTP body of known length that sends the head and body pieces without copying them.
 pub(crate) struct Pieces {
     pieces: VecDeque<Bytes>,
     size: u64,
@@ -53,17 +53,17 @@ impl Pieces {
         Self { pieces, size, left: Arc::new(AtomicU64::new(size)) }
     }
 
-    /// Tells how far the transfer is.
+    /// Returns a handle for observing the progress of the transfer.
     fn sending(&self) -> Sending {
         Sending(self.left.clone())
     }
 }
 
-/// How much of a message is still to be handed over to the connection.
+/// The number of bytes of a message that the connection has not yet taken.
 pub(crate) struct Sending(Arc<AtomicU64>);
 
 impl Sending {
-    /// Resolves when the connection takes nothing for too long; never once it has taken everything.
+    /// Resolves when the transfer stalls. Never resolves once the connection has taken the whole message.
     pub(crate) async fn stalled(self, clock: &dyn Clock) {
         let mut before = self.0.load(Ordering::Relaxed);
         while 0 < before {
@@ -103,7 +103,7 @@ impl Body for Pieces {
     }
 }
 
-/// The request that carries `call` of a node with these `levels` to `host`, and what tells how far it is.
+/// Builds the HTTP request for `call` to `host`. Also returns a handle for its progress.
 pub(crate) fn request(host: &str, levels: &Levels, call: Call) -> (Request<Pieces>, Sending) {
     let deadline = u64::try_from(call.deadline.as_millis()).unwrap_or(u64::MAX);
     let head_size = call.head.len();
@@ -119,7 +119,7 @@ pub(crate) fn request(host: &str, levels: &Levels, call: Call) -> (Request<Piece
     (request, sending)
 }
 
-/// The call of `method` that a request carries; `Err` is what to answer.
+/// Reads a call of `method` from `request`. The error is the status to respond with.
 pub(crate) async fn read_call(env: &Env, method: Method, request: Request<Incoming>) -> Result<Call, StatusCode> {
     let reaches = levels::highest_of(request.headers());
     let deadline = number(request.headers(), &DEADLINE).ok_or(StatusCode::BAD_REQUEST)?;
@@ -130,7 +130,7 @@ pub(crate) async fn read_call(env: &Env, method: Method, request: Request<Incomi
     Ok(Call { method, head, body, deadline, reaches })
 }
 
-/// The response that carries `answer`.
+/// Builds the HTTP response for `answer`.
 pub(crate) fn response(answer: Answer) -> Response<Pieces> {
     let head_size = answer.head.len();
     let mut response = Response::new(Pieces::new(answer.head, answer.body));
@@ -138,14 +138,14 @@ pub(crate) fn response(answer: Answer) -> Response<Pieces> {
     response
 }
 
-/// The response that says `status` and nothing else.
+/// Builds an empty response with `status`.
 pub(crate) fn refusal(status: StatusCode) -> Response<Pieces> {
     let mut response = Response::new(Pieces::new(Bytes::new(), Vec::new()));
     *response.status_mut() = status;
     response
 }
 
-/// The answer in the body of a response.
+/// Reads the head and body of an HTTP response.
 pub(crate) async fn read_answer(env: &Env, response: Response<Incoming>) -> Result<Answer, String> {
     let head_size = number(response.headers(), &HEAD).ok_or("the answer has no head")?;
     let (head, body) = read_pieces(env.clock.as_ref(), &env.buffers, head_size, response.into_body()).await?;
@@ -156,7 +156,7 @@ fn number(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }
 
-/// Reads head and body, as long as something comes.
+/// Reads a message and splits it into head and body. Fails if the transfer stalls.
 async fn read_pieces<B>(
     clock: &dyn Clock,
     buffers: &Buffers,

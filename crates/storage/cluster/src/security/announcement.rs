@@ -11,27 +11,27 @@ use crate::error::Result;
 
 const CONTEXT: &str = "stonecrop 2026 node address v1";
 
-/// Far more than an address takes.
+/// Size limit, far above that of any real address.
 const ADDRESS_SIZE_MAX: usize = 300;
 
-/// A node's word on where it is. The order of the fields is part of the call that carries it
+/// A node's signed announcement of its address. The field order is part of the wire format
 /// (`docs/formats/node-calls.md`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Announcement {
     /// The node.
     pub(crate) node: NodeId,
-    /// A later word has a higher one.
+    /// The sequence number. A later announcement has a higher one.
     pub(crate) number: u64,
-    /// Where it listens for other nodes, `HOST:PORT`.
+    /// The `HOST:PORT` on which it listens for other nodes.
     pub(crate) address: String,
     /// The node's certificate, DER.
     certificate: Vec<u8>,
-    /// Ed25519, by the certificate's key.
+    /// The Ed25519 signature, made with the certificate's key.
     signature: Vec<u8>,
 }
 
 impl Announcement {
-    /// The word of the node of `credentials`.
+    /// Creates a signed announcement for the node of `credentials`.
     ///
     /// # Errors
     ///
@@ -43,7 +43,8 @@ impl Announcement {
         Ok(Self { node, number, address: address.to_owned(), certificate, signature })
     }
 
-    /// Whether it is the word of a node of the cluster of `credentials`. Whoever passed it on need not be trusted.
+    /// Returns whether the announcement is signed by its node, and that node belongs to the cluster of `credentials`.
+    /// The node that relayed it need not be trusted.
     pub(crate) fn is_genuine(&self, env: &Env, credentials: &NodeCredentials) -> bool {
         let certificate = CertificateDer::from(self.certificate.as_slice());
         let names_node = node_of_certificate(&certificate, credentials.cluster_id) == Some(self.node);
@@ -59,7 +60,7 @@ impl Announcement {
             let verified = certificate.verify_for_usage(ALGORITHMS, &anchors, &[], now, usage, None, None);
             verified.map(drop)
         };
-        // Its time is no reason to doubt it (`rpc::timeless`).
+        // The certificate's validity period is ignored (`rpc::timeless`).
         match verify(UnixTime::since_unix_epoch(std::time::Duration::from_millis(env.clock.now().0))) {
             Err(webpki::Error::CertExpired { not_after, .. }) => verify(not_after),
             Err(webpki::Error::CertNotValidYet { not_before, .. }) => verify(not_before),
@@ -71,10 +72,10 @@ impl Announcement {
     }
 }
 
-/// What the keys of nodes are made for.
+/// The signature algorithms of node keys.
 const ALGORITHMS: &[&dyn rustls::pki_types::SignatureVerificationAlgorithm] = &[webpki::ring::ED25519];
 
-/// What is signed: a hash of everything, of fixed length.
+/// Returns the message to sign: a fixed-length hash of the cluster ID, node ID, sequence number and address.
 fn message(cluster_id: u128, node: NodeId, number: u64, address: &str) -> [u8; 32] {
     let head = [&cluster_id.to_be_bytes()[..], &node.0.to_be_bytes(), &number.to_be_bytes(), address.as_bytes()];
     blake3::derive_key(CONTEXT, &head.concat())

@@ -17,7 +17,7 @@ use crate::error::{Error, Result};
 /// How long a node's certificate is valid. It is renewed when a third of that has passed.
 pub(crate) const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
 
-/// How long the authority's is.
+/// How long the CA certificate is valid.
 const AUTHORITY_LIFETIME: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
 /// Clocks of nodes may differ by this much.
@@ -44,7 +44,7 @@ impl PublicKeyData for PublicKey {
     }
 }
 
-/// The document's form; the order of the fields is part of the format (`docs/formats/cluster-documents.md`).
+/// The stored form of the CA. The field order is part of the format (`docs/formats/cluster-documents.md`).
 #[derive(Serialize, Deserialize)]
 struct Stored {
     version: u8,
@@ -55,7 +55,7 @@ struct Stored {
 const VERSION: u8 = 1;
 
 impl Authority {
-    /// A new authority for a cluster.
+    /// Creates the certificate authority for a cluster.
     ///
     /// # Errors
     ///
@@ -67,12 +67,12 @@ impl Authority {
         Ok(Self { key, certificate: certificate.der().to_vec() })
     }
 
-    /// The authority's own certificate, DER.
+    /// Returns the CA certificate, in DER.
     pub(crate) fn certificate(&self) -> &[u8] {
         &self.certificate
     }
 
-    /// A certificate that says that `node` has the key whose public half is `public_key`.
+    /// Issues a certificate that binds `public_key` to `node`.
     ///
     /// # Errors
     ///
@@ -89,7 +89,7 @@ impl Authority {
         Ok(certificate.der().to_vec())
     }
 
-    /// Its bytes, with the key, for a document of the metadata.
+    /// Encodes the CA, including its private key, for a metadata document.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let stored = Stored { version: VERSION, key: self.key.pkcs8().to_vec(), certificate: self.certificate.clone() };
         postcard::to_stdvec(&stored).expect("plain values always encode")

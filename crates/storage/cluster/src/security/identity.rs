@@ -9,41 +9,41 @@ use zeroize::Zeroizing;
 use super::authority::PublicKey;
 use crate::error::{Error, Result};
 
-/// The top of the names in certificates. It is never resolved.
+/// The DNS suffix of the names in certificates. It is never resolved.
 const DOMAIN: &str = "stonecrop.internal";
 
-/// What precedes the 32 bytes of an Ed25519 key in PKCS#8 (RFC 8410 §7).
+/// The PKCS#8 header that precedes the 32 bytes of an Ed25519 key (RFC 8410 §7).
 const PKCS8_PREFIX: [u8; 16] =
     [0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20];
 
-/// A private key (Ed25519), in PKCS#8. Never formatted.
+/// An Ed25519 private key in PKCS#8. Its debug output omits the key.
 #[derive(Clone)]
 pub(crate) struct NodeKey(Zeroizing<Vec<u8>>);
 
-/// A node's key and certificate, and the authority's certificate to check others with.
+/// A node's key and certificate, and the CA certificate for verifying peers.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeCredentials {
     /// The cluster.
     pub(crate) cluster_id: u128,
-    /// The node that it names.
+    /// The node that the certificate identifies.
     pub(crate) node: NodeId,
     /// The node's key.
     pub(crate) key: NodeKey,
     /// The node's certificate, DER.
     pub(crate) certificate: Vec<u8>,
-    /// The authority's certificate, DER.
+    /// The CA certificate, DER.
     pub(crate) authority: Vec<u8>,
 }
 
 impl NodeKey {
-    /// A new key.
+    /// Generates a new key.
     pub(crate) fn generate(env: &Env) -> Self {
         let mut seed = Zeroizing::new([0; 32]);
         env.entropy.fill(seed.as_mut());
         Self([&PKCS8_PREFIX[..], seed.as_ref()].concat().into())
     }
 
-    /// The key in `pkcs8`, checked when it is first used.
+    /// Wraps the key in `pkcs8`, which is validated when it is first used.
     pub(crate) fn from_pkcs8(pkcs8: Vec<u8>) -> Self {
         Self(pkcs8.into())
     }
@@ -57,7 +57,7 @@ impl NodeKey {
         KeyPair::from_pkcs8_der_and_sign_algo(&key, &PKCS_ED25519).map_err(certificate_error)
     }
 
-    /// The public half, for a certificate.
+    /// Returns the public key, for a certificate.
     pub(crate) fn public_key(&self) -> Result<PublicKey> {
         let wrong = || Error::Certificate { reason: "an Ed25519 key has 32 bytes".to_owned() };
         Ok(PublicKey(self.pair()?.public_key_raw().try_into().map_err(|_| wrong())?))
@@ -74,17 +74,18 @@ impl std::fmt::Debug for NodeKey {
     }
 }
 
-/// The name that the certificate of `node` carries.
+/// Returns the DNS name in the certificate of `node`.
 pub(crate) fn node_name(cluster_id: u128, node: NodeId) -> String {
     format!("n{}.{cluster_id:032x}.{DOMAIN}", node.0)
 }
 
-/// The name that whoever answers as `node` must prove.
+/// Returns the TLS server name that the certificate of `node` must match.
 pub(crate) fn server_name(cluster_id: u128, node: NodeId) -> ServerName<'static> {
     ServerName::try_from(node_name(cluster_id, node)).expect("hexadecimal digits are a DNS name")
 }
 
-/// The node that a certificate, whose chain was checked, names; `None` for one that names no node of this cluster.
+/// Returns the node that a certificate identifies, or `None` if it is not a node of this cluster. The caller must
+/// verify the certificate's chain.
 pub(crate) fn node_of_certificate(certificate: &CertificateDer<'_>, cluster_id: u128) -> Option<NodeId> {
     let certificate = webpki::EndEntityCert::try_from(certificate).ok()?;
     let suffix = format!(".{cluster_id:032x}.{DOMAIN}");

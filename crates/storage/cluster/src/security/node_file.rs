@@ -16,7 +16,7 @@ const VERSION: u8 = 1;
 const CONTEXT: &str = "stonecrop 2026 node file v1";
 const HASH_SIZE: usize = 32;
 
-/// What a node knows of itself before it has read any metadata.
+/// The information that a node needs before it can read any metadata.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeFile {
     /// Its key and certificates.
@@ -39,11 +39,12 @@ struct Body {
     peers: Vec<(u64, String)>,
 }
 
-/// The node file of the disk at `disk`; `None` when there is none, or it is torn: another disk has it too. Blocks.
+/// Reads the node file of the disk at `disk`. Returns `None` if it is missing or torn, in which case another disk has a
+/// copy. Blocks.
 ///
 /// # Errors
 ///
-/// [`Error::Io`]; [`Error::UnknownFormat`] for a file of newer software.
+/// [`Error::Io`]; [`Error::UnknownFormat`] for a file of a later release.
 pub(crate) fn read_node_file(env: &Env, disk: &Path) -> Result<Option<NodeFile>> {
     let failed = |source| Error::Io { operation: "read", path: disk.join(NAME), source };
     small_file::read(env, disk, NAME).map_err(failed)?.map_or(Ok(None), |bytes| decode(&bytes))

@@ -7,8 +7,8 @@ use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-/// Whoever passes for a machine of the cluster is given something to guess at: each guess costs this much (OWASP's
-/// advice for PBKDF2).
+/// The PBKDF2 iteration count that OWASP recommends. An impostor at a listed address receives a proof that allows
+/// offline guessing, so each guess must be expensive.
 const ROUNDS: NonZero<u32> = NonZero::new(600_000).expect("not zero");
 
 const SALT: &[u8] = b"stonecrop 2026 cluster secret v1";
@@ -16,46 +16,48 @@ const QUESTION: &[u8] = b"question";
 const PROOF: &[u8] = b"proof";
 const ADMISSION: &[u8] = b"admission";
 
-/// What only the machines of a cluster know. It admits, and nothing else: calls between members prove themselves by
-/// certificates. Never formatted.
+/// The pre-shared secret of a cluster's machines. It is used only for admission; members authenticate their calls with
+/// certificates. Its debug output omits the secret.
 #[derive(Clone)]
 pub struct ClusterSecret(Zeroizing<[u8; 32]>);
 
 impl ClusterSecret {
-    /// The secret that `text` stands for. Blocks for a fraction of a second.
+    /// Derives the secret from the passphrase `text`. Blocks for a fraction of a second.
     pub fn new(text: &str) -> Self {
         let mut key = Zeroizing::new([0; 32]);
         pbkdf2::derive(PBKDF2_HMAC_SHA256, ROUNDS, SALT, text.as_bytes(), key.as_mut());
         Self(key)
     }
 
-    /// Shows that somebody with this secret asks with `nonce`. Who cannot is told nothing that could be guessed at.
+    /// Returns the caller's proof of the secret for `nonce`. A caller without this proof gets no response that would
+    /// allow offline guessing.
     pub(crate) fn ask(&self, nonce: &[u8; 32]) -> [u8; 32] {
         self.derive(&[QUESTION, nonce])
     }
 
-    /// Whether `proof` is [`ClusterSecret::ask`]. Takes the same time for every other one.
+    /// Returns whether `proof` equals the result of [`ClusterSecret::ask`], in constant time.
     pub(crate) fn has_asked(&self, nonce: &[u8; 32], proof: &[u8; 32]) -> bool {
         self.ask(nonce).ct_eq(proof).into()
     }
 
-    /// Proves to who asked with `nonce` that `answer` is of a machine with this secret, and of the one whose authority
-    /// has this fingerprint: who passes it on has another.
+    /// Returns the responder's proof of the secret for `nonce` and `answer`. The proof is bound to the `fingerprint` of
+    /// the responder's CA, so that a man in the middle cannot relay it.
     pub(crate) fn prove(&self, nonce: &[u8; 32], fingerprint: &[u8; 32], answer: &[u8]) -> [u8; 32] {
         self.derive(&[PROOF, nonce, fingerprint, answer])
     }
 
-    /// What admits to a cluster, as the secret of a token does.
+    /// Returns the value that admits a node to the cluster in place of a token's secret.
     pub(crate) fn admission(&self, cluster_id: u128) -> [u8; 32] {
         self.derive(&[ADMISSION, &cluster_id.to_be_bytes()])
     }
 
-    /// Whether `secret` is [`ClusterSecret::admission`]. Takes the same time for every other one.
+    /// Returns whether `secret` equals the result of [`ClusterSecret::admission`], in constant time.
     pub(crate) fn admits(&self, cluster_id: u128, secret: &[u8; 32]) -> bool {
         self.admission(cluster_id).ct_eq(secret).into()
     }
 
-    /// All parts but the last have a length of their own.
+    /// Computes a keyed hash of `parts`. Only the last part may vary in length, so that the concatenation is
+    /// unambiguous.
     fn derive(&self, parts: &[&[u8]]) -> [u8; 32] {
         *blake3::keyed_hash(&self.0, &parts.concat()).as_bytes()
     }

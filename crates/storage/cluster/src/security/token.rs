@@ -13,48 +13,48 @@ use zeroize::Zeroize;
 
 use crate::error::{Error, Result};
 
-/// What every token begins with.
+/// The prefix of every token.
 const PREFIX: &str = "stonecrop1.";
 
 const SECRET_CONTEXT: &str = "stonecrop 2026 join token v1";
 const FINGERPRINT_CONTEXT: &str = "stonecrop 2026 authority fingerprint v1";
 
-/// Cluster id, fingerprint, secret.
+/// The size of a token's cluster ID, fingerprint and secret, in bytes.
 const SIZE: usize = 16 + 32 + 32;
 
-/// What a node presents to be admitted. It formats as the text that people copy, so print it on purpose only.
+/// The credential that a node presents to join. `Display` prints the whole token, so it must not be logged.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct JoinToken {
     /// The cluster to join.
     pub(crate) cluster_id: u128,
-    /// What the certificate of its authority must hash to.
+    /// The expected fingerprint of the cluster's CA certificate.
     pub(crate) fingerprint: [u8; 32],
-    /// What proves that the bearer may join.
+    /// The bearer secret that authorizes the join.
     pub(crate) secret: [u8; 32],
 }
 
-/// What the cluster remembers of a token: not enough to make one.
+/// The stored record of a token. It has only a hash of the secret, so the token cannot be recovered from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TokenRecord {
     digest: [u8; 32],
-    /// Milliseconds since 1970 after which it admits nobody.
+    /// The expiry time, in milliseconds since 1970.
     expires: u64,
 }
 
-/// The fingerprint of an authority's certificate.
+/// Returns the fingerprint of a CA certificate.
 pub(crate) fn fingerprint(authority: &[u8]) -> [u8; 32] {
     blake3::derive_key(FINGERPRINT_CONTEXT, authority)
 }
 
 impl JoinToken {
-    /// A new token for the cluster with this authority.
+    /// Generates a token for the cluster with the CA certificate `authority`.
     pub(crate) fn generate(env: &Env, cluster_id: u128, authority: &[u8]) -> Self {
         let mut secret = [0; 32];
         env.entropy.fill(&mut secret);
         Self { cluster_id, fingerprint: fingerprint(authority), secret }
     }
 
-    /// What to remember of it, for as long as it is valid.
+    /// Returns the record to store for this token, which expires after `valid_for`.
     pub(crate) fn record(&self, env: &Env, valid_for: Duration) -> TokenRecord {
         let span = u64::try_from(valid_for.as_millis()).unwrap_or(u64::MAX);
         TokenRecord { digest: digest(&self.secret), expires: env.clock.now().0.saturating_add(span) }
@@ -62,13 +62,13 @@ impl JoinToken {
 }
 
 impl TokenRecord {
-    /// Whether `secret` is the token's, and the token is still valid. Takes the same time for every secret.
+    /// Returns whether `secret` matches and the token has not expired. The comparison takes constant time.
     pub(crate) fn admits(&self, secret: &[u8; 32], now: UnixMillis) -> bool {
         let equal: bool = self.digest.ct_eq(&digest(secret)).into();
         equal && !self.is_expired(now)
     }
 
-    /// Whether it admits nobody any more.
+    /// Returns whether the token has expired at `now`.
     pub(crate) fn is_expired(&self, now: UnixMillis) -> bool {
         self.expires <= now.0
     }

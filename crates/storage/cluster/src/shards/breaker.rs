@@ -9,27 +9,27 @@
 
 use std::time::Duration;
 
-/// So many failures in a row open the breaker.
+/// The number of consecutive failures that opens the breaker.
 const FAILURES_MAX: u32 = 3;
 
-/// A node that answers nothing for so long, while it is asked, is taken for dead.
+/// The breaker opens when calls have waited this long without any response.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// First and longest pause between two attempts.
+/// The initial and the maximum backoff between probes.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// The state of one node's breaker. Times are of the monotonic clock.
+/// The circuit breaker of one node. Times are on the monotonic clock.
 #[derive(Debug, Default)]
 pub(crate) struct Breaker {
     state: State,
-    /// Failures since the last answer.
+    /// Failures since the last response.
     failures: u32,
-    /// Calls under way.
+    /// Calls in flight.
     pending: u32,
-    /// Since when calls have been under way without any answer.
+    /// Since when calls have been in flight without any response.
     silent_since: Option<Duration>,
-    /// How long calls waited in vain before that, given up by their callers. Not the time between calls.
+    /// The time that earlier calls waited without a response. Idle time between calls does not count.
     silence: Duration,
 }
 
@@ -38,14 +38,14 @@ enum State {
     /// Calls pass.
     #[default]
     Closed,
-    /// Calls fail until then; the one that comes next is the probe.
+    /// Calls fail until `until`. The next call after that is the probe.
     Open { until: Duration, pause: Duration },
-    /// One call is under way; its end decides.
+    /// Half-open: one probe is in flight, and its result determines the next state.
     Probing { pause: Duration },
 }
 
 impl Breaker {
-    /// Whether a call may begin. If so, [`Breaker::end`] tells of its end.
+    /// Returns whether a call may start. If so, the caller must report its end with [`Breaker::end`].
     pub(crate) fn begin(&mut self, now: Duration) -> bool {
         let silence = self.silent_since.map_or(self.silence, |since| now.saturating_sub(since));
         match self.state {
@@ -73,7 +73,7 @@ impl Breaker {
         self.silent_since.get_or_insert(now.saturating_sub(self.silence));
     }
 
-    /// Notes the end of a call that had begun: whether the node answered, or `None` when the caller lost interest.
+    /// Records the end of a call. `answered` is whether the node responded, or `None` if the call was cancelled.
     pub(crate) fn end(&mut self, now: Duration, answered: Option<bool>) {
         self.pending = self.pending.checked_sub(1).expect("the call had begun");
         match answered {
@@ -91,7 +91,7 @@ impl Breaker {
                     State::Closed | State::Open { .. } => {}
                 }
             }
-            // Nobody knows what a probe would have found: the next call finds out.
+            // A cancelled probe has no result, so another one follows after the same backoff.
             None => {
                 if let State::Probing { pause } = self.state {
                     self.open(now, pause);

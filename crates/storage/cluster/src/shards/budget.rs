@@ -1,12 +1,12 @@
 //! A retry budget of one retry per ten successful calls, so that retries cannot double the load on a failing node.
 
-/// Tokens that a repetition costs; a success earns one.
+/// The tokens that a retry costs. Each success earns one token.
 const PRICE: u32 = 10;
 
-/// Tokens that may be saved up: a burst of repetitions after a restart of the node.
+/// Maximum saved tokens, enough for a burst of retries after the node restarts.
 const TOKENS_MAX: u32 = 32 * PRICE;
 
-/// The repetitions that one node's calls have earned.
+/// A token bucket for the retries of calls to one node.
 #[derive(Debug)]
 pub(crate) struct RetryBudget {
     tokens: u32,
@@ -19,12 +19,12 @@ impl Default for RetryBudget {
 }
 
 impl RetryBudget {
-    /// Notes a success.
+    /// Records a successful call.
     pub(crate) fn earn(&mut self) {
         self.tokens = (self.tokens + 1).min(TOKENS_MAX);
     }
 
-    /// Pays for a repetition; false when it cannot.
+    /// Spends the tokens for one retry. Returns false if there are too few.
     pub(crate) fn spend(&mut self) -> bool {
         match self.tokens.checked_sub(PRICE) {
             Some(left) => {

@@ -7,16 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::disks::handle::{Destination, ShardError};
 
-/// Most shards that one call looks up.
+/// Maximum number of shards that one call looks up.
 pub(crate) const LOOKUP_MAX: usize = 4096;
 
-/// Most writes whose shards one call deletes.
+/// Maximum number of writes whose shards one call deletes.
 pub(crate) const DELETE_MAX: usize = 1024;
 
 /// Size of a block's checksum, in bytes.
 const CHECKSUM_SIZE: usize = size_of::<BlockChecksum>();
 
-/// Names a shard.
+/// The wire form of a shard's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ShardName {
     write_id: u128,
@@ -38,7 +38,7 @@ impl From<ShardName> for ShardIdentity {
     }
 }
 
-/// Store a shard. The body is the checksums of its blocks, then its payload. Answered with `Result<(), ShardError>`.
+/// Stores a shard. The body is its block checksums, followed by its payload. The response is `Result<(), ShardError>`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Append {
     pub(crate) disk: DiskId,
@@ -49,7 +49,7 @@ pub(crate) struct Append {
     pub(crate) destination: Destination,
 }
 
-/// Read bytes of a shard. Answered with `Result<u64, ShardError>`: the CRC-64/NVME of the bytes, which are the body.
+/// Reads part of a shard. The response has the bytes in its body, and their CRC-64/NVME in a `Result<u64, ShardError>`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Read {
     pub(crate) disk: DiskId,
@@ -58,14 +58,14 @@ pub(crate) struct Read {
     pub(crate) end: u64,
 }
 
-/// Look shards up. Answered with `Result<Vec<Option<Entry>>, ShardError>`, in their order.
+/// Looks up shards. The response is `Result<Vec<Option<Entry>>, ShardError>`, in the same order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lookup {
     pub(crate) disk: DiskId,
     pub(crate) shards: Vec<ShardName>,
 }
 
-/// What a disk knows of a shard.
+/// The wire form of a shard's index entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Entry {
     size: u32,
@@ -88,26 +88,26 @@ impl From<Entry> for ShardEntry {
     }
 }
 
-/// Delete all shards of writes. Answered with `Result<u64, ShardError>`: how many there were.
+/// Deletes all shards of some writes. The response is `Result<u64, ShardError>`, with the number of deleted shards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Delete {
     pub(crate) disk: DiskId,
     pub(crate) writes: Vec<u128>,
 }
 
-/// An answer's head.
+/// The head of a response.
 pub(crate) type Outcome<T> = Result<T, ShardError>;
 
-/// Where the payload begins in the body of an [`Append`] of this size; `None` when no shard makes such a body.
+/// Returns the offset of the payload in an [`Append`] body of `body_size` bytes, or `None` if that size is invalid.
 pub(crate) fn payload_offset(body_size: usize) -> Option<usize> {
-    // Each started block adds its checksum: the number of checksums follows from the whole.
+    // Each full or partial block has one checksum, so the total size determines the number of checksums.
     let blocks = body_size.div_ceil(erasure::BLOCK_SIZE + CHECKSUM_SIZE);
     let offset = blocks * CHECKSUM_SIZE;
     let payload_size = body_size.checked_sub(offset)?;
     (block_count(payload_size) == blocks).then_some(offset)
 }
 
-/// The checksums as they travel.
+/// Encodes the checksums for the wire.
 pub(crate) fn encode_checksums(checksums: &[BlockChecksum]) -> Vec<u8> {
     checksums.concat()
 }

@@ -19,10 +19,10 @@ use super::message::{Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outc
 use crate::disks::handle::{Destination, DiskHandle, ShardError};
 use crate::rpc::{Answer, Call, CallError, Method, Peers};
 
-/// How long a disk elsewhere may take.
+/// Timeout of a call to a remote disk.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// Makes the handles of disks of other nodes. They share what is known of each node.
+/// Creates handles of remote disks. The handles for one node share its circuit breaker and retry budget.
 pub(crate) struct RemoteDisks {
     env: Env,
     peers: Arc<Peers>,
@@ -34,7 +34,7 @@ impl RemoteDisks {
         Self { env, peers, links: Mutex::default() }
     }
 
-    /// The disk `disk` of another node, `node`.
+    /// Returns a handle of `disk` on the remote `node`.
     pub(crate) fn handle(&self, node: NodeId, disk: DiskId) -> DiskHandle {
         let link = || {
             let (env, peers) = (self.env.clone(), self.peers.clone());
@@ -62,7 +62,7 @@ enum Admission {
     Always,
 }
 
-/// What all disks of a node have in common.
+/// The state that all disks of one node share.
 struct Link {
     env: Env,
     peers: Arc<Peers>,
@@ -138,7 +138,7 @@ impl RemoteDisk {
     }
 }
 
-/// A call that the breaker counts until this is dropped.
+/// A guard that reports the end of a call to the breaker when it is dropped.
 struct Counted<'a> {
     link: &'a Link,
     answered: Option<bool>,
@@ -151,12 +151,12 @@ impl Drop for Counted<'_> {
 }
 
 impl Link {
-    /// Calls the node, unless it is known not to answer.
+    /// Calls the node, unless its circuit breaker rejects the call.
     async fn call(&self, call: Call, admission: Admission) -> Result<Answer, ShardError> {
         self.attempt(call, admission).await.map_err(|error| self.unavailable(error))
     }
 
-    /// As [`Link::call`], for what may be asked twice: once more when a connection broke, as far as the budget goes.
+    /// As [`Link::call`], for idempotent calls. Retries once after a broken connection, if the retry budget allows it.
     async fn call_again(&self, call: Call, admission: Admission) -> Result<Answer, ShardError> {
         match self.attempt(call.clone(), admission).await {
             Ok(answer) => {
@@ -183,7 +183,7 @@ impl Link {
         }
         let mut counted = Counted { link: self, answered: None };
         let answer = self.peers.call(node, call).await;
-        // A node that refuses more is alive.
+        // An overloaded node is still alive.
         counted.answered = Some(matches!(answer, Ok(_) | Err(CallError::Overloaded { .. })));
         answer
     }

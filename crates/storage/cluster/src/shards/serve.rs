@@ -21,35 +21,35 @@ use crate::disks::handle::{self, Destination, ShardError};
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
 use crate::topology::{Publisher, Topology};
 
-/// Calls that may be under way to one disk: one that hangs absorbs no more.
+/// Maximum concurrent calls to one disk, which limits the work that a hung disk can hold.
 const CALLS_PER_DISK: usize = 64;
 
-/// Share of the caller's patience after which a disk is not waited for any longer, so that the caller hears that the
-/// node is alive.
+/// The percentage of the caller's timeout after which a slow disk fails the call. The caller then still gets a
+/// response, and sees that the node is alive.
 const PATIENCE_PERCENT: u32 = 90;
 
-/// Verifying less than this is done on the reactor; it takes less than 50 µs.
+/// Shards up to this size are verified on the reactor, which takes less than 50 µs.
 const INLINE_VERIFY_SIZE_MAX: usize = 256 << 10;
 
 /// Largest read: a whole shard.
 const READ_SIZE_MAX: u64 = 64 << 20;
 
-/// Answers the calls about shards.
+/// Handles shard calls from other nodes.
 pub(crate) struct ShardService {
     env: Env,
     publisher: Arc<Publisher>,
     gates: Mutex<BTreeMap<DiskId, Arc<Semaphore>>>,
 }
 
-/// What a call makes of a disk; `None` when the call makes no sense.
+/// The response to a call, or `None` if the call is malformed.
 type Answered = Option<Answer>;
 
 impl ShardService {
-    /// The methods that it answers.
+    /// The methods that it handles.
     pub(crate) const METHODS: [Method; 4] =
         [Method::ShardAppend, Method::ShardRead, Method::ShardLookup, Method::ShardDelete];
 
-    /// Answers for the disks of `publisher`'s topology that are this node's.
+    /// Creates the service for the local disks in the topology of `publisher`.
     pub(crate) fn new(env: Env, publisher: Arc<Publisher>) -> Self {
         Self { env, publisher, gates: Mutex::default() }
     }
@@ -110,7 +110,7 @@ impl ShardService {
         local.ok_or_else(|| unavailable("the disk is not in service here"))
     }
 
-    /// Waits for a turn at the disk.
+    /// Returns the disk and a permit for one call to it, waiting for the permit if necessary.
     async fn enter(&self, id: DiskId) -> Outcome<(Arc<Disk>, OwnedSemaphorePermit)> {
         let disk = self.disk(id)?;
         let gate = {
@@ -121,7 +121,7 @@ impl ShardService {
         Ok((disk, turn))
     }
 
-    /// Checks that `payload` is the shard that the checksums were made of.
+    /// Verifies `payload` and `identity` against `checksums`, and returns the framed shard.
     async fn frame(&self, identity: ShardIdentity, payload: Bytes, checksums: Bytes) -> Outcome<FramedShard> {
         let framed = if payload.len() <= INLINE_VERIFY_SIZE_MAX {
             FramedShard::new(identity, payload)
@@ -162,12 +162,12 @@ impl Handler for ShardService {
     }
 }
 
-/// Refuses a shard for a slot that the disk no longer has, as far as this node knows.
+/// Refuses a shard for a slot that the disk no longer holds, according to this node's table.
 fn check_epoch(topology: &Topology, head: &Append) -> Outcome<()> {
     let table = topology.table();
     let shard = ShardIdentity::from(head.shard);
     let stripe = StripeId { write_id: shard.write_id, number: shard.stripe };
-    // A split may have given the stripe to another group.
+    // A split may have moved the stripe to another group.
     let group = table.group(head.group).and_then(|_| table.group(table.resolve(stripe, head.group, head.epoch)));
     let Some(row) = group else { return Ok(()) };
     let holder = row.slots.get(usize::from(shard.index)).and_then(|slot| slot.write_target());

@@ -126,7 +126,7 @@ async fn a_shard_for_a_slot_that_the_disk_has_lost_is_refused() {
     pair.publisher.set_table(Arc::new(table));
     assert_eq!(pair.append(shard(1, 10)).await, Err(ShardError::StaleEpoch { epoch }));
     assert_eq!(pair.disk.lookup(&identity(1)).await.unwrap(), None);
-    // A substitute is no holder of a slot; and whoever has a newer table than this node is right.
+    // Handoff writes skip the slot check, and a writer with a newer table than this node's is trusted.
     pair.handle.append(shard(2, 10), Destination::Substitute).await.unwrap();
     pair.append(Shard { epoch: epoch.0 + 1, ..shard(3, 10) }).await.unwrap();
     pair.append(Shard { group: 6, ..shard(4, 10) }).await.unwrap();

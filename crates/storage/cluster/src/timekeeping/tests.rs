@@ -11,10 +11,10 @@ use super::*;
 
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
-/// When the tests begin.
+/// The start time of the tests.
 const START: u64 = 20_000 * DAY;
 
-/// A machine at one moment.
+/// A machine's clock state at one instant.
 #[derive(Clone, Copy)]
 struct Machine {
     clock: u64,
@@ -53,7 +53,7 @@ fn machine(clock: u64, boot: u128, boot_millis: u64) -> Machine {
     Machine { clock, boot: Some(boot), boot_millis, is_synchronised: false }
 }
 
-/// What is proven after a start at which the disks have kept `kept`.
+/// Returns the reading after a start with `kept` on the disks.
 fn started(kept: Option<Reading>, log: Option<u64>, machine: Machine) -> Reading {
     let timekeeper = Timekeeper::new(Arc::new(machine));
     assert_eq!(timekeeper.times(true), times(0, machine.clock), "not known yet");
@@ -68,7 +68,7 @@ fn a_new_store_takes_its_clocks_word_and_an_old_one_the_earlier_of_clock_and_log
     }
 }
 
-/// A machine so busy that time passes with each question.
+/// A busy machine whose clock advances with every read.
 #[derive(Default)]
 struct BusyMachine(AtomicU64);
 
@@ -157,7 +157,7 @@ fn the_time_of_several_machines_is_that_of_most_whether_they_answer_or_not() {
     }
 }
 
-/// A machine that starts 40 days ahead, after a boot with the right time.
+/// Returns the timekeeper of a machine that boots 40 days ahead, after a boot with the correct time.
 fn ahead() -> Timekeeper {
     let timekeeper = Timekeeper::new(Arc::new(machine(START + 40 * DAY, 2, 0)));
     timekeeper.begin(Some(started(None, None, machine(START, 1, 0))), None);
@@ -223,8 +223,8 @@ fn a_clock_is_moved_to_where_those_of_most_allow_it_to_be() {
     }
 }
 
-/// One machine over months: processes and boots end, sometimes without a last reading, and clocks are wrong, but never
-/// at two boots in a row.
+/// Simulates one machine over months of restarts and reboots, some without a final reading. The clock is sometimes
+/// wrong, but never at two consecutive boots.
 struct History {
     dice: SeededEntropy,
     now: u64,

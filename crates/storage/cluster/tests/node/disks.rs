@@ -55,7 +55,7 @@ async fn full_disks_take_no_new_stripes_until_space_returns() {
     let stripe = StripeId { write_id: 7, number: 0 };
     assert!(node.topology().choose(stripe).is_ok());
     for member in node.topology().members().values() {
-        // However much of its own the metadata gives back meanwhile.
+        // With a capacity of zero, the disk stays full even if the metadata frees space.
         world.files.set_capacity(&member.path, 0);
         let disk = member.local().unwrap();
         let identity = ShardIdentity { write_id: 7, stripe: 0, index: 0 };
@@ -72,7 +72,7 @@ async fn full_disks_take_no_new_stripes_until_space_returns() {
     node.close().await.unwrap();
 }
 
-/// All slots that wait for a census.
+/// Returns all slots that wait for a shard audit.
 pub(crate) fn in_flight(topology: &Topology) -> Vec<SlotSeen> {
     let rows = topology.table().groups();
     let slots = rows.flat_map(|(group, row)| {
@@ -200,7 +200,7 @@ async fn disk_that_stays_away_is_declared_lost_when_others_can_take_over() {
     assert_eq!(slots(&topology, |slot| *slot == Slot::Vacant), 0);
     node.settle(&in_flight(&topology)).await.unwrap();
 
-    // When it comes back after all, it joins anew and gets its share.
+    // If the disk returns, it joins again and gets its share.
     world.files.reattach(&path(7));
     world
         .wait_for(&node, |topology| 0 < slots(topology, |slot| matches!(slot, Slot::Moving { to, .. } if *to == lost)))
@@ -208,7 +208,7 @@ async fn disk_that_stays_away_is_declared_lost_when_others_can_take_over() {
     node.close().await.unwrap();
 }
 
-/// Orders `command` for disk 7 of 7, and lets it be away until it is declared lost. Returns it.
+/// Applies `command` to disk 7 of 7, and keeps the disk absent until it is declared lost. Returns its ID.
 async fn lose_after(world: &World, node: &Cluster, command: DiskCommand) -> DiskId {
     let disk = disk_at(&node.topology(), 7);
     node.command_disk(&disk.to_string(), command).await.unwrap();
@@ -221,7 +221,7 @@ async fn lose_after(world: &World, node: &Cluster, command: DiskCommand) -> Disk
     disk
 }
 
-/// What operators are told of a disk.
+/// Returns the state label that operators see for `disk`.
 async fn shown(node: &Cluster, disk: DiskId) -> &'static str {
     let disks = node.overview().await.unwrap().disks;
     disks.iter().find(|shown| shown.id == disk.to_string()).unwrap().state
@@ -293,7 +293,7 @@ async fn additional_disk_gets_its_share() {
     node.settle(&in_flight(&topology)).await.unwrap();
     node.close().await.unwrap();
 
-    // Named no longer, it is missing, not forgotten.
+    // A disk that is no longer configured is absent, not forgotten.
     let node = world.later().try_open(&config_of((1..=6).collect())).await.unwrap();
     assert!(is_absent(&node.topology(), new));
     node.close().await.unwrap();

@@ -11,7 +11,7 @@ use crate::world::{World, config, create_bucket, has_bucket, path};
 /// A release that does not exist yet.
 const NEXT: Level = HIGHEST + 1;
 
-/// How long a node is given to get somewhere that it must not get to.
+/// How long the test waits to confirm that a node does not become ready.
 const GRACE: Duration = Duration::from_secs(3);
 
 fn reaching(highest: Level, disks: usize) -> ClusterConfig {
@@ -45,7 +45,7 @@ async fn the_older_program_can_be_put_back_until_the_upgrade_is_finished() {
     for _ in 0..2 {
         assert_eq!(node.finish_upgrade().await.unwrap().level, HIGHEST, "an order may be repeated");
     }
-    // Without power at once, the node has it in its log only.
+    // After an immediate power failure, only the log has the new feature level.
     let cut = world.after_power_cut(1);
     let _ = node.close().await;
     assert_unreached(cut.try_open(&reaching(FIRST, 2)).await, HIGHEST, FIRST);
@@ -54,7 +54,7 @@ async fn the_older_program_can_be_put_back_until_the_upgrade_is_finished() {
     let node = cut.later().try_open(&reaching(HIGHEST, 2)).await.unwrap();
     assert!(has_bucket(&node, "old").await);
     node.close().await.unwrap();
-    // From the next flush on, its root record says it.
+    // After the next flush, the root record has the level too.
     assert_unreached(cut.later().try_open(&reaching(FIRST, 2)).await, HIGHEST, FIRST);
 }
 
@@ -69,7 +69,7 @@ async fn a_new_cluster_has_the_highest_level_and_recovery_refuses_what_it_does_n
     world.later().try_open(&reaching(NEXT, 1)).await.unwrap().close().await.unwrap();
 }
 
-/// What a node does when it meets another, as `docs/formats/node-calls.md` has it.
+/// Checks the compatibility rules of `docs/formats/node-calls.md`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn two_releases_serve_together_until_the_level_rises_and_the_older_one_is_kept_out_afterwards() {
     let machines = Machines::new(4);
@@ -78,7 +78,7 @@ async fn two_releases_serve_together_until_the_level_rises_and_the_older_one_is_
     let third = machines.join(&first, 2, HIGHEST).await.unwrap();
     wait_for_voters(&first).await;
 
-    // Either release leads, and each answers what the other asks.
+    // Both releases serve each other's calls, whichever is the leader.
     for (node, name) in [(&first, "one"), (&second, "two"), (&third, "three")] {
         create_bucket(node, name).await.unwrap().unwrap();
         assert!(has_bucket(&first, name).await && has_bucket(&third, name).await);
@@ -103,7 +103,7 @@ async fn two_releases_serve_together_until_the_level_rises_and_the_older_one_is_
     })
     .await;
 
-    // Its own disks refuse the older program; an old copy of them gets nothing, and disturbs nobody.
+    // The older release cannot open the node's disks. On an old copy of them, it cannot join or disrupt the cluster.
     second.close().await.unwrap();
     assert_unreached(machines.start(1, FIRST, MEMBER).await, HIGHEST, FIRST);
     let term = |node: &Cluster| node.engine().applied().unwrap().term;

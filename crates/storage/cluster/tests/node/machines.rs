@@ -13,10 +13,10 @@ use meta::level::Level;
 use placement::Profile;
 use tempfile::TempDir;
 
-/// A member that nobody has to tell where the others are.
+/// The entry setting of a member that needs no seed addresses.
 pub(crate) const MEMBER: Entry = Entry::Member { seeds: Vec::new() };
 
-/// Nothing here takes longer; a test that does is stuck.
+/// Timeout after which a test is considered stuck.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The clock of one machine, which a test sets ahead.
@@ -74,7 +74,7 @@ impl Machines {
         self.root.path().join(format!("disk{number}"))
     }
 
-    /// Starts a machine with its own disk, as a program that reaches `highest`.
+    /// Starts a machine on its own disk, as a release that supports feature level `highest`.
     pub(crate) async fn start(&self, machine: usize, highest: Level, entry: Entry) -> cluster::Result<Cluster> {
         self.start_on(self.disk(machine), machine, highest, entry).await
     }
@@ -122,7 +122,7 @@ pub(crate) async fn wait_until(what: &str, mut holds: impl AsyncFnMut() -> bool)
     tokio::time::timeout(PATIENCE, waited).await.unwrap_or_else(|_| panic!("waited in vain for {what}"));
 }
 
-/// Waits until all of `nodes` vote.
+/// Waits until all nodes of the cluster are voters.
 pub(crate) async fn wait_for_voters(node: &Cluster) {
     let all_vote = async || node.overview().await.is_ok_and(|it| it.nodes.iter().all(|node| node.votes));
     wait_until("all nodes to vote", all_vote).await;

@@ -114,7 +114,7 @@ async fn an_address_that_cannot_be_listened_on_is_refused_before_anything_is_cha
     world.later().try_open(&first).await.unwrap().close().await.unwrap();
 }
 
-/// Neither doors nor tokens become right by waiting, and no pause ever ends here.
+/// A wrong seed or token must fail without retries. Backoffs never end on this test clock.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_token_that_will_never_do_is_refused_at_once() {
     let mut clusters = Vec::new();
@@ -177,7 +177,7 @@ async fn unmounted_disk_is_kept_out_and_works_again_once_mounted() {
     node.close().await.unwrap();
 }
 
-/// Why the disk at a directory does not take part.
+/// Returns the reason why the disk in directory `number` is absent.
 fn absence(node: &Cluster, number: usize) -> String {
     let topology = node.topology();
     let member = &topology.members()[&disk_at(&topology, number)];
@@ -185,7 +185,7 @@ fn absence(node: &Cluster, number: usize) -> String {
     member.reason().to_owned()
 }
 
-/// Carries all files of a disk to another machine, as `cp -a` does.
+/// Copies all files of a disk to another machine, as `cp -a` does.
 fn copy(source: &World, target: &World, number: usize) {
     let mut directories = vec![path(number)];
     while let Some(directory) = directories.pop() {
@@ -234,7 +234,7 @@ async fn old_copy_below_a_mount_point_is_kept_out() {
     node.close().await.unwrap();
     assert_eq!(mirrors, 3);
 
-    // Together the copies hold a whole state of the metadata, of which the other disks know that it is old.
+    // The copies hold a complete state of the metadata, but the other disks' markers show that it is stale.
     for number in 1..=3 {
         world.files.unmount(&path(number));
         copy(&backup, &world, number);

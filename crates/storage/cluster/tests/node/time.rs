@@ -19,11 +19,11 @@ use crate::world::{TickingClock, World, config, create_bucket, has_bucket};
 
 const DAY: u64 = 24 * 3600 * 1000;
 
-/// The clock of one start of a machine.
+/// The clock of one boot of a machine.
 struct Boot {
     right: Arc<TickingClock>,
     number: u128,
-    /// By how much the wall clock is wrong.
+    /// How far the wall clock is ahead, in milliseconds.
     ahead: u64,
 }
 
@@ -45,7 +45,7 @@ impl Clock for Boot {
     }
 }
 
-/// Starts the machine anew, `ahead` by so many days, with a program that reaches `highest`.
+/// Boots the machine with its clock `days_ahead`, as a release that supports feature level `highest`.
 async fn start(world: &World, number: u128, days_ahead: u64, highest: Level) -> Cluster {
     let clock = Boot { right: world.clock.clone(), number, ahead: days_ahead * DAY };
     let env = Env { clock: Arc::new(clock), ..world.later().env() };
@@ -58,7 +58,7 @@ async fn propose(node: &Cluster, command: Command) -> Outcome {
     node.consensus().propose(command).await.unwrap()
 }
 
-/// Puts an object that is kept until `until`, if it is at all; says when it was modified, and its version.
+/// Puts an object, with a retention if `until` is set. Returns its modification time and its version.
 async fn put(node: &Cluster, write: u128, until: Option<u64>) -> (u64, VersionName) {
     let until = until.map(UnixMillis);
     let retention = until.map(|until| Retention { mode: RetentionMode::Compliance, until });
@@ -128,7 +128,7 @@ async fn a_clock_that_was_ahead_once_ends_no_retention_and_dates_nothing_later()
     }
 }
 
-/// Of a machine that is so busy that time passes between any two looks at the clock: so many milliseconds.
+/// The clock of a busy machine, which advances by `step` milliseconds with every read.
 struct Busy {
     right: Arc<TickingClock>,
     millis: AtomicU64,
@@ -166,7 +166,7 @@ async fn retentions_do_not_last_longer_because_the_first_start_took_a_while() {
 
 const MINUTE: u64 = 60_000;
 
-/// Three nodes that vote.
+/// Starts three voters.
 async fn three(machines: &Machines) -> Vec<Cluster> {
     let first = machines.found(HIGHEST).await;
     let second = machines.join(&first, 1, HIGHEST).await.unwrap();
@@ -225,7 +225,7 @@ async fn certificates_of_another_time_keep_nobody_out() {
     nodes.push(machines.restart(third, 2, HIGHEST).await);
     close(nodes).await;
 
-    // Off for longer than certificates last.
+    // The cluster was off for longer than the certificate lifetime.
     machines.clocks.iter().for_each(|clock| clock.set_ahead(Duration::from_millis(100 * DAY)));
     let start = |machine| machines.start(machine, HIGHEST, MEMBER);
     let started = tokio::time::timeout(Duration::from_secs(60), async { tokio::join!(start(0), start(1), start(2)) });

@@ -15,19 +15,19 @@ use meta::{Command, Outcome, query};
 use placement::{DiskId, Slot};
 use tokio::sync::Semaphore;
 
-/// No test waits longer for anything; a test that does is stuck.
+/// Timeout after which a test is considered stuck.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 const PROBE: Duration = Duration::from_secs(2);
 
-/// How long the node waits for the answer of a disk. Here that time passes only while the test lets a disk hang.
+/// The node's disk timeout. In these tests, it expires only while a test enables it for a hung disk.
 const ANSWER: Duration = Duration::from_secs(30);
 const ANSWER_HERE: Duration = Duration::from_secs(2);
 
-/// Pauses from here on end when the test says that a season has passed.
+/// Sleeps of at least this length end only when the test calls `let_season_pass`.
 const SEASON: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// Time that stands still, but for the monitor: each of its pauses lasts until the test gives it a tick.
+/// A clock that stands still. Each sleep of the monitor lasts until the test issues a tick.
 pub(crate) struct TickingClock {
     millis: AtomicU64,
     ticks: Arc<Semaphore>,
@@ -56,7 +56,7 @@ impl Clock for TickingClock {
                 ANSWER if disks_time_out => {
                     assert!(tokio::time::timeout(ANSWER_HERE, std::future::pending::<()>()).await.is_err())
                 }
-                // A deadline that never passes.
+                // All other timeouts never expire.
                 _ => std::future::pending().await,
             }
         })
@@ -97,7 +97,7 @@ impl World {
         }
     }
 
-    /// The machine after a power cut. Whatever still runs on this one fails from now on.
+    /// Returns the machine after a power failure. All I/O of the previous instance fails from now on.
     pub(crate) fn after_power_cut(&self, seed: u64) -> Self {
         Self { files: self.files.power_cut(seed), clock: self.clock.clone(), seed: self.seed + 1 + seed }
     }
@@ -115,20 +115,20 @@ impl World {
         Cluster::open(&self.env(), config.clone()).await
     }
 
-    /// Lets the monitor look once more, `span` later.
+    /// Advances the clock by `span`, and lets the monitor run one round.
     pub(crate) fn tick(&self, span: Duration) {
         self.clock.millis.fetch_add(u64::try_from(span.as_millis()).expect("tests are short"), Ordering::SeqCst);
         // One for the monitor, one for the controller.
         self.clock.ticks.add_permits(2);
     }
 
-    /// Ends one of the long pauses, `span` later.
+    /// Advances the clock by `span`, and ends one long sleep.
     pub(crate) fn let_season_pass(&self, span: Duration) {
         self.clock.millis.fetch_add(u64::try_from(span.as_millis()).expect("tests are short"), Ordering::SeqCst);
         self.clock.seasons.add_permits(1);
     }
 
-    /// Ticks until the topology is as wished.
+    /// Ticks until the topology satisfies `wish`.
     pub(crate) async fn wait_for(&self, cluster: &Cluster, wish: impl Fn(&Topology) -> bool) {
         self.wait_in_steps(PROBE, cluster, wish).await;
     }
@@ -146,16 +146,16 @@ impl World {
         panic!("the topology never became what it should");
     }
 
-    /// Lets monitor and controller look several times, and do what they find to do.
+    /// Lets the monitor and the controller run several rounds.
     pub(crate) async fn let_rounds_pass(&self) {
         for _ in 0..3 {
             self.tick(PROBE);
-            // What they do meanwhile takes a fraction of this; nothing tells when there is nothing to do.
+            // Their work takes a fraction of this time. There is no signal for an idle round.
             assert!(tokio::time::timeout(Duration::from_millis(200), std::future::pending::<()>()).await.is_err());
         }
     }
 
-    /// The bytes of a file.
+    /// Returns the content of a file.
     pub(crate) fn read(&self, path: &Path) -> Vec<u8> {
         let file = self.files.open(path, OpenMode::Read).expect("the file is there");
         let mut bytes = vec![0; usize::try_from(file.size().expect("no fault")).expect("small")];
@@ -197,7 +197,7 @@ pub(crate) fn config_of(numbers: Vec<usize>) -> ClusterConfig {
     config
 }
 
-/// The disk at a directory.
+/// Returns the ID of the disk in directory `number`.
 pub(crate) fn disk_at(topology: &Topology, number: usize) -> DiskId {
     let here = topology.members().iter().find(|(_, member)| member.path == path(number));
     *here.unwrap_or_else(|| panic!("no disk at {:?}", path(number))).0

@@ -48,7 +48,7 @@ fn election_timeouts_of_neighbours_differ() {
     assert!(timeouts.iter().all(|millis| (ELECTION_MILLIS.0..ELECTION_MILLIS.1).contains(millis)));
 }
 
-/// Answers Raft's calls; entries are lost while it `loses_entries`, only what confirms a leader gets through.
+/// Handles Raft calls. While `loses_entries` is set, it drops all appends except leadership confirmations.
 struct Lossy {
     consensus: ConsensusHandler,
     loses_entries: Arc<AtomicBool>,
@@ -89,7 +89,7 @@ impl Node {
     async fn set(&self, expected: u64, value: u8) {
         let expected = if expected == 0 { DocumentState::Absent } else { DocumentState::Version(expected) };
         let set = SetDocument { name: "document".to_owned(), expected, value: Some(vec![value]) };
-        // The deadline is short. A repeated proposal finds the version that its first attempt has set.
+        // The timeout is short, so the proposal may be retried. A retry sees the version that the first attempt set.
         let _patience = self.consensus.be_patient();
         let outcome = self.consensus.propose(Command::SetDocument(set)).await.unwrap();
         assert!(matches!(outcome, Ok(_) | Err(meta::Refusal::VersionChanged { .. })), "{outcome:?}");
@@ -100,7 +100,7 @@ impl Node {
         Ok(query::document(view.as_ref(), "document")?.unwrap().value.to_vec())
     }
 
-    /// As a killed process: nothing is flushed.
+    /// Stops the node as if its process were killed, without a flush.
     async fn kill(self) {
         let tasks = std::mem::take(&mut *self.consensus.tasks.lock());
         tasks.iter().for_each(Task::abort);
@@ -109,7 +109,7 @@ impl Node {
     }
 }
 
-/// Two nodes that vote, the leader first, with their disks; entries to the second are lost while the flag is set.
+/// Two voters with their disks, the leader first. Entries to the follower are dropped while the flag is set.
 struct Two {
     door: Door,
     disks: [SimFiles; 2],
@@ -150,7 +150,7 @@ async fn a_leader_that_starts_again_in_its_term_does_not_answer_what_was_before(
     let peers = leader.consensus.peers.clone();
     leader.kill().await;
     loses_entries.store(true, Ordering::SeqCst);
-    // However long the start takes, nobody else leads meanwhile.
+    // Elections are disabled, so that no other node becomes leader however long the restart takes.
     follower.consensus.tasks.lock().iter().for_each(Task::abort);
     follower.consensus.raft.runtime_config().elect(false);
     let again = Listening::start(&door, FIRST).await;
@@ -204,7 +204,7 @@ async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_su
     let ((reads, queue), (sender, read)) = (mpsc::channel(1), oneshot::channel());
     reads.try_send(sender).unwrap();
     drop(reads);
-    // The round asks for the Raft state, and is not polled again until this node follows another.
+    // The round requests the Raft state, and is not polled again until this node follows another leader.
     let mut round = Box::pin(reader.run(queue));
     assert!(round.as_mut().now_or_never().is_none());
     let vote = Vote::new_committed(raft.metrics().borrow().current_term + 1, SECOND.0);
@@ -286,7 +286,7 @@ async fn a_start_waits_for_a_majority_that_is_lost_meanwhile() {
         leader.consensus.env.clock.sleep(3 * leader.consensus.deadline).await;
         loses_entries.store(false, Ordering::SeqCst);
     });
-    // Set by the first proposal, which was taken for lost, or by a later one.
+    // The document was set by the first proposal, which appeared to fail, or by a retry.
     assert!(matches!(outcome, Ok(Ok(_) | Err(meta::Refusal::VersionChanged { .. }))), "{outcome:?}");
     assert_eq!(leader.get().await.unwrap(), [2]);
     drop(patience);
