@@ -1,26 +1,26 @@
-//! Why work with a peer has failed, as a whole or for single versions.
+//! Errors of operations on a peer: fatal errors, and failures of individual versions.
 
 use replication_wire::message::Malformed;
 use serde::{Deserialize, Serialize};
 
-/// Characters that are kept of what another server says.
+/// Maximum number of characters kept from a remote server's error message.
 pub const REASON_LENGTH_MAX: usize = 400;
-/// Failures that are named.
+/// Maximum number of failures that are listed with their key.
 const NAMED_MAX: usize = 10;
 
-/// Why work with a peer cannot go on.
+/// An error that aborts an operation on a peer.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Do what the peer says, or check the link.
+    /// The peer rejected a request, or the connection failed.
     #[error("{}", explain(.0))]
     Request(#[from] s3_client::Error),
-    /// Check the address.
+    /// The response is not a valid replication message. The address may be wrong.
     #[error("the answer is not that of a Stonecrop with sites and backup")]
     Answer(#[from] Malformed),
-    /// Find out who has done so.
+    /// The target no longer has the expected binding: it was promoted, or another source has claimed it.
     #[error("the bucket was promoted, or has another source now")]
     Unbound,
-    /// Repair the source.
+    /// Reading from the source failed.
     #[error(transparent)]
     Source(Box<dyn std::error::Error + Send + Sync>),
 }
@@ -31,24 +31,24 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// Versions that were not copied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failures {
-    /// How many.
+    /// The total number of failures.
     pub count: u64,
-    /// Key and reason of the first ones.
+    /// The key and the reason of the first few failures.
     pub named: Vec<(String, String)>,
 }
 
 impl Error {
-    /// An error of a [`Source`](crate::Source).
+    /// Wraps an error of a [`Source`](crate::Source).
     pub fn of_source(error: impl std::error::Error + Send + Sync + 'static) -> Self {
         Self::Source(Box::new(error))
     }
 
-    /// Whether the peer has refused with this code of S3.
+    /// Returns whether the peer rejected the request with this S3 error code.
     pub fn has_code(&self, code: &str) -> bool {
         matches!(self, Self::Request(error) if error.has_code(&[code]))
     }
 
-    /// Whether the peer is of an older release that does not know the request.
+    /// Returns whether the peer runs an older release that does not support the request.
     pub fn is_unknown_request(&self) -> bool {
         let Self::Request(error) = self else { return false };
         error.refusal().is_some_and(|it| it.code == "InvalidRequest" && it.message == Malformed.to_string())
@@ -56,7 +56,7 @@ impl Error {
 }
 
 impl Failures {
-    /// Counts one more.
+    /// Records a failure. Only the first few are listed with their key and reason.
     pub fn add(&mut self, key: &str, reason: &str) {
         self.count += 1;
         if self.named.len() < NAMED_MAX {
@@ -64,7 +64,7 @@ impl Failures {
         }
     }
 
-    /// Counts those of `other` too.
+    /// Adds the failures of `other`.
     pub fn merge(&mut self, other: Self) {
         self.count += other.count;
         self.named.extend(other.named);

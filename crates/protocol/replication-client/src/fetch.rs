@@ -1,4 +1,4 @@
-//! Brings the bytes of writes from a peer's snapshot: those of small ones together, of a large one range by range.
+//! Fetches the data of writes from a peer's snapshot. Small writes are batched, and a large one is read in ranges.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
@@ -9,15 +9,16 @@ use crate::mirror::Bytestream;
 use crate::peer::Peer;
 use crate::send::BATCH_SIZE_MAX;
 
-/// Ranges of one large write that are under way.
+/// Maximum number of concurrent range requests for one large write.
 const RANGES_AT_ONCE: usize = 2;
 
 impl Peer {
-    /// The pieces of each write of one of the [`write_batches`](crate::write_batches).
+    /// Returns a stream of pieces for each write in `batch`, which is one of the
+    /// [`write_batches`](crate::write_batches).
     ///
     /// # Errors
     ///
-    /// As the peer refuses, or the link fails. What cannot be read there fails in its own stream.
+    /// Fails if the peer rejects a request or the connection fails. An unreadable piece fails only its own stream.
     pub async fn fetch(&self, hold: Hold, batch: &[Write]) -> Result<Vec<Bytestream>> {
         if let [large] = batch
             && BATCH_SIZE_MAX < large.size()

@@ -1,12 +1,12 @@
-//! Another Stonecrop, as replication and backup talk to it.
+//! The client that replication and backup use to access another Stonecrop cluster.
 //!
-//! [`Peer`] has a function for each request about a bucket, [`ask_cluster`] sends those about a whole cluster.
-//! [`Mirror`] makes a peer's bucket hold what a [`Source`] has, and proves that it does; [`Sender`] carries its writes
-//! there, and [`Peer::fetch`] brings the bytes of writes from there. [`repair()`] restores the versions that a bucket
-//! cannot read.
+//! [`Peer`] has a method for each bucket-level request, and [`ask_cluster`] sends the cluster-level requests.
+//! [`Mirror`] reconciles a peer's bucket with a [`Source`] and verifies the result. [`Sender`] uploads its writes, and
+//! [`Peer::fetch`] downloads the data of writes. [`repair()`] restores the versions that a bucket cannot read.
 //!
-//! Invariant: nothing is remembered of what was sent. What is left to do follows from comparing both sides, so work
-//! goes on after any break. This crate knows neither where a source keeps its records nor when a mirror runs.
+//! Invariant: the client keeps no record of the data it has sent. The remaining work is derived by comparing both
+//! sides, so it can resume after any interruption. Callers decide where a source stores its records and when
+//! reconciliation runs.
 
 mod error;
 mod fetch;

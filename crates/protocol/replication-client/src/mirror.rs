@@ -1,8 +1,8 @@
-//! [`Mirror`]: compares a source with a replica range by range, and sends what differs.
+//! [`Mirror`]: the reconciler. It compares a source with a replica range by range, and sends the differences.
 //!
-//! Both sides tell what has changed since a *base*: two snapshots that were proven to match, or two empty buckets. Each
-//! page of the source's changes is a range of names. Where the replica's changes in that range have the same sum,
-//! nothing else crosses the link.
+//! Both sides list their changes since a *base*: two snapshots that were verified to match, or two empty buckets. Each
+//! page of the source's changes defines a range of names. If the replica's changes in that range have the same set
+//! digest, nothing else is transferred for it.
 
 use std::collections::BTreeMap;
 
@@ -16,29 +16,29 @@ use crate::error::{Failures, Result};
 use crate::peer::Peer;
 use crate::send::Sender;
 
-/// The bytes of a piece.
+/// A stream of the bytes of a piece (an object body or an annotation).
 pub type Bytestream = BoxStream<'static, Result<Bytes>>;
 
-/// One state of a bucket, which does not change.
+/// An immutable state of a bucket, from which a replica is filled.
 pub trait Source: Sync {
-    /// The next changes since the base, of those records that the replica is to have.
+    /// Returns the next page of changes since the base, restricted to the records that the replica should have.
     fn page(&self, after: Option<Name>) -> impl Future<Output = Result<Page>> + Send;
 
-    /// Makes these versions available to `find` and `read`, in place of the last page.
+    /// Loads these versions for `find` and `read`, replacing the last page.
     fn prepare(&self, _names: &[Name]) -> impl Future<Output = Result<()>> + Send {
         async { Ok(()) }
     }
 
-    /// Such a record within the range of the last page.
+    /// Returns the record that the replica should have under `name`, which must be in the range of the last page.
     fn find(&self, name: &Name) -> impl Future<Output = Result<Option<Record>>> + Send;
 
-    /// A whole piece of such a record. Nothing is read before the stream is polled.
+    /// Streams a whole piece of a record that `page` or `find` returned. Nothing is read before the stream is polled.
     fn read(&self, excerpt: Excerpt) -> Bytestream;
 
-    /// Whether the replica loses a version that the source lacks.
+    /// Returns whether the version `name` is removed from the replica if the source lacks it.
     fn removes(&self, name: &Name) -> bool;
 
-    /// Why the replica must keep its version `had` instead of `new`, or instead of a removal.
+    /// Returns a reason if the replica's version `had` must not be replaced by `new`, or removed if `new` is `None`.
     fn objection(
         &self,
         _had: &Record,
@@ -47,21 +47,21 @@ pub trait Source: Sync {
         async { Ok(None) }
     }
 
-    /// Whether access control lists go along. Without the settings of their bucket they might let the public in.
+    /// Returns whether ACLs are copied. Without the source bucket's settings they could grant public access.
     fn has_acls(&self) -> bool {
         false
     }
 }
 
-/// Makes a replica hold what a source has.
+/// Reconciles a replica with a source.
 pub struct Mirror<'a, S> {
-    /// The outside world.
+    /// The clock and the thread pool for blocking work.
     pub env: &'a Env,
-    /// What to copy.
+    /// The state to copy.
     pub source: &'a S,
     /// The replica.
     pub target: &'a Peer,
-    /// The binding that the replica has.
+    /// The replica's binding, which is sent with every write as a fencing token.
     pub binding: Binding,
     /// The replica's snapshot of the base.
     pub base: Option<Hold>,
@@ -70,27 +70,28 @@ pub struct Mirror<'a, S> {
 /// The result of a pass over all ranges.
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// How many versions differ and are left to other passes.
+    /// The number of differing versions that this pass leaves to another pass.
     pub left: usize,
-    /// How many versions the replica keeps although the source lacks them.
+    /// The number of versions that the replica keeps although the source lacks them.
     pub kept: usize,
 }
 
-/// What a pass over all ranges does about differences.
+/// The action that a pass over all ranges takes for differences.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     Put,
     Remove,
-    /// Nothing, and it looks at this snapshot of the replica.
+    /// Only counts the differences in this snapshot of the replica.
     Prove(Hold),
 }
 
 impl<S: Source> Mirror<'_, S> {
-    /// Sends what differs. Removals come last: the replica keeps a renamed object until its new name was tried.
+    /// Sends the differences. Removals come last, so that the replica keeps a renamed object until the write of its new
+    /// name has been attempted.
     ///
     /// # Errors
     ///
-    /// What concerns more than one version.
+    /// Fails on errors that affect more than one version. Failures of individual versions are in the result.
     pub async fn send(&self) -> Result<Failures> {
         let mut failures = Failures::default();
         if 0 < self.pass(Pass::Put, &mut failures).await?.left {
@@ -99,11 +100,11 @@ impl<S: Source> Mirror<'_, S> {
         Ok(failures)
     }
 
-    /// Counts the differences in a snapshot of the replica.
+    /// Counts the differences between the source and a snapshot of the replica.
     ///
     /// # Errors
     ///
-    /// As either side cannot be read.
+    /// Fails if either side cannot be read.
     pub async fn differences(&self, snapshot: Hold) -> Result<Tally> {
         self.pass(Pass::Prove(snapshot), &mut Failures::default()).await
     }
@@ -125,7 +126,7 @@ impl<S: Source> Mirror<'_, S> {
         }
     }
 
-    /// As [`Mirror::pass`], for one range that differs.
+    /// Runs [`Mirror::pass`] for one range whose digests differ.
     async fn range(
         &self,
         pass: Pass,
@@ -164,9 +165,10 @@ impl<S: Source> Mirror<'_, S> {
         }
     }
 
-    /// What makes the replica match, given the changes of both sides in one range.
+    /// Returns the changes that make the replica match the source, given the changes of both sides in one range.
     async fn needed(&self, ours: Vec<Change>, theirs: Vec<Change>) -> Result<Vec<Change>> {
-        // From what the replica has to what it should have. Unless it says otherwise, it has what the base has.
+        // Each change leads from the replica's record to the wanted one. If the replica reports no change for a name,
+        // it has the record of the base.
         let mut needed: BTreeMap<_, _> = ours.into_iter().filter_map(|it| Some((it.name()?.clone(), it))).collect();
         for change in theirs {
             let Some(name) = change.name().cloned() else { continue };
@@ -179,8 +181,8 @@ impl<S: Source> Mirror<'_, S> {
         Ok(needed.into_values().collect())
     }
 
-    /// Whether the replica loses a version that the source lacks. A version under a customer's key was never
-    /// replicated, so its absence is no deletion.
+    /// Returns whether `had` is removed from the replica if the source lacks it. An SSE-C version is never replicated,
+    /// so its absence is not a deletion.
     fn removes(&self, had: &Record) -> bool {
         had.is_readable() && self.source.removes(&had.name)
     }
@@ -194,7 +196,7 @@ impl<S: Source> Mirror<'_, S> {
                 Some(Write::Put(Box::new(wanted), pieces))
             }
             (Some(had), None) if self.removes(&had) => Some(Write::Remove(had.name)),
-            // A null version that stays must not lie above the versions that come later.
+            // A null version that is kept gets a fixed position, so that it does not sort above later versions.
             (Some(had), None) if had.name.id.is_none() && had.place.is_none() => {
                 Some(Write::Put(Box::new(Record { place: Some(had.modified << 16 | 0xffff), ..had }), Vec::new()))
             }

@@ -1,4 +1,4 @@
-//! [`Peer`]: the requests of `replication_wire::protocol`, sent.
+//! [`Peer`]: sends the requests that `replication_wire::protocol` defines.
 
 use std::time::Duration;
 
@@ -16,28 +16,28 @@ use serde::de::DeserializeOwned;
 
 use crate::error::Result;
 
-/// A bucket of a Stonecrop.
+/// A bucket in a remote Stonecrop cluster.
 #[derive(Clone)]
 pub struct Peer {
-    /// Where it is.
+    /// The client for the cluster.
     pub service: Service,
-    /// Its name.
+    /// The name of the bucket.
     pub bucket: String,
 }
 
 #[expect(clippy::missing_errors_doc, reason = "all fail alike: as the peer refuses, or the link fails")]
 impl Peer {
-    /// The bucket as it is now.
+    /// Returns the current description of the bucket.
     pub async fn describe(&self) -> Result<Description> {
         self.export(&Export::Describe).await
     }
 
-    /// The same, with what a pair has in it.
+    /// Returns the description of the bucket together with its two-way replication state.
     pub async fn pairing(&self) -> Result<Pairing> {
         self.export(&Export::Pairing).await
     }
 
-    /// The first of some versions, at least one, in a snapshot or else in the bucket as it is.
+    /// Looks up a prefix of `names`, at least one name, in `snapshot` or else in the live bucket.
     pub async fn look_up(&self, snapshot: Option<Hold>, names: &[Name]) -> Result<Vec<Lookup>> {
         let found: Vec<Lookup> = self.export(&Export::Find(snapshot, names.to_vec())).await?;
         let is_asked = |(found, name): (&Lookup, &Name)| found.record.as_ref().is_none_or(|it| it.name == *name);
@@ -45,62 +45,62 @@ impl Peer {
         if fits { Ok(found) } else { Err(Malformed.into()) }
     }
 
-    /// Inspects the next versions; `None` if the peer is of an older release.
+    /// Inspects the next page of versions. Returns `None` if the peer runs an older release.
     pub async fn inspect(&self, position: &Position, depth: Depth) -> Result<Option<Inspection>> {
         let found: Option<Inspection> = self.export_if_known(&Export::Inspect(position.clone(), depth)).await?;
         let advances = found.as_ref().and_then(|found| found.next.as_ref()).is_none_or(|next| position < next);
         if advances { Ok(found) } else { Err(Malformed.into()) }
     }
 
-    /// Whether all its versions can be read, at a bounded cost; `None` if the peer is of an older release.
+    /// Returns whether all versions are readable, at a bounded cost; `None` if the peer runs an older release.
     pub async fn readability(&self) -> Result<Option<Readability>> {
         self.export_if_known(&Export::Readability).await
     }
 
-    /// For each key, the name of its current object in a snapshot; `None` if the peer is of an older release.
+    /// Returns the name of each key's current object in a snapshot; `None` if the peer runs an older release.
     pub async fn current(&self, snapshot: Hold, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
         let found: Option<Vec<_>> = self.export_if_known(&Export::Current(snapshot, keys.to_vec())).await?;
         if found.as_ref().is_none_or(|found| found.len() == keys.len()) { Ok(found) } else { Err(Malformed.into()) }
     }
 
-    /// What is configured for it.
+    /// Returns the settings of the bucket.
     pub async fn settings(&self) -> Result<Settings> {
         self.export(&Export::Settings).await
     }
 
-    /// Compares its settings with those of its source; `None` if the peer is of an older release.
+    /// Compares the bucket's settings with those of its source. Returns `None` if the peer runs an older release.
     pub async fn compare_settings(&self) -> Result<Option<Comparison>> {
         self.export_if_known(&Export::CompareSettings).await
     }
 
-    /// The kinds of its settings that this key may replace; `None` if the peer is of an older release.
+    /// Returns the kinds of settings that this access key may replace; `None` if the peer runs an older release.
     pub async fn settable_kinds(&self) -> Result<Option<Vec<u8>>> {
         self.export_if_known(&Export::SettableKinds).await
     }
 
-    /// Promotes it, and applies the settings of its source.
+    /// Promotes the replica to an ordinary bucket, and applies the settings of its source.
     pub async fn promote_with_settings(&self) -> Result<Comparison> {
         Ok(message::decode(&self.post("receive", message::encode(&Receive::PromoteWithSettings)).await?)?)
     }
 
-    /// Takes a snapshot that expires after `time`.
+    /// Takes a pinned snapshot that expires after `time`.
     pub async fn hold(&self, hold: Hold, time: Duration) -> Result<()> {
         self.export(&Export::Hold(hold, time.as_secs().saturating_mul(1000))).await
     }
 
-    /// Deletes the snapshots of `holder`, but for the one that is `kept`.
+    /// Deletes the snapshots of `holder`, except `kept`.
     pub async fn release(&self, holder: u64, kept: Option<Hold>) -> Result<()> {
         self.export(&Export::Release(holder, kept.map(|hold| hold.tag))).await
     }
 
-    /// The first changes of a span.
+    /// Returns the first page of changes in a span.
     pub async fn changes(&self, span: &Span) -> Result<Page> {
         let page: Page = self.export(&Export::Changes(span.clone())).await?;
         check_progress(span, page.next.as_ref())?;
         Ok(page)
     }
 
-    /// Whether the bucket is as it was in a snapshot; `None` if either is gone.
+    /// Returns whether the bucket is unchanged since a snapshot; `None` if the bucket or the snapshot is gone.
     pub async fn is_unchanged(&self, since: Hold) -> Result<Option<bool>> {
         match self
             .export::<(Sum, Option<Name>)>(&Export::Sum(Span { from: Some(since.name()), ..Span::default() }))
@@ -111,7 +111,7 @@ impl Peer {
         }
     }
 
-    /// The sum of all changes of a span.
+    /// Returns the set digest of all changes in a span.
     pub async fn sum(&self, mut span: Span) -> Result<Sum> {
         let mut total = Sum::default();
         loop {
@@ -125,7 +125,7 @@ impl Peer {
         }
     }
 
-    /// The bytes of each excerpt, or why they cannot be read.
+    /// Returns the bytes of each excerpt, or the reason why they cannot be read.
     pub async fn read(&self, hold: Hold, excerpts: &[Excerpt]) -> Result<Vec<std::result::Result<Bytes, String>>> {
         let answer = self.post("export", message::encode(&Export::Read(hold, excerpts.to_vec()))).await?;
         let (outcomes, mut payload): (Outcomes, _) = message::decode_with(&answer)?;
@@ -142,7 +142,7 @@ impl Peer {
         excerpts.iter().zip(outcomes).map(cut).collect()
     }
 
-    /// Sends a request that has neither a payload nor an answer.
+    /// Sends a request that has no payload and returns no value.
     pub async fn order(&self, request: &Receive) -> Result<()> {
         Ok(message::decode(&self.post("receive", message::encode(request)).await?)?)
     }
@@ -167,20 +167,20 @@ impl Peer {
     }
 }
 
-/// Sends a request about a whole cluster.
+/// Sends a cluster-level request.
 ///
 /// # Errors
 ///
-/// As the peer refuses, or the link fails.
+/// Fails if the peer rejects the request, the connection fails, or the response is malformed.
 pub async fn ask_cluster<T: DeserializeOwned>(service: &Service, request: &Cluster) -> Result<T> {
     Ok(message::decode(&service.administer(Method::POST, "/?stonecrop-cluster", message::encode(request)).await?)?)
 }
 
-/// Whether a service knows these requests. Others take the question for ListBuckets.
+/// Returns whether a service supports the replication protocol. Other services treat the probe as ListBuckets.
 ///
 /// # Errors
 ///
-/// As the service refuses the keys, or the link fails.
+/// Fails if the service rejects the credentials, or the connection fails.
 pub async fn is_stonecrop(service: &Service) -> Result<bool> {
     match service.administer(Method::GET, "/?stonecrop-hello", Vec::new()).await {
         Err(error) if error.has_code(&["AccessDenied"]) => Ok(false),
@@ -188,7 +188,7 @@ pub async fn is_stonecrop(service: &Service) -> Result<bool> {
     }
 }
 
-/// Refuses an answer after which the same would be asked for ever.
+/// Rejects a response whose cursor does not advance, which would cause an endless loop.
 fn check_progress(span: &Span, next: Option<&Name>) -> Result<()> {
     if next.is_none() || span.after.as_ref() < next { Ok(()) } else { Err(Malformed.into()) }
 }

@@ -12,53 +12,53 @@ use crate::mirror::{Mirror, Source};
 use crate::peer::Peer;
 use crate::send::{Failed, Sender};
 
-/// Requests with which one round advances an incomplete inspection.
+/// Maximum number of requests with which one round advances an incomplete inspection.
 const REQUESTS_PER_ROUND_MAX: usize = 16;
 const NO_GOOD_COPY: &str = "there is no good copy of this version";
 const COMPLIANCE: &str = "a retention in compliance mode forbids replacing it";
 
-/// Whether the versions of a bucket can be read. Only [`Verdict::Readable`] may be called proven.
+/// Whether the versions of a bucket are readable. Only [`Verdict::Readable`] allows the state `proven`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// All can be read.
+    /// All versions are readable.
     Readable,
     /// The inspection has not reached the end of the bucket.
     Inspecting,
-    /// At least these cannot be read.
+    /// Some versions are unreadable. The list may be incomplete.
     Unreadable {
-        /// The versions.
+        /// The unreadable versions.
         failures: Failures,
         /// Whether a good copy could repair any of them.
         is_repairable: bool,
     },
-    /// The peer is of an older release, which cannot tell.
+    /// The peer runs an older release, which cannot report unreadable versions.
     Unknown,
 }
 
 /// The result of a [`repair()`].
 #[derive(Debug)]
 pub struct Repaired {
-    /// How many versions were repaired.
+    /// The number of repaired versions.
     pub count: u64,
-    /// The state afterwards.
+    /// The readability of the bucket after the repair.
     pub verdict: Verdict,
-    /// Whether versions without their key were left, because they need a replacement under a binding.
+    /// Whether versions with a missing encryption key were skipped, because replacing them requires a binding.
     pub needs_binding: bool,
 }
 
 /// A bucket together with the good copy that repairs it.
 pub trait Repair: Sync {
-    /// A failure that concerns more than one version.
+    /// An error that affects more than one version.
     type Error: Send;
 
-    /// Inspects the next versions of the bucket; `None` if it is of an older release.
+    /// Inspects the next page of versions. Returns `None` if the bucket's cluster runs an older release.
     fn inspect(
         &self,
         position: &Position,
         depth: Depth,
     ) -> impl Future<Output = std::result::Result<Option<Inspection>, Self::Error>> + Send;
 
-    /// For each name, the bucket's record and that of the good copy, if both have one.
+    /// Returns, for each name, the bucket's record and that of the good copy, if both have one.
     fn find_both(
         &self,
         names: &[Name],
@@ -73,15 +73,15 @@ pub trait Repair: Sync {
 pub enum Remedy {
     /// Only lost shards are written.
     Shards,
-    /// Versions whose key is missing are replaced too.
+    /// Versions whose encryption key is missing are replaced too.
     ShardsAndReplacements,
 }
 
-/// The versions whose repair was attempted, and why it has failed.
+/// The versions whose repair was attempted, each with the reason if it failed.
 type Attempts = BTreeMap<Name, Option<String>>;
 
 impl Verdict {
-    /// The verdict for an answer; `None` is that of an older release.
+    /// Converts a readability response. `None` stands for an older release.
     pub fn of(answer: Option<Readability>) -> Self {
         match answer {
             None => Self::Unknown,
@@ -96,11 +96,11 @@ impl Verdict {
         }
     }
 
-    /// Repeats a question until the inspection is complete, at a cost that suits every round.
+    /// Calls `ask` until the inspection is complete. The number of calls is bounded, so every round can afford this.
     ///
     /// # Errors
     ///
-    /// Those of `ask`.
+    /// Returns the errors of `ask`.
     pub async fn settled<E, F>(ask: impl Fn() -> F) -> std::result::Result<Self, E>
     where
         F: Future<Output = std::result::Result<Option<Readability>, E>>,
@@ -114,34 +114,34 @@ impl Verdict {
         Ok(Self::Inspecting)
     }
 
-    /// Whether a [`repair()`] is worth its cost.
+    /// Returns whether a [`repair()`] could restore any unreadable version.
     pub fn is_repairable(&self) -> bool {
         matches!(self, Self::Unreadable { is_repairable: true, .. })
     }
 
-    /// The versions that cannot be read.
+    /// Returns the unreadable versions.
     pub fn into_failures(self) -> Failures {
         if let Self::Unreadable { failures, .. } = self { failures } else { Failures::default() }
     }
 }
 
 impl Peer {
-    /// Asks whether all versions can be read, at a cost that suits every round.
+    /// Queries whether all versions are readable. The cost is bounded, so every round can call this.
     ///
     /// # Errors
     ///
-    /// As the peer refuses, or the link fails.
+    /// Fails if the peer rejects a request, or the connection fails.
     pub async fn verdict(&self) -> Result<Verdict> {
         Verdict::settled(|| self.readability()).await
     }
 }
 
 impl<S: Source> Mirror<'_, S> {
-    /// Inspects the whole replica, repairs what it cannot read, and inspects that again. Adds and removes no version.
+    /// Inspects the whole replica, repairs unreadable versions, and inspects them again. Adds and removes no version.
     ///
     /// # Errors
     ///
-    /// Fails if the peer, the source or the link fails. The failures of single versions are in the result.
+    /// Fails if the peer, the source or the connection fails. Failures of individual versions are in the result.
     pub async fn repair(&self, depth: Depth) -> Result<Repaired> {
         let is_bound = self.target.describe().await?.binding == Some(self.binding);
         repair(self.env, self, depth, if is_bound { Remedy::ShardsAndReplacements } else { Remedy::Shards }).await
@@ -173,11 +173,11 @@ impl<S: Source> Repair for Mirror<'_, S> {
     }
 }
 
-/// Inspects a whole bucket, repairs what it cannot read, and inspects that again. Adds and removes no version.
+/// Inspects a whole bucket, repairs unreadable versions, and inspects them again. Adds and removes no version.
 ///
 /// # Errors
 ///
-/// Those of `bucket`. The failures of single versions are in the result.
+/// Returns the errors of `bucket`. Failures of individual versions are in the result.
 pub async fn repair<R: Repair>(
     env: &Env,
     bucket: &R,
@@ -218,7 +218,7 @@ pub async fn repair<R: Repair>(
     Ok(repaired)
 }
 
-/// The writes that repair these versions, and the versions that the good copy cannot repair.
+/// Returns the writes that repair these versions, and the versions that cannot be repaired.
 async fn plan<R: Repair>(
     env: &Env,
     bucket: &R,
@@ -237,13 +237,14 @@ async fn plan<R: Repair>(
     Ok((writes, failed))
 }
 
-/// Whether the bucket would refuse a replacement, after receiving all its bytes.
+/// Returns whether a compliance retention forbids replacing `had`. The bucket would reject the write only after
+/// receiving all its bytes.
 fn is_irreplaceable(env: &Env, had: &Record) -> bool {
     let retention = had.object.as_ref().and_then(|object| object.retention);
     retention.is_some_and(|retention| retention.is_compliance && env.clock.now().0 < retention.until)
 }
 
-/// The write that gives `had` the bytes of `good`. Tags, locks and the ACL stay those of `had`.
+/// Builds the write that repairs `had` with the bytes of `good`. It keeps the tags, locks and ACL of `had`.
 fn write(had: Record, good: &Record, cause: Cause) -> Option<Write> {
     let (mut pieces, lacking) = (had.pieces_beyond(None), had.pieces_beyond(Some(good)));
     pieces.retain(|piece| !lacking.contains(piece));

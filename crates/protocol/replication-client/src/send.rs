@@ -11,37 +11,37 @@ use crate::error::{Error, Result};
 use crate::mirror::Bytestream;
 use crate::peer::Peer;
 
-/// Most bytes of the pieces of a batch.
+/// Maximum total size of the pieces in a batch, in bytes.
 pub(crate) const BATCH_SIZE_MAX: u64 = 2 << 20;
-/// Requests under way.
+/// Maximum number of concurrent requests.
 const REQUESTS_AT_ONCE: usize = 4;
-/// Versions of one batch that are read at once.
+/// Maximum number of versions in one batch that are read concurrently.
 const READS_AT_ONCE: usize = 8;
 
-/// Versions, and why they have failed.
+/// Failed versions, each with its reason.
 pub type Failed = Vec<(Name, String)>;
 
 /// Sends writes to a bucket.
 pub struct Sender<'a> {
-    /// The bucket.
+    /// The target bucket.
     pub target: &'a Peer,
-    /// The binding that it has.
+    /// The target's binding, which is sent with every write as a fencing token.
     pub binding: Binding,
     /// Opens a whole piece. Nothing is read before the stream is polled.
     pub read: &'a (dyn Fn(Excerpt) -> Bytestream + Sync),
 }
 
-/// Cuts writes into what one request carries. A large one is alone.
+/// Splits writes into batches of one request each. A large write forms a batch of its own.
 pub fn write_batches(writes: Vec<Write>) -> Vec<Vec<Write>> {
     batches(writes, BATCH_SIZE_MAX, Write::size)
 }
 
 impl Sender<'_> {
-    /// Sends `writes`, in any order.
+    /// Sends `writes` in any order, and returns those that failed.
     ///
     /// # Errors
     ///
-    /// What concerns more than one version.
+    /// Fails on errors that affect more than one version.
     pub async fn send(&self, writes: Vec<Write>) -> Result<Failed> {
         let send = |batch: Vec<Write>| match &batch[..] {
             [large] if BATCH_SIZE_MAX < large.size() => self.send_large(large.clone()).boxed(),
@@ -83,7 +83,7 @@ impl Sender<'_> {
         if needs_binding(&write) { self.unless_fatal(failed).await } else { Ok(failed) }
     }
 
-    /// Gives up if all other versions would fail as these have.
+    /// Returns `failed`, unless the target's binding has changed, in which case all further writes would fail too.
     async fn unless_fatal(&self, failed: Failed) -> Result<Failed> {
         let goes_on = failed.is_empty() || self.target.describe().await?.binding == Some(self.binding);
         if goes_on { Ok(failed) } else { Err(Error::Unbound) }
@@ -94,12 +94,12 @@ impl Sender<'_> {
     }
 }
 
-/// A restore also repairs buckets that are not bound.
+/// Returns whether `write` requires a binding. Shard repairs do not, so that a restore can repair unbound buckets.
 fn needs_binding(write: &Write) -> bool {
     !matches!(write, Write::Repair(..))
 }
 
-/// Copies the chunks, which may hold a share of their store's memory.
+/// Copies the chunks into one buffer. This releases any share of the store's memory budget that they hold.
 async fn gather(mut chunks: Bytestream) -> Result<Bytes> {
     let mut bytes = Vec::new();
     while let Some(chunk) = chunks.try_next().await? {
