@@ -1,7 +1,8 @@
-//! [`Bodies`]: the large bodies that a repository has, by their ids.
+//! [`Bodies`]: the deduplication index, which maps the ids of large object bodies to their chunks in the repository.
 //!
-//! With them, renamed, copied and forked objects add nothing, and a run that was killed is not repeated. The lists also
-//! record the last chunk of each pack, which reveals a truncated pack. No point depends on them, so they may be lost.
+//! With it, renamed, copied and forked objects take no extra space, and the work of an interrupted run is reused. The
+//! index files also record the last chunk of each pack, which reveals a truncated pack. No restore point depends on
+//! them, so losing them is safe.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,11 +14,11 @@ use crate::pack::{Blob, Chunk, PackId};
 use crate::point::{Entry, PageLink};
 use crate::repository::{READS_AT_ONCE, Repository};
 
-/// Smaller bodies are saved again.
+/// Minimum size of an indexed body. Smaller bodies are not deduplicated.
 const SIZE_MIN: u64 = 256 << 10;
-/// Bounds the memory, to about 150 MiB.
+/// Maximum number of indexed bodies. It bounds the memory use to about 150 MiB.
 const COUNT_MAX: usize = 1 << 20;
-/// Chunks of new bodies after which these are written down: at most a GiB.
+/// New index entries are saved once they cover this many chunks, which is at most 1 GiB of data.
 const UNSAVED_CHUNKS_MAX: usize = 256;
 
 type BodyId = [u8; 16];
@@ -31,7 +32,8 @@ pub(crate) struct Bodies {
 impl Bodies {
     pub(crate) const FOLDER: &str = "bodies";
 
-    /// Those in these files whose chunks are all `usable`, which is asked about every chunk. Later files win.
+    /// Loads the bodies in `files` whose chunks are all `usable`. `usable` is called for every chunk, without
+    /// short-circuiting. Later files take precedence.
     pub(crate) async fn load(
         repository: &Repository,
         files: Vec<String>,
@@ -67,12 +69,12 @@ impl Bodies {
         Ok(bodies)
     }
 
-    /// Forgets those that have a chunk in one of these packs.
+    /// Removes the bodies that have a chunk in one of these packs.
     pub(crate) fn forget(&mut self, packs: &BTreeSet<PackId>) {
         self.known.retain(|_, blob| !blob.iter().any(|chunk| packs.contains(&chunk.pack)));
     }
 
-    /// The id of a body that is worth knowing.
+    /// Returns the id of the record's body if that is large enough to be indexed.
     pub(crate) fn id_of(record: &Record) -> Option<BodyId> {
         record.local.body_id.filter(|_| record.object.as_ref().is_some_and(|object| SIZE_MIN <= object.content.size))
     }
@@ -81,7 +83,7 @@ impl Bodies {
         self.known.get(&record.local.body_id?)
     }
 
-    /// Notes a new body. Returns whether it is time to [`Bodies::save`].
+    /// Indexes a new body. Returns whether [`Bodies::save`] is due.
     pub(crate) fn add(&mut self, record: &Record, blob: &Blob) -> bool {
         let Some(id) = Self::id_of(record) else { return false };
         self.remember(id, blob.clone());
@@ -89,12 +91,12 @@ impl Bodies {
         UNSAVED_CHUNKS_MAX <= self.unsaved.iter().map(|(_, blob)| blob.len()).sum()
     }
 
-    /// Notes the last chunk of a new pack.
+    /// Records the last chunk of a new pack.
     pub(crate) fn add_end(&mut self, last: Chunk) {
         self.unsaved.push((last.pack.body_id(), vec![last]));
     }
 
-    /// Writes the new ones down. Their packs need not be written yet: a reader looks whether they are.
+    /// Saves the new entries. Their packs need not be written yet, because readers check that the packs exist.
     pub(crate) async fn save(&mut self, repository: &Repository, generation: u64) -> Result<()> {
         if self.unsaved.is_empty() {
             return Ok(());
@@ -103,7 +105,7 @@ impl Bodies {
         repository.create_file(&name, &std::mem::take(&mut self.unsaved)).await
     }
 
-    /// Writes all down, in few files.
+    /// Saves all entries, compacted into a few files.
     pub(crate) async fn save_all(mut self, repository: &Repository, generation: u64) -> Result<()> {
         let mut chunks = 0;
         while let Some((id, blob)) = self.known.pop_first() {

@@ -1,4 +1,4 @@
-//! [`BucketWriter`]: makes the pages of a bucket from those of its last backup and what has changed since.
+//! [`BucketWriter`]: builds the pages of a bucket from the pages of its last backup and the changes since then.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -15,23 +15,23 @@ use crate::repository::READS_AT_ONCE;
 use crate::run::Output;
 use crate::salvage::{Salvage, copy_blob};
 
-/// Most entries of a page. A change rewrites its page, and the index has a link for each.
+/// Maximum number of entries per page. A change rewrites its whole page, and the index has one link per page.
 const PAGE_COUNT_MAX: usize = 128;
-/// Old pages that are compared with a listing at a time.
+/// Limits how many old pages are compared with one listing request.
 const COMPARED_PAGES_MAX: usize = 8;
-/// Requests for bytes that are under way.
+/// Maximum number of concurrent requests for object data.
 const FETCHES_AT_ONCE: usize = 4;
 
-/// Goes through a bucket in order of name.
+/// Writes the backup of one bucket, in name order.
 pub(crate) struct BucketWriter<'a, 'b> {
     output: &'a mut Output<'b>,
     source: &'a Peer,
     hold: Hold,
-    /// Pages of the last backup that were not reached yet.
+    /// The pages of the last backup that have not been reached yet.
     old: VecDeque<PageLink>,
-    /// The last name of the last one that was.
+    /// The last name in the most recently reached old page.
     reached: Option<Name>,
-    /// Entries that are in no page of either list.
+    /// Entries that have been taken from `old` or added, and are not yet written to `pages`.
     open: BTreeMap<Name, Entry>,
     salvage: Salvage,
     pub(crate) pages: Vec<PageLink>,
@@ -52,7 +52,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Self { output, source, hold, old, reached: None, open, salvage, pages, sum, failures }
     }
 
-    /// Applies the changes since the snapshot of the last backup. Pages without any are not read.
+    /// Applies the changes since the snapshot of the last backup. Unchanged pages are reused without being read.
     pub(crate) async fn follow(&mut self, base: Hold) -> Result<()> {
         let mut span = Span { from: Some(base.name()), to: Some(self.hold.name()), ..Span::default() };
         loop {
@@ -94,7 +94,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         }
     }
 
-    /// Opens the old pages up to `end` whose range of names `is_touched`. Returns the others.
+    /// Loads the entries of the old pages up to `end` for whose name range `is_touched` is true. Returns the others.
     async fn reach(
         &mut self,
         end: Option<&Name>,
@@ -117,9 +117,9 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Ok(untouched)
     }
 
-    /// Replaces open entries. A version that cannot be read keeps the entry that it has.
+    /// Applies `changed` to the open entries. A version that the cluster cannot read keeps its previous entry.
     async fn apply(&mut self, changed: BTreeMap<Name, Option<Record>>) -> Result<()> {
-        // Of versions that share a body the first fetches it, and the others find it afterwards.
+        // If several versions share a body, the first one fetches it and the others find it in the index.
         let (mut first, mut others, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
         for (name, record) in changed {
             match record {
@@ -164,7 +164,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Ok(Some(entry))
     }
 
-    /// An entry with the pieces that the repository has. Adds the chunks of the others to `excerpts`.
+    /// Returns an entry with the pieces that the repository already has. Adds the missing chunks to `excerpts`.
     fn plan(&self, record: Record, excerpts: &mut Vec<Excerpt>) -> Entry {
         let old = self.open.get(&record.name);
         let new = BTreeMap::from_iter(record.pieces_beyond(old.map(|old| &old.record)));
@@ -181,7 +181,8 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Entry { record, pieces }
     }
 
-    /// Saves `excerpts` into their entries, and removes those of which one cannot be read. Returns the reasons.
+    /// Fetches `excerpts` into their entries. Removes entries with an unreadable excerpt, and returns their records
+    /// with the reasons.
     async fn fetch(
         &mut self,
         entries: &mut BTreeMap<Name, Entry>,
@@ -207,13 +208,13 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Ok(unreadable)
     }
 
-    /// Returns the record that each changed name should have. Files of the repository have none.
+    /// Returns the record that each changed name should have. The repository's own files get none.
     fn wanted(&self, changes: Vec<Change>) -> BTreeMap<Name, Option<Record>> {
         let omitted = self.output.omitted.as_ref().filter(|own| own.bucket == self.source.bucket);
         let wanted = |change: Change| {
             let name = change.name()?.clone();
             if omitted.is_some_and(|own| own.contains(&name.key)) {
-                // Release 0.6 saved these files if their bucket was named.
+                // Release 0.6 saved these files if their bucket was selected explicitly.
                 return change.before.map(|_| (name, None));
             }
             Some((name, change.after))

@@ -14,12 +14,13 @@ use crate::point::{Entry, Index, Point, SavedBucket};
 use crate::repository::{Points, Repository};
 use crate::restore::is_being_restored;
 
-/// Pages of a backup whose versions are searched for in a bucket.
+/// Maximum number of backup pages that are sampled to check whether a bucket still has the saved versions.
 const SAMPLED_PAGES_MAX: usize = 8;
 /// The bits of a snapshot's tag that identify its bucket. The others are random.
 const BUCKET_BITS: u64 = 0xffff_ffff << 32;
 
-/// Returns a new hold whose tag identifies `bucket`, so that a later run recognizes the bucket without the snapshot.
+/// Returns a new snapshot name whose tag identifies `bucket`. A later run then recognizes the bucket even if the
+/// snapshot is gone.
 pub(crate) fn hold_for(holder: u64, bucket: &Description, random: u128) -> Hold {
     Hold { holder, tag: bucket_bits(bucket) | (Hold::new(holder, random).tag & !BUCKET_BITS) }
 }
@@ -42,10 +43,10 @@ impl Repository {
         selection: &BTreeSet<String>,
         names: &BTreeSet<String>,
     ) -> Result<()> {
-        // Another series may have saved the replacement cluster already, so it counts only for a new series.
+        // Another series may already have saved the replacement cluster, so other series apply only to a new series.
         let is_new = !points.intact.iter().any(|point| point.selection == *selection);
         let counts = |point: &&Point| is_new || point.selection == *selection;
-        // The heads begin with the newest point, whose buckets must win.
+        // `heads` lists the newest point first. It is reversed so that the newest point's buckets take precedence.
         let heads = points.heads().into_iter().rev().filter(counts);
         let saved: BTreeMap<_, _> = heads.flat_map(|point| &point.buckets).collect();
         let mut others = Vec::new();
@@ -75,7 +76,8 @@ impl Repository {
         Ok(())
     }
 
-    /// Returns whether `bucket` has no version of a sample of `saved`. A backup that is damaged gives no sample.
+    /// Returns whether `bucket` has none of the versions in a sample of `saved`. Returns `false` if there is no sample,
+    /// for example because the backup is damaged.
     async fn lacks_all(&self, bucket: &Peer, saved: &SavedBucket) -> Result<bool> {
         let Some(Index { pages, .. }) = unless_damaged(self.read(&saved.index).await)? else { return Ok(false) };
         let mut has_sample = false;

@@ -1,36 +1,36 @@
-//! Why work on a repository fails.
+//! Errors of operations on a backup repository.
 
 use std::io;
 use std::path::PathBuf;
 
-/// Why work on a repository fails.
+/// The reason why an operation on a repository fails.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Correct its name, or make it.
+    /// No repository exists at this location. The location is wrong, or the repository must be created first.
     #[error("there is no repository: `stonecrop backup init` makes one")]
     NoRepository,
-    /// Choose another place.
+    /// The location for a new repository already contains files.
     #[error("a repository needs an empty place, and this one has files")]
     NotEmpty,
-    /// Name the right file.
+    /// The key file does not contain a valid key.
     #[error("a key file has 64 hexadecimal digits")]
     NoKey,
-    /// Name the right file.
+    /// The key does not belong to this repository.
     #[error("the key does not open this repository")]
     WrongKey,
-    /// `stonecrop backup run --full` makes a point that needs no older file.
+    /// A file is missing or corrupt. `stonecrop backup run --full` creates a point that needs no older file.
     #[error("{name} is missing or damaged")]
     Damaged {
-        /// A file of the repository, or what is in one.
+        /// The affected file, or the affected item within a file.
         name: String,
     },
-    /// Run it again.
+    /// A concurrent run has added a restore point first. This run can be repeated.
     #[error("another run has ended meanwhile, so this one adds no restore point")]
     Overtaken,
-    /// Mount the repository, and run the command again.
+    /// The repository was unmounted or replaced during the command. It must be mounted again before a retry.
     #[error("the repository has disappeared or was exchanged while the command was running")]
     Exchanged,
-    /// Restore the cluster first, or accept the loss.
+    /// The cluster appears to be an unrestored replacement. The operator must restore it, or accept the loss.
     #[error(
         "nothing was saved, because the cluster has none of the buckets that were saved last, and lacks the data of \
          {bucket}. Restore it first. If the data was deleted on purpose, run once with --allow-missing"
@@ -39,10 +39,10 @@ pub enum Error {
         /// The first bucket whose data is missing.
         bucket: String,
     },
-    /// Complete the restore, or promote the bucket.
+    /// The bucket is only partly restored. The operator must complete the restore, or promote the bucket.
     #[error("the bucket was not saved, because its restore is incomplete")]
     BeingRestored,
-    /// Replace the damaged files, or delete the point.
+    /// A point that pruning would keep is damaged. The operator must replace the damaged files, or delete the point.
     #[error(
         "nothing was deleted, because a point that would stay cannot be restored: {problem}. \
          `stonecrop backup verify` lists all damaged points"
@@ -51,27 +51,27 @@ pub enum Error {
         /// The first problem that the verification has found.
         problem: String,
     },
-    /// Close the bucket, or restore into another one.
+    /// The target bucket may be public. The operator must make it private, or restore into another bucket.
     #[error(
         "nothing was restored, because the bucket has a policy or an ACL of its own that may make the objects public. \
          Remove it (`stonecrop public s3://BUCKET none`), or name a new bucket with --into"
     )]
     Public,
-    /// Restore it under another name.
+    /// The target bucket holds other objects. The backup can be restored under another name.
     #[error("the bucket is there and has other objects, which a restore never replaces: --into names another")]
     Occupied,
-    /// Look at the file, the permissions, the space on the disk.
+    /// A local file operation failed, for example because of permissions or a full disk.
     #[error("cannot use {path:?}: {source}")]
     File {
         /// The file or directory.
         path: PathBuf,
-        /// What the system says.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// Check the service that has the repository.
+    /// A request to the S3 service that stores the repository failed.
     #[error("the repository: {0}")]
     Storage(replication_client::Error),
-    /// Check the cluster.
+    /// A request to the cluster failed.
     #[error(transparent)]
     Cluster(#[from] replication_client::Error),
 }
@@ -84,7 +84,7 @@ impl Error {
         Self::Damaged { name: name.into() }
     }
 
-    /// Returns whether the cluster has refused one request, so that others may still succeed.
+    /// Returns whether the cluster rejected one request with a 4xx status, so that other requests may still succeed.
     pub(crate) fn is_refusal(&self) -> bool {
         let Self::Cluster(replication_client::Error::Request(s3_client::Error::Refused { status, .. })) = self else {
             return false;

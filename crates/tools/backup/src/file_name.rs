@@ -4,7 +4,7 @@ use crate::bodies::Bodies;
 use crate::pack::PackId;
 use crate::point::Point;
 
-/// Returns the point number in the name of a point, a pack or a list of bodies, or `None` for any other name.
+/// Returns the point number in the name of a point, a pack or a body index file, or `None` for any other name.
 pub(crate) fn generation(name: &str) -> Option<u64> {
     let name = match name.strip_suffix(".partial") {
         Some(rest) => rest.rsplit_once('.').filter(|(_, random)| is_hexadecimal(random, random.len()))?.0,

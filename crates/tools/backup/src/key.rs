@@ -1,4 +1,4 @@
-//! [`Key`]: AES-256-GCM under a key of its own for each file.
+//! [`Key`]: AES-256-GCM encryption with a separate key for each file, derived from the file's name by keyed BLAKE3.
 
 use std::io::Read;
 use std::path::Path;
@@ -9,10 +9,10 @@ use zeroize::Zeroizing;
 
 use crate::error::{Error, Result};
 
-/// More than any key file has.
+/// Maximum number of bytes read from a key file. Any valid key file is smaller.
 const FILE_SIZE_MAX: u64 = 4096;
 
-/// The key in a key file, or that of a repository, which the first one wraps.
+/// A 256-bit key: either the key in a key file, or the repository's data key, which the former wraps.
 pub struct Key(pub(crate) Zeroizing<[u8; 32]>);
 
 impl Key {
@@ -48,7 +48,8 @@ impl Key {
         Self(key)
     }
 
-    /// Appends `plain`, encrypted, to the content of the file `name`. It opens only at this place of this file.
+    /// Encrypts `plain` and appends it to `file`, the content of the file `name`. The ciphertext is bound to this file
+    /// name and offset, and cannot be decrypted elsewhere.
     pub(crate) fn seal(&self, env: &Env, name: &str, plain: &[u8], file: &mut Vec<u8>) {
         let (offset, mut nonce) = (file.len(), [0; NONCE_LEN]);
         env.entropy.fill(&mut nonce);
@@ -59,7 +60,7 @@ impl Key {
         file.extend_from_slice(tag.expect("far shorter than AES-GCM can seal").as_ref());
     }
 
-    /// Decrypts what was read at `offset` of the file `name`.
+    /// Decrypts and authenticates the bytes that were read at `offset` of the file `name`.
     pub(crate) fn open(&self, name: &str, offset: u64, sealed: &[u8]) -> Result<Vec<u8>> {
         let (nonce, sealed) = sealed.split_first_chunk().ok_or_else(|| Error::damaged(name))?;
         let (nonce, mut plain) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());

@@ -1,12 +1,14 @@
 //! Backups of buckets and identities, in a directory or any S3 service: encrypted, incremental and verifiable.
 //!
-//! A [`Repository`] lies in a [`Storage`], under a [`Key`]. Each `run` adds a restore [`Point`]: for each bucket an
-//! index of pages of canonical records (`bucket_writer`), which say where in which `pack` their bytes are. Unchanged
-//! pages and known `bodies` are shared with earlier points. `verify` reads a repository, `prune` deletes what no point
-//! needs, and `restore` has `peer`'s mirror fill a bucket.
+//! A [`Repository`] is stored in a [`Storage`] and encrypted with a [`Key`]. Each `run` adds a restore [`Point`]. For
+//! each bucket, a point has an index of pages of canonical records (`bucket_writer`). The pages refer to the object
+//! data in `pack` files. Unchanged pages and known `bodies` are shared with earlier points. `verify` checks a
+//! repository, `prune` deletes old points and unreferenced packs, and `restore` fills a bucket with the reconciler of
+//! `replication-client`.
 //!
-//! Invariants (decision 0029): files are written once, and a point last. A run deletes nothing. A restore replaces no
-//! object. This crate is a client: it knows nothing of the server's insides. Format: `docs/formats/backup.md`.
+//! Invariants (decision 0029): files are immutable, and a point is written after all files that it refers to. A run
+//! deletes no file. A restore replaces no object. This crate is only a client and does not depend on server internals.
+//! Format: `docs/formats/backup.md`.
 
 mod bodies;
 mod bucket_writer;

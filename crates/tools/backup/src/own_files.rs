@@ -1,4 +1,4 @@
-//! [`OwnFiles`]: the files of a repository that lies in a bucket of the cluster that it saves.
+//! [`OwnFiles`]: the files of a repository that is stored in a bucket of the cluster that it backs up.
 //!
 //! A run omits these files, because every run would otherwise double the repository. It saves the rest of the bucket.
 
@@ -25,8 +25,8 @@ impl OwnFiles {
 }
 
 impl Repository {
-    /// Returns the location of this repository in `cluster`, if it lies there. A cluster has many addresses, so the
-    /// repository is recognized by its first file.
+    /// Returns the location of this repository in `cluster`, if it is stored there. A cluster has many addresses, so
+    /// the repository is also recognized by its header file.
     pub(crate) async fn own_files(&self, cluster: &Service) -> Option<OwnFiles> {
         let Storage::Bucket(service, bucket, prefix) = &self.storage else { return None };
         let there = Storage::Bucket(cluster.clone(), bucket.clone(), prefix.clone());

@@ -1,4 +1,4 @@
-//! Packs: files of chunks that are encrypted one by one.
+//! Packs: files that consist of individually encrypted chunks.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +8,21 @@ use serde::{Deserialize, Serialize};
 use crate::error::Result;
 use crate::repository::Repository;
 
-/// A pack is written once it has so many bytes.
+/// A pack is written once it reaches this size, in bytes.
 const PACK_SIZE: usize = 16 << 20;
-/// Most plain bytes of a chunk.
+/// Maximum plaintext size of a chunk, in bytes.
 pub(crate) const CHUNK_SIZE: usize = 4 << 20;
 const _: () = assert!(CHUNK_SIZE as u64 <= READ_SIZE_MAX);
 
-/// Names a pack.
+/// The identifier of a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct PackId {
-    /// The number of the point that its run was to make.
+    /// The number of the point that the pack's run intended to create.
     pub(crate) generation: u64,
     random: u64,
 }
 
-/// Where an encrypted chunk is.
+/// The location of an encrypted chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Chunk {
     pub(crate) pack: PackId,
@@ -30,17 +30,17 @@ pub(crate) struct Chunk {
     pub(crate) size: u64,
 }
 
-/// Any number of bytes, as their chunks.
+/// A byte string of any length, as the list of its chunks.
 pub(crate) type Blob = Vec<Chunk>;
 
-/// Fills one pack after the other.
+/// Appends chunks to a pack, and starts a new pack when that one is full.
 pub(crate) struct PackWriter<'a> {
     repository: &'a Repository,
     id: PackId,
     content: Vec<u8>,
     /// The last chunk of `content`.
     last: Option<Chunk>,
-    /// Bytes of all its packs so far.
+    /// The total size of the packs written so far, in bytes.
     pub(crate) written: u64,
     /// The last chunk of each pack whose length the run has not recorded yet.
     pub(crate) ends: Vec<Chunk>,
@@ -53,7 +53,7 @@ impl PackId {
         Self { generation, random: (repository.env.random_u128() >> 64) as u64 }
     }
 
-    /// The id under which the lists of bodies record the last chunk of this pack.
+    /// Returns the id under which the body index records the last chunk of this pack.
     pub(crate) fn body_id(self) -> [u8; 16] {
         (u128::from(self.random) << 64 | u128::from(self.generation)).to_be_bytes()
     }
@@ -64,7 +64,7 @@ impl PackId {
 }
 
 impl Chunk {
-    /// Returns whether its pack is among these files, and long enough.
+    /// Returns whether the chunk's pack is among `files` (names and sizes), and is long enough to contain it.
     pub(crate) fn lies_in(self, files: &BTreeMap<String, u64>) -> bool {
         files.get(&self.pack.name()).is_some_and(|size| self.offset + self.size <= *size)
     }
@@ -76,7 +76,7 @@ impl<'a> PackWriter<'a> {
         Self { repository, id, content: Vec::new(), last: None, written: 0, ends: Vec::new() }
     }
 
-    /// Adds bytes, which can be read after the next [`PackWriter::flush`].
+    /// Encrypts and appends `plain`. The blob is readable after the next [`PackWriter::flush`].
     pub(crate) async fn append(&mut self, plain: &[u8]) -> Result<Blob> {
         let mut blob = Blob::new();
         for chunk in plain.chunks(CHUNK_SIZE) {

@@ -1,4 +1,4 @@
-//! [`Point`]: what one run has saved, down to the records. The order of fields is the format.
+//! [`Point`]: a restore point, and the structures that lead from it to the records. Field order is part of the format.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,52 +11,52 @@ use crate::pack::{Blob, PackId};
 /// A restore point.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Point {
-    /// Points count up from 1.
+    /// The sequence number, starting at 1.
     pub number: u64,
-    /// When its run began, in milliseconds since 1970.
+    /// The start time of the run, in milliseconds since 1970.
     pub taken: u64,
-    /// The buckets that its run was asked for; none for everything. Points of one selection are a series.
+    /// The buckets that the run was asked to save; empty for all. Points with the same selection form a *series*.
     pub selection: BTreeSet<String>,
-    /// Its buckets by name.
+    /// The saved buckets, by name.
     pub buckets: BTreeMap<String, SavedBucket>,
-    /// How many versions and buckets could not be read.
+    /// The number of versions and buckets that could not be read.
     pub failed: u64,
     pub(crate) identities: Option<Blob>,
 }
 
-/// A bucket at one moment.
+/// A point-in-time backup of one bucket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedBucket {
-    /// That moment: earlier than its point's if the run could not read the bucket.
+    /// The time of the backup. It is earlier than the point's if the run could not read the bucket.
     pub taken: u64,
-    /// Of all that was saved.
+    /// The digest of all saved versions.
     pub digest: Digest,
-    /// The snapshot that has the same; `None` if some versions could not be read.
+    /// The pinned snapshot in the cluster with the same content; `None` if some versions could not be read.
     pub(crate) hold: Option<Hold>,
-    /// Its [`Index`].
+    /// The location of the bucket's [`Index`].
     pub(crate) index: Blob,
 }
 
-/// The settings of a bucket, and where its records are.
+/// The settings of a saved bucket, and the locations of its records.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Index {
     pub(crate) versioning: Versioning,
     pub(crate) settings: Settings,
     pub(crate) sum: Sum,
-    /// In order of name.
+    /// The pages, in name order.
     pub(crate) pages: Vec<PageLink>,
 }
 
-/// Leads to a list of [`Entry`]s.
+/// A reference to a page, which is a list of [`Entry`]s.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PageLink {
     pub(crate) last: Name,
     pub(crate) blob: Blob,
-    /// All packs that the page and its entries are in.
+    /// All packs that contain the page or the data of its entries.
     pub(crate) packs: BTreeSet<PackId>,
 }
 
-/// A version, and where its bytes are. One under a customer's key has none.
+/// A version and the location of its data. An SSE-C version has no data in the backup.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) record: Record,
@@ -70,7 +70,7 @@ impl Point {
         format!("{}/{number:010}", Self::FOLDER)
     }
 
-    /// Whether it has accounts, users and policies.
+    /// Returns whether the point includes accounts, users and policies.
     pub fn has_identities(&self) -> bool {
         self.identities.is_some()
     }

@@ -1,4 +1,4 @@
-//! Deletes restore points, and the packs that only they need. A run may go on meanwhile.
+//! Deletes restore points, and garbage-collects unreferenced packs (mark and sweep). Safe during a concurrent run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +11,13 @@ use crate::pack::PackId;
 use crate::point::{Index, Point};
 use crate::repository::Repository;
 
-/// What pruning would delete.
+/// A plan of the points and packs that pruning will delete.
 pub struct Pruning {
-    /// The numbers of the points that go.
+    /// The numbers of the points to delete.
     pub removed: Vec<u64>,
-    /// How many stay.
+    /// The number of points that are kept.
     pub kept: usize,
-    /// The size of the packs that go. They become free unless the repository keeps deleted files.
+    /// The total size of the packs to delete, in bytes. The space is freed unless the storage keeps deleted files.
     pub freed: u64,
     newest: u64,
     needed: BTreeSet<PackId>,
@@ -25,12 +25,14 @@ pub struct Pruning {
 }
 
 impl Repository {
-    /// Finds what can go. `keeps` says for the times of one series, the oldest first, which stay; its newest point
-    /// stays anyway, and so does its newest one without failures.
+    /// Plans a pruning without deleting anything. `keeps` receives the timestamps of one series, oldest first, and
+    /// returns which of them to keep. The newest point of a series is always kept, and so is its newest point without
+    /// failures.
     ///
     /// # Errors
     ///
-    /// [`Error::Damaged`] if it is unknown what a point needs, [`Error::KeptPointDamaged`], and as the storage fails.
+    /// [`Error::Damaged`] if a point or index is unreadable, so that its packs are unknown;
+    /// [`Error::KeptPointDamaged`]; and storage errors.
     pub async fn plan_pruning(&self, keeps: impl Fn(&[UnixMillis]) -> Vec<bool>) -> Result<Pruning> {
         let mut points = self.points().await?;
         points.damaged.pop().map_or(Ok(()), Err)?;
@@ -63,11 +65,11 @@ impl Repository {
         Ok(Pruning { removed, kept: kept.len(), freed, newest: points.newest, needed, unneeded })
     }
 
-    /// Deletes it. Points go first, so that none is ever left without its packs.
+    /// Executes the plan. Points are deleted first, so that an interruption never leaves a point without its packs.
     ///
     /// # Errors
     ///
-    /// As the storage fails.
+    /// Fails if the storage fails.
     pub async fn prune(&self, pruning: &Pruning) -> Result<()> {
         self.check_present().await?;
         for name in pruning.removed.iter().copied().map(Point::file_name).chain(pruning.unneeded.iter().cloned()) {
@@ -85,7 +87,7 @@ impl Repository {
         Ok(())
     }
 
-    /// Leaves out those of a run that may still add its point.
+    /// Lists the files in `folder` up to generation `newest`. Later files belong to a run that may still add its point.
     async fn files_up_to(&self, folder: &'static str, newest: u64) -> Result<BTreeMap<String, u64>> {
         let mut files = self.storage.list(folder).await?;
         files.retain(|name, _| generation(name).is_some_and(|generation| generation <= newest));

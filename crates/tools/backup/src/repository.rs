@@ -1,4 +1,4 @@
-//! [`Repository`]: made, opened and read.
+//! [`Repository`]: creates, opens and reads a backup repository.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::storage::Storage;
 
 pub(crate) const HEAD: &str = "repository";
 const MAGIC: &[u8] = b"stonecrop backup 1\n";
-/// Small reads that are under way together.
+/// Maximum number of concurrent small reads.
 pub(crate) const READS_AT_ONCE: usize = 8;
 
 /// An open repository. Clones share it.
@@ -29,27 +29,27 @@ pub struct Repository {
     pub(crate) env: Env,
     pub(crate) storage: Storage,
     pub(crate) key: Arc<Key>,
-    /// Of its snapshots in the cluster.
+    /// The holder id of the repository's pinned snapshots in the cluster.
     pub(crate) holder: u64,
 }
 
 /// The restore points of a repository.
 #[derive(Default)]
 pub struct Points {
-    /// The oldest first.
+    /// The readable points, oldest first.
     pub intact: Vec<Point>,
-    /// Why the others cannot be read.
+    /// One error for each unreadable point.
     pub damaged: Vec<Error>,
-    /// The highest number of both; 0 if there is none.
+    /// The highest point number, whether intact or damaged; 0 if there is no point.
     pub(crate) newest: u64,
 }
 
 impl Repository {
-    /// Makes a repository that `key` opens.
+    /// Creates a repository with a random data key, which `key` wraps.
     ///
     /// # Errors
     ///
-    /// [`Error::NotEmpty`], and as the storage fails.
+    /// [`Error::NotEmpty`], and storage errors.
     pub async fn create(env: &Env, storage: &Storage, key: &Key) -> Result<()> {
         if !storage.is_empty().await? {
             return Err(Error::NotEmpty);
@@ -59,11 +59,11 @@ impl Repository {
         storage.create(HEAD, head.into()).await
     }
 
-    /// Opens one.
+    /// Opens an existing repository.
     ///
     /// # Errors
     ///
-    /// [`Error::NoRepository`], [`Error::WrongKey`], and as the storage fails.
+    /// [`Error::NoRepository`], [`Error::WrongKey`], and storage errors.
     pub async fn open(env: &Env, storage: Storage, key: &Key) -> Result<Self> {
         let head = match storage.read(HEAD, None).await {
             Err(Error::Damaged { .. }) => return Err(Error::NoRepository),
@@ -75,11 +75,11 @@ impl Repository {
         Ok(Self { env: env.clone(), storage, key: Arc::new(key), holder: holder_of(&head) })
     }
 
-    /// All restore points.
+    /// Reads all restore points.
     ///
     /// # Errors
     ///
-    /// As the storage fails.
+    /// Fails if the storage fails.
     pub async fn points(&self) -> Result<Points> {
         let numbers = self.point_numbers().await?;
         let mut points = Points { newest: numbers.last().copied().unwrap_or(0), ..Points::default() };
@@ -94,7 +94,7 @@ impl Repository {
         Ok(points)
     }
 
-    /// Returns whether deleted files stay as noncurrent versions, or `None` if the service does not tell this user.
+    /// Returns whether deleted files remain as noncurrent versions, or `None` if the versioning state cannot be read.
     pub async fn keeps_deleted_files(&self) -> Option<bool> {
         let Storage::Bucket(service, bucket, _) = &self.storage else { return Some(false) };
         service.versioning_and_lock(bucket).await.ok().map(|(is_versioned, _)| is_versioned)
@@ -131,7 +131,7 @@ impl Repository {
         self.key.open(&name, offset, &self.storage.read(&name, Some(offset..offset + size)).await?)
     }
 
-    /// The value that a blob has.
+    /// Reads, decrypts and decodes the value stored in a blob.
     pub(crate) async fn read<T: DeserializeOwned>(&self, blob: &[Chunk]) -> Result<T> {
         let mut plain = Vec::new();
         for chunk in blob {
@@ -147,14 +147,14 @@ impl Points {
         self.intact.iter().rev().find_map(|point| point.buckets.get(bucket)?.hold)
     }
 
-    /// The newest point of each series, the newest first. Runs build on these, and pruning keeps them.
+    /// Returns the newest point of each series, newest first. Runs build on these points, and pruning keeps them.
     pub(crate) fn heads(&self) -> Vec<&Point> {
         let mut seen = BTreeSet::new();
         self.intact.iter().rev().filter(|point| seen.insert(&point.selection)).collect()
     }
 }
 
-/// Derives the holder of a repository's snapshots from its first file.
+/// Derives the holder id of a repository's snapshots from its header file.
 pub(crate) fn holder_of(head: &[u8]) -> u64 {
     u64::from_be_bytes(*blake3::hash(head).as_bytes().first_chunk().expect("a hash has 32 bytes"))
 }

@@ -1,6 +1,6 @@
-//! Restores a bucket: it is a replica of the repository until its digest is that of the backup.
+//! Restores a bucket. The bucket is a read-only replica of the repository until its digest matches the backup's.
 //!
-//! A bucket that has objects already keeps them. Only the versions that it cannot read are repaired (decision 0036).
+//! A bucket that already has objects keeps them. Only the versions that it cannot read are repaired (decision 0036).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -24,19 +24,20 @@ use crate::repository::{READS_AT_ONCE, Repository};
 
 /// Chunks of one object that are read ahead.
 const CHUNKS_AT_ONCE: usize = 2;
-/// Marks the source of a binding that only replaces unreadable versions. No restore mistakes it for an unfinished one.
+/// A flag in the source id of a binding that only replaces unreadable versions. It distinguishes such a binding from
+/// that of an unfinished restore.
 const REPAIR_SOURCE: u128 = 1 << 64;
 
-/// As what a bucket comes back.
+/// The form in which a bucket is restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// As itself, with its owner, settings and access control lists.
+    /// The original bucket, with its owner, settings and ACLs.
     Original(LifecycleRules),
-    /// As a private bucket of the caller with the same versions.
+    /// A private bucket that the caller owns, with the same versions.
     Copy,
 }
 
-/// What the restore of one bucket has done.
+/// The result of restoring one bucket.
 #[derive(Debug)]
 pub struct RestoreReport {
     /// The state of the bucket.
@@ -47,62 +48,62 @@ pub struct RestoreReport {
     pub missing_key: Option<String>,
 }
 
-/// How a restore has ended.
+/// The outcome of a restore.
 #[derive(Debug)]
 pub enum Restored {
     /// The bucket has the digest of the backup, and all its versions can be read.
     Proven,
-    /// It was like that before.
+    /// The bucket already matched the backup and was readable.
     AlreadyThere,
-    /// It had that digest before, and so many unreadable versions were repaired.
+    /// The bucket already had the digest of the backup, and this many unreadable versions were repaired.
     Repaired(u64),
-    /// It has that digest, but the cluster is of an older release, which cannot report unreadable versions.
+    /// The bucket has the digest of the backup, but the cluster's older release cannot report unreadable versions.
     Compared,
-    /// It had objects before, and still differs from the backup or has unreadable versions.
+    /// The bucket already had objects, and still differs from the backup or has unreadable versions.
     Kept {
-        /// How many versions were repaired.
+        /// The number of repaired versions.
         repaired: u64,
         /// The versions that stay unreadable.
         unreadable: Failures,
-        /// Whether it has the digest of the backup.
+        /// Whether the bucket has the digest of the backup.
         is_same: bool,
     },
-    /// It lacks these versions and the settings with these names, and stays read-only.
+    /// The bucket lacks these versions and the named settings, and stays read-only.
     Incomplete(Failures, Vec<&'static str>),
 }
 
-/// A saved bucket as the source of a mirror.
+/// A saved bucket, as the source for the reconciler.
 struct Saved<'a> {
     repository: &'a Repository,
     index: &'a Index,
     target: Target,
-    /// Those of the last page that the mirror has asked for.
+    /// The entries that the reconciler has requested last.
     entries: Mutex<BTreeMap<Name, Entry>>,
-    /// Why pages cannot be read, by their last keys.
+    /// The errors of unreadable pages, by the last key of each page.
     lost: Mutex<BTreeMap<String, String>>,
-    /// The bucket that it fills or repairs.
+    /// The bucket that is filled or repaired.
     bucket: &'a Peer,
-    /// The saved bodies, once a repair has not found a version by its name.
+    /// The index of saved bodies, loaded when a repair first fails to find a version by name.
     bodies: OnceLock<Bodies>,
 }
 
 impl Repository {
-    /// Adds the identities of a point to a cluster, all or none.
+    /// Atomically adds the identities of a point to a cluster.
     ///
     /// # Errors
     ///
-    /// [`Error::Cluster`] if one is there and differs.
+    /// [`Error::Cluster`] if an identity already exists with different content.
     pub async fn restore_identities(&self, point: &Point, cluster: &Service) -> Result<()> {
         let Some(blob) = &point.identities else { return Ok(()) };
         Ok(ask_cluster(cluster, &Cluster::PutIdentities(None, self.read(blob).await?)).await?)
     }
 
-    /// Fills a bucket that is missing or empty, or goes on with one whose restore did not end. Repairs any other.
-    /// `is_private` answers whether the cluster confirms that the bucket is not public.
+    /// Fills a missing or empty bucket, or resumes an interrupted restore. Any other bucket is only repaired.
+    /// `is_private` returns whether the cluster confirms that the bucket is not public.
     ///
     /// # Errors
     ///
-    /// [`Error::Occupied`], [`Error::Public`], and as the cluster or the storage fails.
+    /// [`Error::Occupied`], [`Error::Public`], and errors of the cluster or the storage.
     pub async fn restore(
         &self,
         saved: &SavedBucket,
@@ -123,7 +124,7 @@ impl Repository {
         let copy = Saved { repository: self, index, target, entries, lost, bucket, bodies };
         if !is_free {
             let is_same = is_whole().await?;
-            // Only a bucket that may be called proven is worth reading completely.
+            // Reading all data is worthwhile only if the bucket matches the backup and can be reported as verified.
             let depth = if is_same { Depth::Bytes } else { Depth::Index };
             let restored = outcome(copy.repair(depth).await?, is_same)?;
             return Ok(RestoreReport { restored, was_filled: false, missing_key: None });
@@ -211,8 +212,8 @@ impl Saved<'_> {
     }
 }
 
-/// Returns whether a restore from any repository is filling this bucket. The source of a restore is a holder, which has
-/// 64 bits. The source of a replica is a random number of 128 bits.
+/// Returns whether a restore from any repository is filling this bucket. The source id of a restore is a 64-bit holder
+/// id, whereas that of a replica is a random 128-bit number.
 pub(crate) fn is_being_restored(bucket: &Description) -> bool {
     bucket.binding.is_some_and(|binding| binding.source < REPAIR_SOURCE)
 }
@@ -224,7 +225,7 @@ async fn keeps_own_grants(bucket: &Peer, index: &Index, target: Target) -> repli
     Ok([POLICY, ACL].iter().any(|kind| present.contains_key(kind) && stays(kind)))
 }
 
-/// Returns the key of the backup's default encryption, if the cluster reports that the bound bucket cannot have it.
+/// Returns the KMS key id in the backup's default encryption, if the cluster rejects that setting for the bucket.
 async fn missing_key(bucket: &Peer, index: &Index) -> replication_client::Result<Option<String>> {
     let key_of = |text: &String| {
         let document = Element::parse(text.as_bytes(), "ServerSideEncryptionConfiguration").ok()?;
@@ -238,7 +239,7 @@ async fn missing_key(bucket: &Peer, index: &Index) -> replication_client::Result
     Ok(is_refused.then_some(key))
 }
 
-/// The result for a bucket that had objects before.
+/// Returns the outcome for a bucket that already had objects.
 fn outcome(Repaired { count, verdict, .. }: Repaired, is_same: bool) -> Result<Restored> {
     match (verdict, count) {
         (Verdict::Readable, 0) if is_same => Ok(Restored::AlreadyThere),
@@ -268,7 +269,7 @@ async fn claim(bucket: &Peer, claim: Claim, index: &Index, target: Target) -> re
     }
 }
 
-/// The names of the backup's settings that the bucket does not have.
+/// Returns the names of the backup's settings that the bucket does not have.
 async fn missing_settings(
     bucket: &Peer,
     index: &Index,
@@ -346,7 +347,7 @@ impl Source for Saved<'_> {
         stream::iter(blob.unwrap_or_default()).map(read).buffered(CHUNKS_AT_ONCE).boxed()
     }
 
-    /// What an earlier attempt has restored from a page that is lost by now stays.
+    /// Removes nothing once a page is unreadable, because an earlier attempt may have restored versions from it.
     fn removes(&self, _: &Name) -> bool {
         self.lost.lock().is_empty()
     }

@@ -1,4 +1,4 @@
-//! A run: snapshots of all its buckets first, then each bucket, then the restore point.
+//! A backup run: takes snapshots of all selected buckets, saves each bucket, and finally writes the restore point.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,52 +19,52 @@ use crate::repository::{Points, Repository};
 use crate::restore::is_being_restored;
 use crate::salvage::Salvage;
 
-/// What a run saves.
+/// The options of a backup run.
 #[derive(Clone, Debug)]
 pub struct RunOptions {
-    /// None for all buckets of all accounts, and the identities.
+    /// The buckets to save. If empty, all buckets of all accounts and the identities are saved.
     pub buckets: BTreeSet<String>,
     /// Whether the identities include access keys.
     pub secrets: Secrets,
-    /// Whether it shares nothing with earlier points.
+    /// Whether the run is a full backup, which shares no data with earlier points.
     pub is_full: bool,
-    /// Whether it also saves a cluster that lacks the data of the previous point.
+    /// Whether the run proceeds even if the cluster lacks the data of the previous point.
     pub allows_missing: bool,
 }
 
-/// What a run has done.
+/// The result of a backup run.
 pub struct RunReport {
     /// The new point.
     pub point: Point,
-    /// Bytes that it has added to the repository.
+    /// The number of bytes added to the repository.
     pub added: u64,
-    /// What could not be read, as `BUCKET/KEY` or `BUCKET`.
+    /// The versions and buckets that could not be read, as `BUCKET/KEY` or `BUCKET`.
     pub failures: Failures,
-    /// The repository's own files, if they lie in one of the selected buckets.
+    /// The repository's own files, if they are stored in one of the selected buckets.
     pub omitted: Option<OwnFiles>,
 }
 
-/// Where a run writes. Pages have packs of their own, as they are replaced sooner than bodies.
+/// The output state of a run. Pages are stored in separate packs, because they become obsolete sooner than bodies.
 pub(crate) struct Output<'a> {
     pub(crate) repository: &'a Repository,
     generation: u64,
     pub(crate) data: PackWriter<'a>,
     pub(crate) pages: PackWriter<'a>,
     pub(crate) bodies: Bodies,
-    /// The last backup of each bucket, unless a file of it is missing or truncated.
+    /// The last backup of each bucket, unless one of its files is missing or truncated.
     last: BTreeMap<String, SavedBucket>,
-    /// The same, whole or not: what a bucket keeps that cannot be read.
+    /// The last backup of each bucket, even if damaged. It supplies the data that the cluster cannot read.
     fallback: BTreeMap<String, SavedBucket>,
     failures: Failures,
     pub(crate) omitted: Option<OwnFiles>,
 }
 
 impl Repository {
-    /// Adds a restore point. What cannot be read is reported, and the rest is saved.
+    /// Adds a restore point. Unreadable versions and buckets are reported, and all others are saved.
     ///
     /// # Errors
     ///
-    /// [`Error::Replaced`], [`Error::Overtaken`], [`Error::Exchanged`], and as the cluster or the storage fails.
+    /// [`Error::Replaced`], [`Error::Overtaken`], [`Error::Exchanged`], and errors of the cluster or the storage.
     pub async fn run(&self, cluster: &Service, options: &RunOptions) -> Result<RunReport> {
         let (points, is_all) = (self.points().await?, options.buckets.is_empty());
         let mut output = Output::open(self, &points, options).await?;
@@ -75,7 +75,7 @@ impl Repository {
         output.omitted = self.own_files(cluster).await.filter(|own| names.contains(&own.bucket));
         let sources: Vec<_> = names.into_iter().map(|bucket| Peer { service: cluster.clone(), bucket }).collect();
         let point = output.point(cluster, &sources, options).await;
-        // Runs that fail must not pile up snapshots. Those that stay here go with the next run, or expire.
+        // Failed runs must not accumulate snapshots. Any that remain are released by the next run, or expire.
         let releases = match &point {
             Err(Error::Cluster(error)) => {
                 matches!(error, replication_client::Error::Request(s3_client::Error::Refused { .. }))
@@ -86,7 +86,7 @@ impl Repository {
         for source in sources.iter().filter(|_| releases) {
             let kept = match point.as_ref().map(|point| point.buckets.get(&source.bucket)) {
                 Ok(None) => None,
-                // The snapshot of the last complete backup stays, so that the cluster notices when it is overdue.
+                // The last complete backup keeps its snapshot, so that the cluster can detect an overdue backup.
                 saved => saved.ok().flatten().and_then(|saved| saved.hold).or_else(|| points.last_hold(&source.bucket)),
             };
             drop(source.release(self.holder, kept).await);
@@ -108,13 +108,14 @@ async fn all_buckets(cluster: &Service) -> Result<BTreeSet<String>> {
     }
 }
 
-/// Describes a bucket, unless a restore has filled only a part of it.
+/// Returns the description of a bucket. Fails if the bucket is only partly restored.
 async fn describe(source: &Peer) -> Result<Description> {
     Some(source.describe().await?).filter(|found| !is_being_restored(found)).ok_or(Error::BeingRestored)
 }
 
 impl<'a> Output<'a> {
-    /// Builds only on what pruning keeps meanwhile: the newest points, and packs that are newer than all points.
+    /// Prepares the output. It reuses only data that a concurrent pruning keeps: the newest point of each series, and
+    /// packs that are newer than all points.
     async fn open(repository: &'a Repository, points: &Points, options: &RunOptions) -> Result<Self> {
         let (generation, present) = (points.newest + 1, repository.storage.list(PackId::FOLDER).await?);
         let (mut bases, mut fallback, mut kept) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
@@ -162,7 +163,7 @@ impl<'a> Output<'a> {
                 Some(hold) => self.bucket(source, *hold, taken).await?,
                 None => None,
             };
-            // Otherwise pruning would take the last backup of a bucket that cannot be read.
+            // An unreadable bucket keeps its previous backup in this point. Otherwise pruning would delete it.
             let saved = saved.or_else(|| self.fallback.get(&source.bucket).cloned());
             let saved = saved.filter(|saved| !(options.buckets.is_empty() && self.is_only_repository(source, saved)));
             point.buckets.extend(saved.map(|saved| (source.bucket.clone(), saved)));
@@ -177,7 +178,7 @@ impl<'a> Output<'a> {
         is_empty && self.omitted.as_ref().is_some_and(|own| own.bucket == source.bucket)
     }
 
-    /// Takes the snapshots, one right after the other. Returns them by bucket.
+    /// Takes the snapshots in quick succession, and returns them by bucket name.
     async fn hold_all(&mut self, sources: &[Peer], options: &RunOptions) -> Result<BTreeMap<String, Hold>> {
         let (repository, mut held) = (self.repository, BTreeMap::new());
         for source in sources {
@@ -189,7 +190,7 @@ impl<'a> Output<'a> {
             };
             match hold.await {
                 Ok(hold) => drop(held.insert(source.bucket.clone(), hold)),
-                // Of none of its buckets: the keys or the names are wrong.
+                // All selected buckets have failed, so the credentials or the names are probably wrong.
                 Err(error) if self.failures.count + 1 == options.buckets.len() as u64 => return Err(error),
                 Err(error) => self.note(source, error)?,
             }
@@ -199,7 +200,7 @@ impl<'a> Output<'a> {
 
     async fn bucket(&mut self, source: &Peer, hold: Hold, taken: u64) -> Result<Option<SavedBucket>> {
         let written = match self.write_bucket(source, hold, taken).await {
-            // A page of its last backup is lost.
+            // A page of the last backup is damaged, so the bucket is saved again without that base.
             Err(Error::Damaged { .. }) if self.last.remove(&source.bucket).is_some() => {
                 self.write_bucket(source, hold, taken).await
             }
@@ -208,7 +209,7 @@ impl<'a> Output<'a> {
         written.map(Some).or_else(|error| self.note(source, error).map(|()| None))
     }
 
-    /// Goes on if the error concerns this one bucket.
+    /// Records an error that affects only this bucket. Returns any other error.
     fn note(&mut self, source: &Peer, error: Error) -> Result<()> {
         if !error.is_refusal() && !matches!(error, Error::BeingRestored) {
             return Err(error);
@@ -269,7 +270,7 @@ impl<'a> Output<'a> {
         self.data.flush().await?;
         self.pages.flush().await?;
         self.save_bodies().await?;
-        // With a newer point, pruning may have taken what this run builds on.
+        // If a newer point exists, pruning may have deleted data that this run refers to.
         if Some(&point.number) <= self.repository.point_numbers().await?.last() {
             return Err(Error::Overtaken);
         }

@@ -13,12 +13,12 @@ use crate::repository::Repository;
 
 /// The previous backup of one bucket.
 pub(crate) struct Salvage {
-    /// The index, until the first version is requested.
+    /// The location of the index. It is read lazily, when the first version is requested.
     index: Option<Blob>,
     pages: Vec<PageLink>,
     /// The position and the entries of the page that was read last. Versions are requested in order of name.
     cached: Option<(usize, Vec<Entry>)>,
-    /// The saved bodies, once one was requested.
+    /// The index of saved bodies, loaded on first use.
     bodies: Option<Bodies>,
 }
 

@@ -1,4 +1,4 @@
-//! [`Storage`]: named files that are written once, whole or not at all.
+//! [`Storage`]: named, immutable files that are written atomically, in a directory or an S3 bucket.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,20 +13,20 @@ use s3_client::{Checksum, ChecksumKind, Histories, KeyRange, ObjectName, Service
 use crate::error::{Error, Result};
 use crate::file_name::generation;
 
-/// No file that is read whole is larger.
+/// Maximum number of bytes read from a local file when no range is given.
 const WHOLE_SIZE_MAX: u64 = 64 << 20;
 
-/// Where a repository lies.
+/// The location of a repository.
 #[derive(Clone)]
 pub enum Storage {
-    /// In a directory.
+    /// A local directory.
     Directory(Env, PathBuf),
-    /// In a bucket, below a prefix that is empty or ends with `/`.
+    /// An S3 bucket and a key prefix, which is empty or ends with `/`.
     Bucket(Service, String, String),
 }
 
 impl Storage {
-    /// Whether it has no file at all.
+    /// Returns whether the location contains no files.
     ///
     /// # Errors
     ///
@@ -42,7 +42,7 @@ impl Storage {
         }
     }
 
-    /// Names and sizes of the repository's files below `folder`. Files with other names are omitted.
+    /// Returns the names and sizes of the repository's files below `folder`. Files with other names are omitted.
     pub(crate) async fn list(&self, folder: &'static str) -> Result<BTreeMap<String, u64>> {
         let mut files = match self {
             Self::Directory(env, root) => on_disk(env, root.join(folder), move |_, path| walk(path, folder)).await?,
@@ -60,7 +60,7 @@ impl Storage {
         Ok(files)
     }
 
-    /// A file, or some of it.
+    /// Reads a file, or a range of it.
     pub(crate) async fn read(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes> {
         let found = match self {
             Self::Directory(env, root) => on_disk(env, root.join(name), |files, path| read(files, path, range)).await?,
@@ -75,24 +75,24 @@ impl Storage {
         found.ok_or_else(|| Error::damaged(name))
     }
 
-    /// Writes a file whose name nobody else chooses. Durable on return.
+    /// Writes a file whose name is unique to the caller. Durable on return.
     pub(crate) async fn write(&self, name: &str, content: Bytes) -> Result<()> {
         self.put(name, content, HeaderMap::new()).await
     }
 
-    /// Writes a file unless it is there.
+    /// Creates a file unless it exists. Fails with `Overtaken` if it exists with different content.
     pub(crate) async fn create(&self, name: &str, content: Bytes) -> Result<()> {
         let unless_there = HeaderMap::from_iter([(http::header::IF_NONE_MATCH, HeaderValue::from_static("*"))]);
         match self.put(name, content.clone(), unless_there).await {
             Err(Error::Storage(error)) if error.has_code("NotImplemented") => self.write(name, content.clone()).await?,
-            // Perhaps by an earlier attempt of this request.
+            // A retry may have created the file. The comparison below detects that.
             Err(Error::Storage(error)) if error.has_code("PreconditionFailed") => {}
             written => written?,
         }
         if self.read(name, None).await? == content { Ok(()) } else { Err(Error::Overtaken) }
     }
 
-    /// Durable on return.
+    /// Deletes a file. Durable on return.
     pub(crate) async fn remove(&self, name: &str) -> Result<()> {
         match self {
             Self::Directory(env, root) => {
@@ -156,7 +156,7 @@ fn read(files: &dyn Files, path: &Path, range: Option<Range<u64>>) -> io::Result
     count.map(|count| file.read_at(range.start, count)).transpose()
 }
 
-/// Writes a file that lies `depth` directories deep in its repository, unless it is there.
+/// Writes a file atomically by renaming `partial`, unless it exists. Syncs its `depth` ancestor directories.
 fn write(files: &dyn Files, (path, depth): (&Path, usize), partial: &Path, content: &[u8]) -> io::Result<()> {
     files.create_directories(path.parent().unwrap_or(path))?;
     let file = files.open(partial, OpenMode::CreateNew)?;

@@ -1,4 +1,4 @@
-//! Checks that every restore point could be restored, without a cluster.
+//! Verifies that every restore point can be restored. No cluster is needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,15 +10,15 @@ use crate::pack::{Chunk, PackId};
 use crate::point::{Entry, Index, PageLink, Point, SavedBucket};
 use crate::repository::{READS_AT_ONCE, Repository};
 
-/// What encryption adds to a chunk: nonce and tag.
+/// The bytes that encryption adds to a chunk: the nonce and the authentication tag.
 const OVERHEAD: u64 = 28;
 
-/// What was checked, and found.
+/// The result of a verification.
 #[derive(Debug, Default)]
 pub struct Verification {
-    /// Restore points.
+    /// The number of restore points checked.
     pub points: usize,
-    /// Bytes of objects that were read and decrypted.
+    /// The number of bytes of object data that were read and decrypted.
     pub read: u64,
     /// For each bucket of each point that cannot be restored, the first reason.
     pub problems: Vec<String>,
@@ -28,18 +28,18 @@ struct Verifier<'a> {
     repository: &'a Repository,
     packs: BTreeMap<String, u64>,
     percent: u8,
-    /// For each bucket, its last index that was intact. Only what differs from it is read.
+    /// For each bucket, the last index that passed verification. Only pages that differ from it are read.
     intact: BTreeMap<String, Index>,
     read: u64,
 }
 
 impl Repository {
-    /// Recomputes the digest of each bucket of each point from its records, looks for all their chunks, and reads
-    /// `percent` of these, chosen at random.
+    /// Recomputes the digest of each bucket in each point from its records, checks that all their chunks exist, and
+    /// reads a random sample of `percent` percent of the chunks.
     ///
     /// # Errors
     ///
-    /// As the storage fails. Damage is a part of the result.
+    /// Fails if the storage fails. Damage is reported in the result.
     pub async fn verify(&self, percent: u8) -> Result<Verification> {
         let points = self.points().await?;
         let mut found = self.verify_points(&points.intact, percent).await?;
@@ -121,7 +121,7 @@ impl Verifier<'_> {
     }
 }
 
-/// Those of `pages` that `others` lacks.
+/// Returns the `pages` that are not in `others`.
 fn lacking<'a>(pages: &'a [PageLink], others: &[PageLink]) -> Vec<&'a PageLink> {
     let others: BTreeSet<_> = others.iter().map(|page| &page.blob).collect();
     pages.iter().filter(|page| !others.contains(&page.blob)).collect()
