@@ -1,54 +1,54 @@
-//! How two states of a bucket differ.
+//! The differences between two states of a bucket.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Name, Record};
 
-/// A range of names in two states of one bucket.
+/// A range of version names, and the two states of a bucket that are compared in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     /// The name of the earlier snapshot; `None` is an empty bucket.
     pub from: Option<String>,
-    /// The name of the later one; `None` is the bucket as it is.
+    /// The name of the later snapshot; `None` is the live bucket.
     pub to: Option<String>,
-    /// The range begins above this name.
+    /// The exclusive lower bound of the range.
     pub after: Option<Name>,
-    /// It ends with this one.
+    /// The inclusive upper bound of the range.
     pub until: Option<Name>,
 }
 
-/// A version that differs.
+/// A version that differs between two states.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// What it was.
+    /// The record in the earlier state, if any.
     pub before: Option<Record>,
-    /// What it is.
+    /// The record in the later state, if any.
     pub after: Option<Record>,
 }
 
-/// The first changes of a span.
+/// One page of the changes in a span.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
-    /// In order of name. There may be none although more follow.
+    /// The changes, in name order. The list may be empty even if more pages follow.
     pub changes: Vec<Change>,
-    /// The name after which to go on; `None` at the end of the span.
+    /// The name after which the next page starts; `None` at the end of the span.
     pub next: Option<Name>,
 }
 
 impl Change {
-    /// The version that it is about, unless both sides lack it.
+    /// Returns the name of the changed version, or `None` if neither state has a record.
     pub fn name(&self) -> Option<&Name> {
         self.after.as_ref().or(self.before.as_ref()).map(|record| &record.name)
     }
 }
 
 impl Page {
-    /// Whether nothing at all differs in its span.
+    /// Returns whether the whole span has no changes.
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty() && self.next.is_none()
     }
 
-    /// The same, as if there were no records but the `wanted` ones.
+    /// Returns the page as if only the `wanted` records existed.
     #[must_use]
     pub fn filtered(self, wanted: impl Fn(&Record) -> bool) -> Self {
         let filter = |Change { before, after }| Change { before: before.filter(&wanted), after: after.filter(&wanted) };

@@ -1,14 +1,14 @@
-//! Versions of objects in a form that is the same in every cluster, and what clusters say to each other about them.
+//! The canonical, cluster-independent form of object versions, and the protocol of replication and backup.
 //!
-//! A [`Record`] has what clients can see of a version. A [`Sum`] is the hash of a set of records, to which records are
-//! added and from which they are subtracted, so a digest costs what has changed. A [`Page`] of [`Change`]s tells how
-//! two states of a bucket differ, and [`merge()`] what becomes of a version that two sites have changed.
-//! [`protocol`] has the requests of replication and backup, [`message`] their encoding.
-//! [`readability`] has the reports about versions that a cluster cannot read, and [`settings`] what a replica
+//! A [`Record`] holds the client-visible state of a version. A [`Sum`] is a *set digest*: a homomorphic hash of a set
+//! of records. Records can be added to it and subtracted from it, so an update costs time proportional to the changes.
+//! A [`Page`] of [`Change`]s describes how two states of a bucket differ. [`merge()`] is the three-way merge of a
+//! version that two sites have changed. [`protocol`] defines the requests, and [`message`] their encoding.
+//! [`readability`] defines the reports about unreadable versions, and [`settings`] the bucket settings that a replica
 //! inherits from its source.
 //!
-//! Invariant: a record's hash depends on nothing that is local to a cluster: keys, disks, pages or release. This crate
-//! does no I/O. Format: `docs/formats/canonical.md`.
+//! Invariant: a record's hash depends on nothing that is local to a cluster, such as encryption keys, disks, pages or
+//! the release. This crate does no I/O. Format: `docs/formats/canonical.md`.
 
 mod change;
 mod merge;

@@ -4,28 +4,28 @@ use std::collections::BTreeSet;
 
 use crate::{Annotation, Object, Record, Retention};
 
-/// What a version is to be at the target.
+/// The result of a merge: the state that a version should have at the target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Merged {
-    /// `None` if it is deleted.
+    /// The merged record; `None` if the version is deleted.
     pub record: Option<Record>,
-    /// Who has written something that this lacks.
+    /// The sides that have written something that the result does not contain.
     pub losers: BTreeSet<Loser>,
 }
 
 /// A side whose change is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Loser {
-    /// The one whose change arrives.
+    /// The side that sends its change.
     Source,
-    /// The one that it arrives at.
+    /// The side that receives the change.
     Target,
 }
 
-/// Merges what the source has made of `base` into what the target has made of it.
+/// Merges the source's and the target's changes to one version, relative to their common ancestor `base`.
 pub fn merge(base: Option<&Record>, source: Option<&Record>, target: Option<&Record>) -> Merged {
     let whole = |record: Option<&Record>| Merged { record: record.cloned(), losers: BTreeSet::new() };
-    // A null version moves when others come and go. That is no write.
+    // The position of a null version changes as other versions are added and removed. That is not a write.
     let is_written = |it: &&Record| base.is_none_or(|base| (base.modified, &base.object) != (it.modified, &it.object));
     let has_base_body = |it| base.is_some_and(|base| base.has_same_body(it));
     match (source, target) {
@@ -40,7 +40,7 @@ pub fn merge(base: Option<&Record>, source: Option<&Record>, target: Option<&Rec
     }
 }
 
-/// Two writes that have not seen each other.
+/// Resolves two concurrent writes of different bodies. A locked version wins, then the later one, then the target's.
 fn bodies(source: &Record, target: &Record) -> Merged {
     let rank = |it: &Record| (it.is_locked(), it.modified);
     let (winner, lost, loser) =
@@ -49,7 +49,7 @@ fn bodies(source: &Record, target: &Record) -> Merged {
     Merged { record: Some(winner.clone()), losers: is_loss.then_some(loser).into_iter().collect() }
 }
 
-/// One body, whose details are merged one by one.
+/// Merges two records with the same body field by field.
 fn details(base: Option<&Record>, source: &Record, target: &Record) -> Merged {
     let mut losers = BTreeSet::new();
     let places = [source.place, target.place];
@@ -84,7 +84,7 @@ fn annotation<'a>(
     losers: &mut BTreeSet<Loser>,
 ) -> Option<&'a Annotation> {
     let (old, values) = (base.annotations.get(name), sides.map(|side| side.annotations.get(name)));
-    // A side that has set compliance mode can never again replace or delete what it has.
+    // A side that has set compliance mode can no longer replace or delete its annotations, so they win.
     let is_compliance = |object: &Object| object.retention.is_some_and(|retention| retention.is_compliance);
     let is_pinned = |side: usize| values[side].is_some() && is_compliance(sides[side]) && !is_compliance(base);
     if let Some((side, other, loser)) =
@@ -93,17 +93,17 @@ fn annotation<'a>(
         losers.extend((values[other].is_some() && ![old, values[side]].contains(&values[other])).then_some(loser));
         return values[side];
     }
-    // As with versions, a write wins over a deletion, which loses nothing.
+    // As with versions, a write wins over a deletion. The deletion does not count as a loser.
     let only = uncontested(&old, values).or(values[0].xor(values[1]).map(Some));
     only.unwrap_or_else(|| strongest(values, |_| (), losers))
 }
 
-/// The value of source and target, unless they have changed it in different ways.
+/// Returns the merged value, or `None` if the source and the target have changed it in different ways.
 fn uncontested<T: PartialEq>(base: &T, [source, target]: [T; 2]) -> Option<T> {
     if source == *base { Some(target) } else { (target == *base || target == source).then_some(source) }
 }
 
-/// The target's value, unless that of the source is stronger.
+/// Returns the stronger value, or the target's in a tie, and records the other side as a loser.
 fn strongest<T, K: Ord>([source, target]: [T; 2], strength: impl Fn(&T) -> K, losers: &mut BTreeSet<Loser>) -> T {
     let (winner, loser) =
         if strength(&target) < strength(&source) { (source, Loser::Target) } else { (target, Loser::Source) };
@@ -116,7 +116,8 @@ mod tests {
     use super::*;
     use crate::{Content, Local, Name};
 
-    /// A date, then details: `t1` tags, `a1` an annotation, `g1` and `c1` retentions, `h1` a hold, `p1` a place.
+    /// Parses a timestamp followed by details: `t1` tags, `a1` an annotation, `g1` and `c1` retentions, `h1` a legal
+    /// hold, `p1` a position.
     fn record(text: &str) -> Option<Record> {
         let mut words = text.split_whitespace();
         let (date, mut place) = (words.next()?, None);

@@ -1,4 +1,4 @@
-//! A value and a payload behind it, with a version and a checksum.
+//! The message encoding: a version byte, a postcard-encoded value, an optional payload, and a BLAKE3 checksum.
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -7,17 +7,17 @@ use serde::de::DeserializeOwned;
 const VERSION: u8 = 1;
 const CHECKSUM_SIZE: usize = 16;
 
-/// Bytes that are no message of the expected type.
+/// The error for bytes that are not a valid message of the expected type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a message is damaged, or of a newer release")]
 pub struct Malformed;
 
-/// A message without a payload.
+/// Encodes a message without a payload.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
     encode_with(value, &[])
 }
 
-/// A message whose payload is these pieces, one after the other.
+/// Encodes a message whose payload is the concatenation of `payload`.
 pub fn encode_with(value: &impl Serialize, payload: &[Bytes]) -> Vec<u8> {
     let mut message = postcard::to_stdvec(&(VERSION, value)).expect("messages are plain values");
     payload.iter().for_each(|piece| message.extend_from_slice(piece));
@@ -26,7 +26,7 @@ pub fn encode_with(value: &impl Serialize, payload: &[Bytes]) -> Vec<u8> {
     message
 }
 
-/// The value of a message.
+/// Decodes the value of a message, ignoring any payload.
 ///
 /// # Errors
 ///
@@ -35,7 +35,7 @@ pub fn decode<T: DeserializeOwned>(message: &[u8]) -> Result<T, Malformed> {
     Ok(decode_with(message)?.0)
 }
 
-/// The value and the payload of a message.
+/// Decodes the value and the payload of a message.
 ///
 /// # Errors
 ///

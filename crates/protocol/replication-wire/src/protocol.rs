@@ -1,4 +1,4 @@
-//! The requests of replication and backup. Variants are appended, and never changed.
+//! The requests of replication and backup. For compatibility, variants are only appended and never changed.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -9,292 +9,293 @@ use crate::readability::{Depth, Position};
 use crate::settings::Offer;
 use crate::{Name, Piece, Record, Span};
 
-/// Most bytes of a request that is read whole.
+/// Maximum size of a request that is buffered in memory, in bytes.
 pub const MESSAGE_SIZE_MAX: usize = 16 << 20;
-/// Most bytes that one [`Export::Read`] asks for.
+/// Maximum number of bytes that one [`Export::Read`] requests.
 pub const READ_SIZE_MAX: u64 = 4 << 20;
-/// Most excerpts or writes of one request.
+/// Maximum number of excerpts or writes per request.
 pub const BATCH_COUNT_MAX: usize = 128;
-/// How long the cluster keeps the snapshot of a backup for the next run. Monthly runs find theirs. The cluster
-/// recognizes backups by this term: `stonecrop digest` and, by default, replication use other ones.
+/// How long the cluster keeps the snapshot of a backup for the next run. It is long enough for monthly runs. The
+/// cluster recognizes backups by this lifetime: `stonecrop digest` and, by default, replication use different ones.
 pub const BACKUP_HOLD_MILLIS: u64 = 35 * 24 * 3_600_000;
 
-/// Reads a bucket: `POST /BUCKET?stonecrop-export`.
+/// A request that reads a bucket: `POST /BUCKET?stonecrop-export`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Export {
-    /// Answers a [`Description`].
+    /// Returns a [`Description`].
     Describe,
-    /// Answers its [`Settings`].
+    /// Returns the bucket's [`Settings`].
     Settings,
-    /// Takes a snapshot that expires after so many milliseconds, unless it is there.
+    /// Takes a pinned snapshot that expires after the given number of milliseconds, unless it already exists.
     Hold(Hold, u64),
-    /// Deletes the snapshots of a holder, but for the one with this tag.
+    /// Deletes the snapshots of a holder, except the one with the given tag.
     Release(u64, Option<u64>),
-    /// Answers a [`Page`](crate::Page).
+    /// Returns a [`Page`](crate::Page) of changes.
     Changes(Span),
-    /// Answers the [`Sum`](crate::Sum) of the first changes, and the name after which to go on.
+    /// Returns the [`Sum`](crate::Sum) of the first changes in the span, and the name after which to continue.
     Sum(Span),
-    /// Answers [`Outcomes`]; the payload has the excerpts that could be read.
+    /// Returns [`Outcomes`]. The response's payload contains the excerpts that could be read.
     Read(Hold, Vec<Excerpt>),
-    /// Answers a [`Pairing`].
+    /// Returns a [`Pairing`].
     Pairing,
-    /// Answers a [`Lookup`] for each of the first names, in a snapshot or else in the bucket as it is.
+    /// Returns a [`Lookup`] for each name in a prefix of the list, from a snapshot or else from the live bucket.
     Find(Option<Hold>, Vec<Name>),
-    /// Answers an [`Inspection`](crate::readability::Inspection) of the next versions.
+    /// Returns an [`Inspection`](crate::readability::Inspection) of the next versions.
     Inspect(Position, Depth),
-    /// Answers the bucket's [`Readability`](crate::readability::Readability), at a bounded cost.
+    /// Returns the bucket's [`Readability`](crate::readability::Readability), at a bounded cost.
     Readability,
-    /// Answers the [`Comparison`](crate::settings::Comparison) of its settings with those of its source.
+    /// Returns the [`Comparison`](crate::settings::Comparison) of the bucket's settings with those of its source.
     CompareSettings,
-    /// Answers, for each key, the name of its current object in a snapshot, if it has one.
+    /// Returns the name of each key's current object in a snapshot, if it has one.
     Current(Hold, Vec<String>),
-    /// Answers the [kinds](crate::settings::KINDS) of its settings that a takeover by the caller replaces.
+    /// Returns the [kinds](crate::settings::KINDS) of settings that a takeover by the caller would replace.
     SettableKinds,
 }
 
-/// Changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.
+/// A request that changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Receive {
-    /// Makes the bucket a replica, or begins the next round.
+    /// Makes the bucket a replica, or starts the next round, which fences earlier rounds.
     Claim(Claim),
-    /// Answers [`Outcomes`]. The payload has the pieces.
+    /// Applies writes and returns [`Outcomes`]. The request's payload contains their pieces.
     Write(Binding, Vec<Write>),
     /// Makes the replica an ordinary bucket, without applying further settings of its source.
     Promote,
-    /// Sets who has access, before a restore writes the first object.
+    /// Applies the access control settings, before a restore writes the first object.
     Protect(Settings),
-    /// Sets all the rest, and promotes it.
+    /// Applies the remaining settings at the end of a restore, and promotes the bucket.
     Finish(Settings, LifecycleRules),
-    /// Pairs the bucket with one of the sender, or begins the next round.
+    /// Pairs the bucket with a bucket of the sender, or starts the next round.
     Pair(PairClaim),
-    /// Deletes the snapshots of the binding's holder but for those with these tags, if the bucket has this binding.
+    /// Deletes the snapshots of the binding's holder, except those with these tags. The bucket must have this binding.
     Keep(Binding, Vec<u64>),
     /// Gives a replica with this binding the settings of its source.
     Offer(Binding, Offer),
-    /// Promotes a replica, and applies the settings of its source. Answers a
+    /// Promotes a replica, and applies the settings of its source. Returns a
     /// [`Comparison`](crate::settings::Comparison).
     PromoteWithSettings,
     /// Claims a bucket for a restore, and sets aside the settings that would obstruct it.
     ClaimForRestore(Claim, Option<Offer>, LifecycleRules),
 }
 
-/// What only the root user may ask: `POST /?stonecrop-cluster`.
+/// A cluster-level request, which only the root user may send: `POST /?stonecrop-cluster`.
 #[derive(Serialize, Deserialize)]
 pub enum Cluster {
-    /// Answers the next names of the buckets of all accounts, after this one.
+    /// Returns the next page of bucket names after the given one, across all accounts.
     Buckets(String),
-    /// Creates a bucket with this name, and with the owner and region of these settings, unless it is there.
+    /// Creates a bucket with this name, and with the owner and region of these settings, unless it already exists.
     CreateBucket(String, Settings),
-    /// Answers all identities, as a text.
+    /// Returns all identities, serialized as text.
     Identities(Secrets),
-    /// Answers the hash of the identities that this source has sent, as they are now.
+    /// Returns the current hash of the identities that were received from this source.
     ReceivedIdentities(u128),
-    /// Takes identities from a source, or from a backup.
+    /// Imports identities from the given source, or from a backup if there is no source.
     PutIdentities(Option<u128>, String),
 }
 
-/// For each item of a request, why it has failed.
+/// For each item of a request, the reason for its failure, or `None` on success.
 pub type Outcomes = Vec<Option<String>>;
 
 /// Whether access keys are included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Secrets {
-    /// They are left out.
+    /// Access keys are omitted.
     Without,
-    /// They are, with their secrets.
+    /// Access keys are included with their secrets.
     With,
 }
 
-/// What becomes of the lifecycle rules of a restored bucket.
+/// The treatment of a restored bucket's lifecycle rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LifecycleRules {
-    /// They are disabled, as they would expire what comes back with its old date.
+    /// The rules are disabled, because they would expire restored objects, which keep their old dates.
     Disabled,
-    /// They are as they were.
+    /// The rules are restored unchanged.
     Kept,
 }
 
-/// A snapshot that a site or a backup compares with.
+/// The name of a pinned snapshot, which replication or backup uses as the base of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
-    /// Whose it is.
+    /// The id of the snapshot's owner, such as a link, a pair or a backup repository.
     pub holder: u64,
-    /// Random, so that no other state ever has its name.
+    /// A number with a random component, so that no other state ever has the same name.
     pub tag: u64,
 }
 
-/// Whose versions a bucket takes.
+/// A fencing token: the source and the round whose writes a bucket accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Binding {
-    /// A random number that the source keeps.
+    /// The source id, which the source stores. Replication chooses it at random.
     pub source: u128,
-    /// Of a replica it rises with each state that the source begins to send. Of a paired bucket its upper 48 bits name
-    /// the pass.
+    /// The round number. For a replica, it increases whenever the source starts to send a new state. For a paired
+    /// bucket, the upper 48 bits identify the pass.
     pub round: u64,
 }
 
-/// What kind of versions a bucket has.
+/// The versioning state of a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Versioning {
-    /// Only null versions.
+    /// Versioning was never enabled, so there are only null versions.
     Never,
     /// Versioning is suspended.
     Suspended,
-    /// It is enabled.
+    /// Versioning is enabled.
     Enabled,
-    /// It is enabled, with object lock.
+    /// Versioning and object lock are enabled.
     Locked,
 }
 
-/// A bucket.
+/// The identity and replication state of a bucket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Description {
-    /// Tells it from other buckets, of other clusters too.
+    /// Distinguishes the bucket from all others, including those of other clusters.
     pub fingerprint: String,
-    /// Set if it is a replica, or paired.
+    /// The fencing token, if the bucket is a replica or paired.
     pub binding: Option<Binding>,
-    /// What kind of versions it has.
+    /// The versioning state.
     pub versioning: Versioning,
 }
 
-/// What a backup keeps of a bucket besides its versions.
+/// The settings of a bucket, which are backed up and replicated in addition to its versions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// Canonical id of its account.
+    /// The canonical id of the owning account.
     pub owner: String,
-    /// Its location constraint.
+    /// The location constraint.
     pub region: Option<String>,
-    /// By their kinds in `docs/formats/metadata-keys.md`.
+    /// The configuration documents, by their kinds in `docs/formats/metadata-keys.md`.
     pub configurations: BTreeMap<u8, String>,
-    /// Whether the default retention is in compliance mode, whether it counts years, and how many years or days.
+    /// The default retention: whether it is in compliance mode, whether its unit is years or days, and its length.
     pub retention: Option<(bool, bool, u32)>,
-    /// Its quota in bytes and in objects.
+    /// The quota, in bytes and in objects.
     pub quota: Option<(Option<u64>, Option<u64>)>,
 }
 
 /// A compare-and-swap of a bucket's binding.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Claim {
-    /// What it must have.
+    /// The binding that the bucket must currently have.
     pub expected: Option<Binding>,
-    /// What it gets.
+    /// The new binding.
     pub binding: Binding,
-    /// What kind of versions it must be able to hold.
+    /// The versioning state that the bucket must support.
     pub versioning: Versioning,
-    /// Whether it may hold objects of others. A snapshot keeps them for a week.
+    /// Whether the claim may take over a bucket with objects from another origin. A snapshot keeps them for a week.
     pub overwrites: bool,
 }
 
 /// A compare-and-swap of the binding of a bucket that stays writable.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct PairClaim {
-    /// What it must have.
+    /// The binding that the bucket must currently have.
     pub expected: Option<Binding>,
-    /// What it gets.
+    /// The new binding.
     pub binding: Binding,
-    /// The number in the version ids that it issues: neither 0 nor 65535.
+    /// The site number in the version ids that the bucket issues; neither 0 nor 65535.
     pub site: u16,
-    /// What kind of versions it has from now on; not `Suspended`.
+    /// The new versioning state; not `Suspended`.
     pub versioning: Versioning,
 }
 
-/// A bucket that is paired, or may be.
+/// The two-way replication state of a bucket, which need not be paired yet.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Pairing {
-    /// The bucket.
+    /// The description of the bucket.
     pub description: Description,
-    /// Whether its binding is that of a pair.
+    /// Whether the bucket's binding belongs to a pair.
     pub is_paired: bool,
     /// The tags of the snapshots of that binding's holder.
     pub holds: Vec<u64>,
-    /// How many versions the pass under way has written.
+    /// The number of versions that the current pass has written.
     pub receipts: u64,
 }
 
-/// What a state has under a name.
+/// The result of looking up one version by name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Lookup {
-    /// The version.
+    /// The record, if the version exists.
     pub record: Option<Record>,
-    /// Whether the pass under way has written it.
+    /// Whether the current pass has written this version.
     pub has_receipt: bool,
 }
 
 /// A compare-and-swap of one version of a paired bucket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Swap {
-    /// The version.
+    /// The name of the version.
     pub name: Name,
-    /// The [stamp](Record::stamp) of what it must be.
+    /// The [stamp](Record::stamp) that the version must currently have; `None` if it must not exist.
     pub expected: Option<[u8; 16]>,
-    /// What it becomes.
+    /// The new record; `None` removes the version.
     pub record: Option<Record>,
-    /// The pieces that follow; it has the others already.
+    /// The pieces in the payload, with their sizes. The bucket already has the others.
     pub pieces: Vec<(Piece, u64)>,
 }
 
 /// A change of one version.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Write {
-    /// It is removed.
+    /// Removes the version.
     Remove(Name),
-    /// It becomes this record. The pieces of these sizes follow; it has the others already.
+    /// Writes this record. The listed pieces follow in the payload, with these sizes. The bucket has the others.
     Put(Box<Record>, Vec<(Piece, u64)>),
-    /// Either, in a paired bucket, which takes no other writes.
+    /// Conditionally writes or removes the version. A paired bucket accepts this instead of `Put` and `Remove`.
     Swap(Box<Swap>),
-    /// Its lost shards are computed from these pieces. Its record does not change.
+    /// Rebuilds the version's lost shards from these pieces. The record does not change.
     Repair(Box<Record>, Vec<(Piece, u64)>),
 }
 
-/// Some bytes of a piece.
+/// A byte range of a piece.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Excerpt {
-    /// The version.
+    /// The name of the version.
     pub name: Name,
-    /// The piece.
+    /// The body or annotation to read.
     pub piece: Piece,
-    /// Which bytes; of an annotation, all.
+    /// The byte range. For an annotation it must cover all bytes.
     pub range: Range<u64>,
 }
 
 impl Hold {
-    /// A new one, given a random number.
+    /// Creates a snapshot name whose tag is taken from `random`.
     pub fn new(holder: u64, random: u128) -> Self {
         Self { holder, tag: (random >> 64) as u64 }
     }
 
-    /// What the names of all snapshots of a holder start with.
+    /// Returns the common prefix of all snapshot names of a holder.
     pub fn prefix(holder: u64) -> String {
         format!("held-{holder:016x}-")
     }
 
-    /// The name of the snapshot.
+    /// Returns the name of the snapshot.
     pub fn name(self) -> String {
         format!("{}{:016x}", Self::prefix(self.holder), self.tag)
     }
 
-    /// Whether a snapshot has a name that only holds may have. Those who compare with one know it by its name alone.
+    /// Returns whether `name` has the form that is reserved for pinned snapshots. It is reserved because replication
+    /// and backup identify their base by name alone.
     pub fn is_name(name: &str) -> bool {
         let digits = name.strip_prefix("held-").and_then(|rest| rest.split_once('-'));
         let is_number = |digits: &str| digits.len() == 16 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
         digits.is_some_and(|(holder, tag)| is_number(holder) && is_number(tag))
     }
 
-    /// The tag in the name of a snapshot, if that is one of `holder`.
+    /// Returns the tag in a snapshot's name, if the snapshot belongs to `holder`.
     pub fn tag_of(holder: u64, name: &str) -> Option<u64> {
         u64::from_str_radix(name.strip_prefix(&Self::prefix(holder))?, 16).ok()
     }
 }
 
 impl Binding {
-    /// The holder of the snapshots that its source takes of the replica.
+    /// Returns the holder id of the snapshots that the source takes of the replica.
     pub fn holder(self) -> u64 {
         (self.source >> 64) as u64
     }
 }
 
 impl Write {
-    /// The version that it changes.
+    /// Returns the name of the version that is changed.
     pub fn name(&self) -> &Name {
         match self {
             Self::Remove(name) => name,
@@ -303,7 +304,7 @@ impl Write {
         }
     }
 
-    /// What that becomes.
+    /// Returns the new record, or `None` for a removal.
     pub fn record(&self) -> Option<&Record> {
         match self {
             Self::Remove(_) => None,
@@ -312,7 +313,7 @@ impl Write {
         }
     }
 
-    /// The pieces that follow it.
+    /// Returns the pieces in the payload, with their sizes.
     pub fn pieces(&self) -> &[(Piece, u64)] {
         match self {
             Self::Remove(_) => &[],
@@ -321,26 +322,27 @@ impl Write {
         }
     }
 
-    /// Each of them as a whole.
+    /// Returns one excerpt for each piece in the payload, covering the whole piece.
     pub fn excerpts(&self) -> Vec<Excerpt> {
         let whole = |(piece, size)| Excerpt { name: self.name().clone(), piece, range: 0..size };
         self.pieces().iter().cloned().map(whole).collect()
     }
 
-    /// How many bytes follow it.
+    /// Returns the size of the payload, in bytes.
     pub fn size(&self) -> u64 {
         self.pieces().iter().fold(0, |sum, (_, size)| sum.saturating_add(*size))
     }
 }
 
 impl Excerpt {
-    /// How many bytes it has.
+    /// Returns the length of the range, in bytes.
     pub fn size(&self) -> u64 {
         self.range.end.saturating_sub(self.range.start)
     }
 }
 
-/// Cuts `items` into requests of at most `size_max` bytes. A larger item is alone in its request.
+/// Splits `items` into batches of at most `size_max` bytes and `BATCH_COUNT_MAX` items. A larger item forms a batch of
+/// its own.
 pub fn batches<T>(items: impl IntoIterator<Item = T>, size_max: u64, size: impl Fn(&T) -> u64) -> Vec<Vec<T>> {
     let (mut batches, mut filled) = (Vec::<Vec<T>>::new(), 0_u64);
     for item in items {

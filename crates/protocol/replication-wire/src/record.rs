@@ -1,64 +1,64 @@
-//! [`Record`]: one version of one key. The order of fields and variants is the format.
+//! [`Record`]: one version of one key. The order of fields and variants is part of the format.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// Names a version in a bucket. Names sort by key, then the null version, then by age.
+/// Identifies a version in a bucket. Names sort by key. Within a key the null version is first, then the oldest id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Name {
-    /// The key.
+    /// The object key.
     pub key: String,
-    /// Time and site of the version id; `None` for the null version.
+    /// The timestamp and site number of the version id; `None` for the null version.
     pub id: Option<(u64, u16)>,
 }
 
 /// An object or a delete marker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Which version it is.
+    /// The key and version id.
     pub name: Name,
-    /// Where a null version lies among the times of the ids; `None` is above all.
+    /// The position of a null version among the timestamps of the version ids; `None` sorts above all of them.
     pub place: Option<u64>,
     /// `Last-Modified`, in milliseconds since 1970.
     pub modified: u64,
-    /// `None` for a delete marker.
+    /// The object; `None` for a delete marker.
     pub object: Option<Object>,
-    /// What may differ between copies, and is not hashed.
+    /// Cluster-local attributes, which may differ between copies and are not hashed.
     pub local: Local,
 }
 
-/// What an object has that a delete marker has not.
+/// The attributes of a version that is not a delete marker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Object {
-    /// What never changes.
+    /// The immutable attributes.
     pub content: Content,
-    /// Its tags.
+    /// The object tags.
     pub tags: BTreeMap<String, String>,
-    /// Until when it is kept.
+    /// The object lock retention.
     pub retention: Option<Retention>,
-    /// Whether its legal hold is on, if one was ever set.
+    /// Whether the legal hold is on; `None` if none was ever set.
     pub hold: Option<bool>,
-    /// Its annotations by name.
+    /// The annotations, by name.
     pub annotations: BTreeMap<String, Annotation>,
 }
 
-/// The body of an object, and what was written with it.
+/// The description of an object's body, and the attributes that were written with it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Content {
     /// Size before encryption.
     pub size: u64,
-    /// Entity tag, without quotes.
+    /// The ETag, without quotes.
     pub etag: String,
     /// Checksum of the body.
     pub checksum: Option<Checksum>,
-    /// Empty for an object that was put whole.
+    /// The parts of a multipart object; empty for an object that was uploaded in one request.
     pub parts: Vec<Part>,
-    /// `None` is `STANDARD`.
+    /// The storage class; `None` is `STANDARD`.
     pub storage_class: Option<String>,
-    /// `content-type` and its like.
+    /// The stored HTTP headers, such as `content-type`.
     pub headers: BTreeMap<String, String>,
-    /// User metadata, without the prefix of its names.
+    /// User metadata, without the `x-amz-meta-` prefix.
     pub metadata: BTreeMap<String, String>,
 }
 
@@ -67,109 +67,109 @@ pub struct Content {
 pub struct Part {
     /// The number that the client chose.
     pub number: u16,
-    /// Its size.
+    /// The size of the part, in bytes.
     pub size: u64,
-    /// Checksum of its bytes.
+    /// The checksum of the part.
     pub checksum: Option<Checksum>,
 }
 
 /// An annotation of an object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Annotation {
-    /// Its size.
+    /// The size of the annotation, in bytes.
     pub size: u64,
-    /// Entity tag.
+    /// The ETag.
     pub etag: String,
-    /// Checksum of its bytes.
+    /// The checksum of the annotation.
     pub checksum: Option<Checksum>,
 }
 
-/// A checksum of S3.
+/// An S3 checksum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checksum {
     /// The number of the algorithm, as in `docs/formats/metadata-records.md`.
     pub algorithm: u8,
-    /// Whether it is over the checksums of the parts.
+    /// Whether this is a composite checksum, computed over the checksums of the parts.
     pub is_composite: bool,
-    /// Its bytes.
+    /// The raw checksum bytes.
     pub value: Vec<u8>,
 }
 
 /// The retention of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// Compliance mode, or governance.
+    /// Whether the mode is compliance rather than governance.
     pub is_compliance: bool,
-    /// Its end, in milliseconds since 1970.
+    /// The retain-until date, in milliseconds since 1970.
     pub until: u64,
 }
 
-/// How one cluster keeps a version.
+/// The cluster-local attributes of a version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Local {
-    /// Who has its keys.
+    /// The kind of server-side encryption.
     pub encryption: Encryption,
-    /// Its access control list as it is stored.
+    /// The ACL, in its stored form.
     pub acl: Option<String>,
-    /// Is the same for renamed, copied and forked objects that share their shards.
+    /// Identifies the stored body. Renamed, copied and forked objects that share their shards have the same id.
     pub body_id: Option<[u8; 16]>,
 }
 
-/// Who has the keys of an object.
+/// The kind of server-side encryption of an object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encryption {
-    /// It is not encrypted.
+    /// The object is not encrypted.
     #[default]
     None,
-    /// The server, or its key service.
+    /// The server or its key service holds the key (SSE-S3 or SSE-KMS).
     Server,
-    /// The customer alone, so it cannot be copied.
+    /// Only the customer holds the key (SSE-C), so the object cannot be replicated or backed up.
     Customer,
 }
 
-/// Bytes that belong to a record.
+/// A unit of data that belongs to a record: its body or one annotation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Piece {
-    /// Those of the object.
+    /// The object's body.
     Body,
-    /// Those of the annotation with this name.
+    /// The annotation with this name.
     Annotation(String),
 }
 
 impl Record {
-    /// What its hash is taken of.
+    /// Returns the fields that are hashed.
     pub(crate) fn hashed(&self) -> (&Name, Option<u64>, u64, &Option<Object>) {
         (&self.name, self.place, self.modified, &self.object)
     }
 
-    /// Whether clients see the same of both.
+    /// Returns whether both records are equal in all hashed, client-visible fields.
     pub fn is_same(&self, other: &Self) -> bool {
         self.hashed() == other.hashed()
     }
 
-    /// Whether both come from one write, whatever has been set for them since.
+    /// Returns whether both records come from the same write, ignoring later changes to tags, locks and annotations.
     pub fn has_same_body(&self, other: &Self) -> bool {
         let [own, others] = [self, other].map(|record| record.object.as_ref().map(|object| &object.content));
         self.modified == other.modified && own == others
     }
 
-    /// A hash of what clients see of it, for a compare-and-swap.
+    /// Returns a hash of the client-visible fields, for a compare-and-swap.
     pub fn stamp(&self) -> [u8; 16] {
         let encoded = postcard::to_stdvec(&self.hashed()).expect("records are plain values");
         *blake3::hash(&encoded).as_bytes().first_chunk().expect("hashes have 32 bytes")
     }
 
-    /// Whether it has a legal hold, or a retention, which may have ended.
+    /// Returns whether the version has a legal hold or a retention, even an expired one.
     pub fn is_locked(&self) -> bool {
         self.object.as_ref().is_some_and(|object| object.hold == Some(true) || object.retention.is_some())
     }
 
-    /// Whether the server can read its bytes.
+    /// Returns whether the server can decrypt the data, which is false only for SSE-C. Damage is not considered.
     pub fn is_readable(&self) -> bool {
         self.local.encryption != Encryption::Customer
     }
 
-    /// Its pieces in order, with their sizes, but for those that `had` has too.
+    /// Returns the record's pieces in order, with their sizes, except those that `had` already has.
     pub fn pieces_beyond(&self, had: Option<&Self>) -> Vec<(Piece, u64)> {
         let Some(object) = &self.object else { return Vec::new() };
         let had = had.filter(|had| had.has_same_body(self)).and_then(|had| had.object.as_ref());

@@ -1,4 +1,4 @@
-//! The settings that a source offers to its replica, and what the replica remembers of them.
+//! The bucket settings that a source offers to its replica, and the replica's record of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,9 +16,9 @@ pub const ENCRYPTION: u8 = 23;
 pub const LIFECYCLE: u8 = 21;
 /// The kind of the configuration that holds an [`Inheritance`].
 pub const INHERITANCE: u8 = 47;
-/// Numbers the default retention among the kinds of configurations.
+/// The pseudo-kind of the default retention, which is not stored as a configuration document.
 pub const RETENTION: u8 = 254;
-/// Numbers the quota among the kinds of configurations.
+/// The pseudo-kind of the quota, which is not stored as a configuration document.
 pub const QUOTA: u8 = 255;
 
 /// The settings that are replicated and backed up, with their names. Those that restrict access come first.
@@ -42,15 +42,15 @@ pub const KINDS: [(u8, &str); 17] = [
     (LIFECYCLE, "lifecycle rules"),
 ];
 
-/// Ends the note of a [`Difference`] if the replica lacks a Deny statement of its source's policy.
+/// The suffix of a [`Difference`]'s note if the replica lacks a Deny statement of its source's policy.
 pub const DENIALS_MISSING: &str = "Deny statements of the source are not in force";
-/// Ends the note of a pending [`Difference`] instead, because the promotion applies the statement.
+/// The suffix of a pending [`Difference`]'s note if the missing Deny statement will be applied at promotion.
 pub const DENIALS_DEFERRED: &str = "Deny statements of the source take effect only with the promotion";
 
 /// The value of one setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
-    /// A configuration, as it is stored.
+    /// A configuration document, in its stored form.
     Document(String),
     /// As in [`Settings::retention`].
     Retention((bool, bool, u32)),
@@ -64,28 +64,28 @@ pub type Values = BTreeMap<u8, Value>;
 /// The settings of a source or a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Offer {
-    /// The name of its bucket, which its policy refers to.
+    /// The name of the source bucket, which its policy refers to.
     pub bucket: String,
-    /// The kind of versions that it has.
+    /// The versioning state of the source.
     pub versioning: Versioning,
     /// The settings.
     pub settings: Settings,
-    /// The names of its settings that are not replicated.
+    /// The names of the source's settings that are not replicated.
     pub omitted: Vec<String>,
 }
 
 /// A replica's stored record of its inherited settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inheritance {
-    /// The source of the binding that this belongs to.
+    /// The source id of the binding that this record belongs to.
     pub source: u128,
     /// The last offer of that source.
     pub offer: Option<Offer>,
     /// The [stamps](Value::stamp) of the values that an offer may replace. Any other value is the replica's own.
     pub adopted: BTreeSet<[u8; 16]>,
-    /// Own settings that would obstruct the source. The promotion reinstates those that the offer lacks.
+    /// The replica's own settings that would obstruct the source. Promotion reinstates those that the offer lacks.
     pub set_aside: Values,
-    /// Whether the next offer also replaces own settings.
+    /// Whether the next offer also replaces the replica's own settings.
     pub is_takeover: bool,
     /// Whether the record is also valid while the bucket is not bound: around a claim, and during a promotion.
     pub outlasts_binding: bool,
@@ -103,16 +103,16 @@ pub struct Comparison {
 /// One setting of a [`Comparison`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Difference {
-    /// Its name.
+    /// The name of the setting.
     pub setting: String,
-    /// Whether the promotion gives it the value of the source.
+    /// Whether promotion will apply the source's value.
     pub is_pending: bool,
-    /// Why it differs, or what is notable about the pending value. May be empty.
+    /// The reason for the difference, or a remark about the pending value. May be empty.
     pub note: String,
 }
 
 impl Settings {
-    /// Each setting that is present.
+    /// Returns all settings that are present, by kind.
     pub fn values(&self) -> Values {
         let documents = self.configurations.iter().map(|(kind, text)| (*kind, Value::Document(text.clone())));
         let retention = self.retention.map(|retention| (RETENTION, Value::Retention(retention)));
@@ -122,8 +122,8 @@ impl Settings {
 }
 
 impl Inheritance {
-    /// The offer that a replica with these `own` settings makes to a further one: the offer of its source, except
-    /// for the values that were set at the replica.
+    /// Returns the offer for a downstream replica (chained replication). It is the offer of this replica's source,
+    /// overridden by the values in `own` that were set locally.
     pub fn forward(self, mut own: Offer) -> Offer {
         let Some(source) = self.offer else {
             own.omitted.push("the settings of the first source".to_owned());
@@ -131,7 +131,7 @@ impl Inheritance {
         };
         let mut values = own.settings.values();
         values.retain(|kind, value| !self.adopted.contains(&value.stamp(*kind)));
-        // A policy names its bucket, and an ACL its owner.
+        // A policy refers to its bucket by name, and an ACL to its owner.
         let bucket = if values.contains_key(&POLICY) { own.bucket } else { source.bucket };
         let owner = if values.contains_key(&ACL) { own.settings.owner } else { source.settings.owner };
         let mut settings = Settings { owner, region: own.settings.region, ..source.settings };
@@ -148,14 +148,14 @@ impl Inheritance {
 }
 
 impl Value {
-    /// A hash of this value as the setting `kind`.
+    /// Returns a hash of this value together with its `kind`.
     pub fn stamp(&self, kind: u8) -> [u8; 16] {
         stamp(&(kind, self))
     }
 }
 
 impl Offer {
-    /// A hash of all of it.
+    /// Returns a hash of the whole offer.
     pub fn stamp(&self) -> [u8; 16] {
         stamp(self)
     }

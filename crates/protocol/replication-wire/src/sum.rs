@@ -1,7 +1,7 @@
-//! [`Sum`]: a homomorphic hash of a set of records.
+//! [`Sum`]: the set digest, a homomorphic hash of a set of records.
 //!
 //! This is LtHash with 1024 lanes of 16 bits (Lewi et al., "Securing Update Propagation with Homomorphic Hashing",
-//! 2019). A sum of 256-bit hashes would be smaller, but whoever can write objects could construct collisions.
+//! 2019). A sum of 256-bit hashes would be smaller, but any client with write access could construct collisions.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::{Change, Record};
 
 const CONTEXT: &str = "stonecrop canonical record 1";
 
-/// The sum of some records minus that of others. Counts wrap around, as a difference may be negative.
+/// The sum of the hashes of added records minus those of removed ones. Counts wrap, as a difference may be negative.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sum {
     lanes: Box<[[u16; 32]; 32]>,
@@ -18,21 +18,21 @@ pub struct Sum {
     skipped: u64,
 }
 
-/// The sum of a bucket, for people.
+/// The short, human-readable form of a bucket's set digest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digest {
-    /// 64 hexadecimal digits.
+    /// The BLAKE3 hash of the set digest, as 64 hexadecimal digits.
     pub digest: String,
-    /// Versions and delete markers.
+    /// The number of versions, including delete markers.
     pub versions: u64,
-    /// The size of their bodies.
+    /// The total size of the bodies, in bytes.
     pub bytes: u64,
-    /// Versions under customers' keys, which are in none of the other figures.
+    /// The number of SSE-C versions, which are excluded from the other fields.
     pub skipped: u64,
 }
 
 impl Sum {
-    /// What `changes` add to the sum of a bucket.
+    /// Returns the amount by which `changes` alter the set digest of a bucket.
     pub fn of(changes: &[Change]) -> Self {
         let mut sum = Self::default();
         for Change { before, after } in changes {
@@ -62,13 +62,13 @@ impl Sum {
         self.skipped = self.skipped.wrapping_add(other.skipped);
     }
 
-    /// The same without the count of records under customers' keys, which each side of a pair has for itself.
+    /// Returns the digest without the count of SSE-C records, which are not replicated and so differ between sites.
     #[must_use]
     pub fn readable(&self) -> Self {
         Self { skipped: 0, ..self.clone() }
     }
 
-    /// Its short form.
+    /// Returns the short, human-readable form.
     pub fn digest(&self) -> Digest {
         let lanes: Vec<u8> = self.lanes.as_flattened().iter().flat_map(|lane| lane.to_le_bytes()).collect();
         let Self { versions, bytes, skipped, .. } = *self;
