@@ -52,7 +52,7 @@ pub(crate) fn read_versioned<T: Document>(view: &dyn View, name: &str) -> Result
 ///
 /// # Errors
 ///
-/// The errors of `change`; [`Error::Meta`]; [`Error::Refused`]; [`Error::Contended`] after too many concurrent updates.
+/// The errors of `change`; [`Error::Meta`]; [`Error::Refused`]; `Error::Contended` after too many concurrent updates.
 pub(crate) async fn change<T: Document, R: Send>(
     consensus: &Arc<dyn Consensus>,
     name: &str,

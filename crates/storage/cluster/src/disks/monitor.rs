@@ -39,7 +39,7 @@ const SCRUB_PAUSE_MAX: Duration = Duration::from_secs(6 * 3600);
 /// Timeout for a disk to respond to a check or to close. A slower disk is considered hung.
 const ANSWER_DEADLINE: Duration = Duration::from_secs(30);
 
-/// Free space above the reserve that a full disk needs to accept shards again. Its usage grows in steps of this size.
+/// Free space above the reserve that a full disk needs to accept shards again. A disk grows in steps of this size.
 const SPACE_MIN: u64 = 16 << 20;
 
 /// Prepares the directory of a disk that enters service.

@@ -249,7 +249,7 @@ fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::res
 ///
 /// # Errors
 ///
-/// [`Error::Meta`]; [`Error::Damaged`] when the cluster has no certificate authority yet.
+/// [`Error::Meta`]; `Error::Damaged` when the cluster has no certificate authority yet.
 pub(crate) async fn create_token(
     env: &Env,
     cluster_id: u128,

@@ -3,8 +3,8 @@
 //! 1. `date` is the current time. It is displayed, and periods start at it. `proven` is the confirmed time, which has
 //!    certainly passed. Operations that expire or unlock data wait for it.
 //! 2. The log's clock never goes backwards. It is used only to order versions.
-//! 3. The local clock supplies timestamps, but confirms nothing alone, because it may be ahead. A machine never
-//!    confirms a time that its own clock has not reached.
+//! 3. The local clock supplies timestamps, but confirms nothing alone, because it may be ahead. On its own, a machine
+//!    never confirms a time that its own clock has not reached.
 //! 4. The kernel confirms the local clock while it reports that a time service keeps the clock synchronized.
 //! 5. The previous boot confirms its last clock reading, once the clock has reached that time again. A restart of the
 //!    process is not a boot.
