@@ -2,7 +2,7 @@
 
 use sha2::{Digest, Sha256};
 
-/// An owner as S3 presents one.
+/// An account, as S3 presents the owner of a bucket or object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Account {
     canonical_id: String,
@@ -11,12 +11,12 @@ pub struct Account {
 }
 
 impl Account {
-    /// The account of the root credential.
+    /// Returns the account of the root credential.
     pub fn root() -> Self {
         Self::named("root")
     }
 
-    /// Owner of what nobody has signed for, by the id that AWS shows.
+    /// Returns the owner of anonymous uploads, with the canonical user ID that AWS uses.
     pub fn anonymous() -> Self {
         Self {
             canonical_id: "65a011a29cdf8ec533ec3d1ccaae921c".to_owned(),
@@ -25,7 +25,7 @@ impl Account {
         }
     }
 
-    /// The account called `name`. Its ids follow from the name, so that they survive a change of keys.
+    /// Returns the account `name`. Its IDs are derived from the name, so they survive a change of keys.
     pub fn named(name: &str) -> Self {
         let digest = Sha256::digest(format!("stonecrop account {name}"));
         let canonical_id: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -33,35 +33,36 @@ impl Account {
         Self { canonical_id, display_name: name.to_owned(), account_id }
     }
 
-    /// The account with this canonical id, 64 hexadecimal digits, and this name.
+    /// Creates an account from its canonical user ID (64 hexadecimal digits) and its display name.
     pub fn new(canonical_id: &str, name: &str) -> Self {
         Self { display_name: name.to_owned(), ..Self::nameless(canonical_id) }
     }
 
-    /// The twelve digits that belong to a canonical id; `None` for one that is not of this server.
+    /// Derives the 12-digit account ID from a canonical user ID. Returns `None` if the ID is not in this server's
+    /// format.
     pub fn account_id_of(canonical_id: &str) -> Option<String> {
         let leading = canonical_id.get(..16).filter(|_| canonical_id.len() == 64)?;
         let leading = u64::from_str_radix(leading, 16).ok()?;
         Some(format!("{:012}", leading % 1_000_000_000_000))
     }
 
-    /// The account with this canonical id, of which nothing else is known.
+    /// Creates an account from its canonical user ID alone, with an empty display name.
     pub fn nameless(canonical_id: &str) -> Self {
         let account_id = Self::account_id_of(canonical_id).unwrap_or_default();
         Self { canonical_id: canonical_id.to_owned(), display_name: String::new(), account_id }
     }
 
-    /// The 64 hexadecimal digits that `Owner/ID` shows.
+    /// Returns the canonical user ID: the 64 hexadecimal digits in `Owner/ID`.
     pub fn canonical_id(&self) -> &str {
         &self.canonical_id
     }
 
-    /// The name that `Owner/DisplayName` shows; empty when it is not known.
+    /// Returns the name in `Owner/DisplayName`, which is empty if it is unknown.
     pub fn display_name(&self) -> &str {
         &self.display_name
     }
 
-    /// The twelve decimal digits that `x-amz-expected-bucket-owner` is compared with.
+    /// Returns the 12-digit account ID, which `x-amz-expected-bucket-owner` is compared with.
     pub fn account_id(&self) -> &str {
         &self.account_id
     }

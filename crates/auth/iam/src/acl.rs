@@ -1,17 +1,17 @@
-//! Access control lists: what the owner of a bucket or object grants to accounts and to everybody.
+//! Access control lists (ACLs): the permissions that the owner of a bucket or object grants to accounts and groups.
 
 use crate::action::Action;
 use crate::principal::Principal;
 
-/// Most grants in one ACL (S3 user guide, "Access control list overview").
+/// Maximum number of grants in one ACL (S3 user guide, "Access control list overview").
 pub const GRANTS_MAX: usize = 100;
 
-/// Whom a grant is for.
+/// The recipient of a grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Grantee {
-    /// An account, by its canonical id.
+    /// An account, identified by its canonical user ID.
     Account(String),
-    /// The account with this mail address: somebody still has to find out which one that is, until then it is nobody.
+    /// An account, identified by its email address. It matches no caller until it is resolved to a canonical user ID.
     Mail(String),
     /// A predefined group.
     Group(Group),
@@ -20,18 +20,18 @@ pub enum Grantee {
 /// The groups that AWS has predefined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Group {
-    /// Everybody, signed or not.
+    /// All callers, including anonymous ones.
     AllUsers,
-    /// Everybody who has signed, from whichever account.
+    /// All authenticated callers, from any account.
     AuthenticatedUsers,
     /// The service that writes access logs.
     LogDelivery,
 }
 
-/// What a grant permits.
+/// The permission that a grant confers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
-    /// All of the others.
+    /// All other permissions.
     FullControl,
     /// Listing a bucket, reading an object.
     Read,
@@ -43,25 +43,25 @@ pub enum Permission {
     WriteAcp,
 }
 
-/// One line of an ACL.
+/// One entry of an ACL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// Whom it is for.
+    /// The recipient of the grant.
     pub grantee: Grantee,
-    /// What it permits.
+    /// The granted permission.
     pub permission: Permission,
 }
 
 /// An access control list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acl {
-    /// Canonical id of the account that owns the bucket or object.
+    /// The canonical user ID of the account that owns the bucket or object.
     pub owner: String,
-    /// What it grants. The owner can always change the ACL, whatever stands here.
+    /// The grants. The owner can always change the ACL, regardless of them.
     pub grants: Vec<Grant>,
 }
 
-/// ACLs that have a name (S3 user guide, "Canned ACL").
+/// The predefined ACLs that requests select by name (S3 user guide, "Canned ACL").
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the names are those of the S3 reference")]
 pub enum CannedAcl {
@@ -75,7 +75,7 @@ pub enum CannedAcl {
     LogDeliveryWrite,
 }
 
-/// What an ACL is attached to.
+/// The kind of resource that an ACL is attached to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Holder {
     Bucket,
@@ -89,12 +89,12 @@ impl Group {
         (Self::LogDelivery, "http://acs.amazonaws.com/groups/s3/LogDelivery"),
     ];
 
-    /// Reads the URI of a group.
+    /// Parses the URI of a group.
     pub fn parse(uri: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(_, name)| *name == uri).map(|(group, _)| *group)
     }
 
-    /// Its URI.
+    /// Returns the URI of the group.
     pub fn uri(self) -> &'static str {
         Self::NAMES.iter().find(|(group, _)| *group == self).map(|(_, name)| *name).expect("every group has a name")
     }
@@ -109,18 +109,18 @@ impl Permission {
         (Self::WriteAcp, "WRITE_ACP"),
     ];
 
-    /// Reads the name of a permission.
+    /// Parses the name of a permission.
     pub fn parse(name: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(_, own)| *own == name).map(|(permission, _)| *permission)
     }
 
-    /// Its name in XML.
+    /// Returns the name used in XML.
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(own, _)| *own == self).map(|(_, name)| *name).expect("every permission has a name")
     }
 
-    /// The permission, besides full control, that an ACL must grant for `action` (S3 user guide, "Mapping of ACL
-    /// permissions and access policy permissions").
+    /// Returns the permission, other than full control, that an ACL must grant for `action` (S3 user guide, "Mapping of
+    /// ACL permissions and access policy permissions").
     fn needed(holder: Holder, action: Action) -> Option<Self> {
         use Action as A;
         match (holder, action) {
@@ -140,23 +140,23 @@ impl Permission {
 }
 
 impl Acl {
-    /// The ACL of something that belongs to `owner` alone.
+    /// Returns an ACL that grants full control to `owner` and nothing to anyone else.
     pub fn private(owner: &str) -> Self {
         CannedAcl::Private.acl(owner, owner)
     }
 
-    /// Whether it grants something to anybody but its owner.
+    /// Returns whether the ACL has a grant for anyone other than its owner.
     pub fn shares(&self) -> bool {
         self.grants.iter().any(|grant| grant.grantee != Grantee::Account(self.owner.clone()))
     }
 
-    /// Whether it grants something to everybody, or to everybody who has signed.
+    /// Returns whether the ACL has a grant for all users or for all authenticated users.
     pub fn is_public(&self) -> bool {
         self.grants.iter().any(Grant::is_public)
     }
 
-    /// How it grants `action` to `caller`: to its account, or to all. Grants to the public count only when
-    /// `public_counts`.
+    /// Returns whether the ACL grants `action` to `caller` through its account or through a group, or `None` if it does
+    /// not grant it. The grants that `ignored` selects are skipped.
     pub(crate) fn allows(
         &self,
         holder: Holder,
@@ -173,19 +173,19 @@ impl Acl {
     }
 }
 
-/// Which grants of an ACL do not count.
+/// Selects the grants that ACL evaluation ignores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IgnoredGrants {
     None,
     Public,
 }
 
-/// How an ACL names a caller.
+/// The way in which an ACL grant matches a caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum AclNaming {
-    /// Its account, which still has to pass the permission on.
+    /// The grant is for the caller's account, which must still delegate the permission to the caller.
     Account,
-    /// As one of everybody.
+    /// The grant is for a predefined group that includes the caller.
     Everyone,
 }
 
@@ -221,18 +221,18 @@ impl CannedAcl {
         (Self::LogDeliveryWrite, "log-delivery-write"),
     ];
 
-    /// Reads a name.
+    /// Parses the name of a canned ACL.
     pub fn parse(name: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(_, own)| *own == name).map(|(acl, _)| *acl)
     }
 
-    /// The ACL it stands for on something of `owner` that is, or lies in, a bucket of `bucket_owner`.
+    /// Expands the canned ACL for a bucket or object of `owner`. `bucket_owner` owns the bucket.
     pub fn acl(self, owner: &str, bucket_owner: &str) -> Acl {
         let to_group = |group, permission| Grant { grantee: Grantee::Group(group), permission };
         let to_bucket_owner = |permission| Grant { grantee: Grantee::Account(bucket_owner.to_owned()), permission };
         let mut grants = Vec::new();
         match self {
-            // The group that `aws-exec-read` is for does not exist outside of AWS.
+            // The grantee of `aws-exec-read` does not exist outside AWS.
             Self::Private | Self::AwsExecRead => {}
             Self::PublicRead => grants.push(to_group(Group::AllUsers, Permission::Read)),
             Self::PublicReadWrite => {
@@ -250,7 +250,7 @@ impl CannedAcl {
                 grants.push(to_group(Group::LogDelivery, Permission::ReadAcp));
             }
         }
-        // Behind the others, where clients have learned to look for it.
+        // The owner's grant comes last, because clients expect it there.
         grants.push(Grant { grantee: Grantee::Account(owner.to_owned()), permission: Permission::FullControl });
         Acl { owner: owner.to_owned(), grants }
     }

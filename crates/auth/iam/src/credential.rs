@@ -1,4 +1,4 @@
-//! An access key and the secret that belongs to it.
+//! Credentials: an access key ID and its secret access key.
 
 use std::fmt;
 
@@ -7,12 +7,12 @@ use zeroize::Zeroizing;
 
 use crate::{Account, Error, Result};
 
-/// The public name of a credential. Appears in requests, logs and signatures.
+/// An access key ID, the public part of a credential. It appears in requests, logs and signatures.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccessKey(String);
 
 impl AccessKey {
-    /// Checks the form of `text`.
+    /// Validates `text` as an access key ID.
     ///
     /// # Errors
     ///
@@ -23,7 +23,7 @@ impl AccessKey {
         if length_valid && characters_valid { Ok(Self(text.to_owned())) } else { Err(Error::BadAccessKey) }
     }
 
-    /// The key as clients write it.
+    /// Returns the access key ID as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -35,12 +35,12 @@ impl fmt::Display for AccessKey {
     }
 }
 
-/// A secret. Formats as dots, compares in constant time, and is wiped from memory when dropped.
+/// A secret access key. It is redacted in debug output, compared in constant time, and zeroized when dropped.
 #[derive(Clone)]
 pub struct SecretKey(Zeroizing<String>);
 
 impl SecretKey {
-    /// Checks the form of `text`.
+    /// Validates `text` as a secret access key.
     ///
     /// # Errors
     ///
@@ -55,7 +55,7 @@ impl SecretKey {
         }
     }
 
-    /// The secret itself, for deriving signing keys. Do not log it.
+    /// Returns the plaintext secret, for deriving signing keys. Do not log it.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -75,14 +75,14 @@ impl PartialEq for SecretKey {
 
 impl Eq for SecretKey {}
 
-/// An access key, its secret, and the account it acts for.
+/// An access key ID, its secret and its account.
 #[derive(Clone, Debug)]
 pub struct Credential {
-    /// Name of the credential.
+    /// The access key ID.
     pub access_key: AccessKey,
-    /// Proof of the name.
+    /// The secret access key.
     pub secret_key: SecretKey,
-    /// Owner of what this credential creates.
+    /// The account that owns the resources created with this credential.
     pub account: Account,
 }
 

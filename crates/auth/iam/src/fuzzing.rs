@@ -1,6 +1,6 @@
-//! What must hold for any policy, as functions of bytes that panic where it does not.
+//! Fuzz targets for policies. Each takes arbitrary bytes and panics if an invariant is violated.
 //!
-//! `fuzz/` has libFuzzer look for bytes that break them; what it has kept is tried again by the test below.
+//! `fuzz/` runs them under libFuzzer. The test below replays the saved corpus.
 
 pub use crate::policy::fuzzing::{pattern, policy};
 

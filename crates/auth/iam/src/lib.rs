@@ -1,12 +1,16 @@
-//! Who may call, and what they may do: access keys, accounts, policies, access control lists and the one evaluator.
+//! Authorization: credentials, accounts, policies, access control lists and the policy evaluator.
 //!
-//! A request names an access key, whose [`Credential`] has the secret that proves the name. Documents become a
-//! [`Policy`] once, when they are stored or loaded. [`evaluate()`] then answers each request from the policies of the
-//! caller ([`IdentityPolicies`]) and of the resource ([`ResourcePolicies`]), asking a [`condition::Context`] for the
-//! values that conditions name, and says why.
+//! The access key of a request identifies a [`Credential`], whose secret authenticates the caller. A policy document is
+//! compiled into a [`Policy`] once, when it is stored or loaded. [`evaluate()`] authorizes each request from the
+//! policies of the caller ([`IdentityPolicies`]) and of the resource ([`ResourcePolicies`]), and returns the reason. It
+//! reads the values of condition keys from a [`condition::Context`].
 //!
-//! Invariants: a denial wins over everything; evaluation does no I/O and its time is bounded by the sizes of policy and
-//! request; a secret is never formatted and is wiped when dropped; this crate knows nothing of HTTP or signatures.
+//! Invariants:
+//!
+//! * An explicit deny takes precedence over any allow.
+//! * Evaluation does no I/O, and its time is bounded by the sizes of the policies and the request.
+//! * A secret is never formatted, and is zeroized when dropped.
+//! * This crate has no HTTP or signature code.
 
 mod account;
 pub mod acl;

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-/// An address and how many of its leading bits count (CIDR).
+/// An IP network in CIDR form: an address and a prefix length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
     address: IpAddr,
@@ -10,7 +10,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// Reads `203.0.113.0/24`, `2001:db8::/32`, or one address.
+    /// Parses `203.0.113.0/24`, `2001:db8::/32` or a single address.
     pub fn parse(text: &str) -> Option<Self> {
         let (address, prefix) = match text.trim().split_once('/') {
             Some((address, prefix)) => (address, Some(prefix)),
@@ -26,7 +26,7 @@ impl Network {
         (prefix_bits <= bits_max).then_some(Self { address, prefix_bits })
     }
 
-    /// Whether `address` is in it.
+    /// Returns whether the network contains `address`.
     pub fn contains(&self, address: IpAddr) -> bool {
         let same = |difference: u128, bits: u32| self.prefix_bits == 0 || difference >> (bits - self.prefix_bits) == 0;
         match (self.address, address) {
@@ -36,7 +36,7 @@ impl Network {
         }
     }
 
-    /// Whether it covers so much of the Internet that it confines nobody.
+    /// Returns whether the network is large enough to be treated as public: broader than /8 (IPv4) or /32 (IPv6).
     pub(crate) fn is_broad(&self) -> bool {
         let narrow_from = if self.address.is_ipv4() { 8 } else { 32 };
         self.prefix_bits < narrow_from

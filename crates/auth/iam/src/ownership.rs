@@ -1,13 +1,13 @@
-//! Who owns the objects of a bucket, and what its public access block refuses.
+//! The object ownership and Block Public Access settings of a bucket.
 
-/// The setting of a bucket that says who owns its objects, and with that whether ACLs grant anything.
+/// The bucket setting that determines the owner of new objects and whether ACLs apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ObjectOwnership {
-    /// The owner of the bucket; ACLs grant nothing.
+    /// The bucket owner owns all objects, and ACLs are disabled.
     BucketOwnerEnforced,
-    /// The owner of the bucket, when the writer grants it full control.
+    /// The bucket owner owns an object if the writer grants it full control.
     BucketOwnerPreferred,
-    /// Whoever wrote them.
+    /// The account that writes an object owns it.
     ObjectWriter,
 }
 
@@ -18,31 +18,31 @@ impl ObjectOwnership {
         (Self::ObjectWriter, "ObjectWriter"),
     ];
 
-    /// Reads a name.
+    /// Parses the name of a setting.
     pub fn parse(name: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(_, own)| *own == name).map(|(ownership, _)| *ownership)
     }
 
-    /// Its name.
+    /// Returns the name used in the S3 API.
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(own, _)| *own == self).map(|(_, name)| *name).expect("every setting has a name")
     }
 
-    /// Whether ACLs mean anything.
+    /// Returns whether ACLs are enabled.
     pub fn has_acls(self) -> bool {
         self != Self::BucketOwnerEnforced
     }
 }
 
-/// The four switches of a bucket's public access block.
+/// The four Block Public Access settings of a bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PublicAccessBlock {
-    /// Refuses new ACLs that grant something to the public.
+    /// Rejects new ACLs that have public grants.
     pub block_public_acls: bool,
-    /// ACLs grant nothing to the public, whatever they say.
+    /// Ignores the public grants of all ACLs.
     pub ignore_public_acls: bool,
-    /// Refuses new policies that are public.
+    /// Rejects new bucket policies that are public.
     pub block_public_policy: bool,
-    /// A public policy lets in nobody but services and the bucket's own account.
+    /// Restricts a public bucket policy to services and the bucket owner's account.
     pub restrict_public_buckets: bool,
 }

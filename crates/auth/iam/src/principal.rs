@@ -1,20 +1,20 @@
-//! Who sends a request, as policies see it.
+//! The principal: the caller of a request, as policies identify it.
 
 use std::collections::BTreeMap;
 
 use crate::Account;
 use crate::condition::{ConditionKey, Value, Values};
 
-/// A sender whose signature has been verified, or one without a signature.
+/// An authenticated or anonymous caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Principal {
     kind: Kind,
-    /// Empty for those who have no account.
+    /// Empty for principals without an account.
     account_id: String,
     canonical_id: String,
-    /// Of the user, or of the role whose session it is.
+    /// The ARN of the user or, for a role session, of the role.
     arn: Option<String>,
-    /// What `aws:userid` is.
+    /// The value of `aws:userid`.
     user_id: String,
     tags: BTreeMap<String, String>,
     session: Session,
@@ -30,9 +30,9 @@ enum Kind {
     AssumedRole {
         session_arn: String,
     },
-    /// Somebody without an identity of its own, for whom the server has vouched.
+    /// A caller without a stored identity, to whom this server has issued temporary credentials.
     FederatedUser,
-    /// Known only to an identity provider: who asks for a role with its token.
+    /// A user of an identity provider who presents a token to assume a role.
     Federated {
         provider: String,
     },
@@ -42,38 +42,38 @@ enum Kind {
     },
 }
 
-/// How somebody has signed in for a while.
+/// The attributes of a session with temporary credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Session {
-    /// When the temporary credentials were issued, in milliseconds since 1970; `None` for lasting ones.
+    /// The issue time in milliseconds since the Unix epoch, or `None` for long-term credentials.
     pub token_issued: Option<i64>,
-    /// How many seconds ago a second factor was shown.
+    /// The number of seconds since multi-factor authentication.
     pub multi_factor_age: Option<i64>,
-    /// The name that the first caller of a chain of roles has given.
+    /// The source identity, set by the first caller in a role chain.
     pub source_identity: Option<String>,
-    /// The identity provider that vouched.
+    /// The identity provider that authenticated the user.
     pub federated_provider: Option<String>,
 }
 
 impl Principal {
-    /// Somebody without a signature.
+    /// Returns the principal of unsigned requests.
     pub fn anonymous() -> Self {
         Self::new(Kind::Anonymous, None, "anonymous")
     }
 
-    /// The owner of an account.
+    /// Returns the root user of `account`.
     pub fn root(account: &Account) -> Self {
         let arn = format!("arn:aws:iam::{}:root", account.account_id());
         Self { arn: Some(arn), ..Self::new(Kind::Root, Some(account), account.account_id()) }
     }
 
-    /// A user of an account. `path` begins and ends with a slash; `user_id` is the unique `AIDA...`.
+    /// Returns a user of `account`. `path` starts and ends with a slash. `user_id` is the unique ID (`AIDA...`).
     pub fn user(account: &Account, path: &str, name: &str, user_id: &str) -> Self {
         let arn = format!("arn:aws:iam::{}:user{path}{name}", account.account_id());
         Self { arn: Some(arn), ..Self::new(Kind::User { name: name.to_owned() }, Some(account), user_id) }
     }
 
-    /// A session of the role with the ARN `role_arn`, which lies in `account`; `role_id` is the unique `AROA...`.
+    /// Returns a session of the role `role_arn` in `account`. `role_id` is the role's unique ID (`AROA...`).
     pub fn assumed_role(account: &Account, role_arn: &str, role_id: &str, session_name: &str) -> Self {
         let role = role_arn.rsplit('/').next().unwrap_or_default();
         let session_arn = format!("arn:aws:sts::{}:assumed-role/{role}/{session_name}", account.account_id());
@@ -81,19 +81,19 @@ impl Principal {
         Self { arn: Some(role_arn.to_owned()), ..Self::new(Kind::AssumedRole { session_arn }, Some(account), &user_id) }
     }
 
-    /// Somebody called `name` who has no identity in `account`, and may yet act in it for a while.
+    /// Returns the federated user `name`, who has temporary access to `account` but no stored identity in it.
     pub fn federated_user(account: &Account, name: &str) -> Self {
         let arn = format!("arn:aws:sts::{}:federated-user/{name}", account.account_id());
         let user_id = format!("{}:{name}", account.account_id());
         Self { arn: Some(arn), ..Self::new(Kind::FederatedUser, Some(account), &user_id) }
     }
 
-    /// Somebody whom the identity provider `provider` knows by the name `subject`.
+    /// Returns the user `subject` of the identity provider `provider`.
     pub fn federated(provider: &str, subject: &str) -> Self {
         Self::new(Kind::Federated { provider: provider.to_owned() }, None, subject)
     }
 
-    /// A service of this server, such as `logging.s3.amazonaws.com`.
+    /// Returns a service principal, such as `logging.s3.amazonaws.com`.
     pub fn service(name: &str) -> Self {
         Self::new(Kind::Service { name: name.to_owned() }, None, name)
     }
@@ -110,24 +110,24 @@ impl Principal {
         }
     }
 
-    /// The same with the tags of its user, role or session.
+    /// Sets the tags of the user, role or session.
     #[must_use]
     pub fn with_tags(self, tags: BTreeMap<String, String>) -> Self {
         Self { tags, ..self }
     }
 
-    /// The same signed in for a while.
+    /// Sets the session attributes.
     #[must_use]
     pub fn with_session(self, session: Session) -> Self {
         Self { session, ..self }
     }
 
-    /// The ARN that `GetCallerIdentity` shows and errors name: that of the session where there is one.
+    /// Returns the ARN for `GetCallerIdentity` and error messages. For a role session, this is the session's ARN.
     pub fn caller_arn(&self) -> Option<&str> {
         self.session_arn().or(self.arn())
     }
 
-    /// The name of the user that it is.
+    /// Returns the user name, if the principal is an IAM user.
     pub fn user_name(&self) -> Option<&str> {
         match &self.kind {
             Kind::User { name } => Some(name),
@@ -135,47 +135,47 @@ impl Principal {
         }
     }
 
-    /// The name that the first caller of a chain of roles has given, `aws:SourceIdentity`.
+    /// Returns `aws:SourceIdentity`, which the first caller in a role chain has set.
     pub fn source_identity(&self) -> Option<&str> {
         self.session.source_identity.as_deref()
     }
 
-    /// Whether it is a session of a role.
+    /// Returns whether the principal is a role session.
     pub fn is_assumed_role(&self) -> bool {
         self.session_arn().is_some()
     }
 
-    /// The unique id, `aws:userid`.
+    /// Returns the unique ID, `aws:userid`.
     pub fn user_id(&self) -> &str {
         &self.user_id
     }
 
-    /// The twelve digits of its account, if it has one.
+    /// Returns the 12-digit account ID, if the principal has an account.
     pub fn account_id(&self) -> Option<&str> {
         Some(self.account_id.as_str()).filter(|id| !id.is_empty())
     }
 
-    /// The id of its account in ACLs, if it has one.
+    /// Returns the account's canonical user ID, if the principal has an account.
     pub fn canonical_id(&self) -> Option<&str> {
         Some(self.canonical_id.as_str()).filter(|id| !id.is_empty())
     }
 
-    /// Whether nobody has signed.
+    /// Returns whether the request is unsigned.
     pub fn is_anonymous(&self) -> bool {
         self.kind == Kind::Anonymous
     }
 
-    /// Whether it owns its account.
+    /// Returns whether the principal is the root user of its account.
     pub fn is_root(&self) -> bool {
         self.kind == Kind::Root
     }
 
-    /// Whether it has no identity of its own.
+    /// Returns whether the principal is a federated user, who has a session but no stored identity.
     pub fn is_federated_user(&self) -> bool {
         self.kind == Kind::FederatedUser
     }
 
-    /// Whether it is a service of this server.
+    /// Returns whether the principal is a service of this server.
     pub(crate) fn is_service(&self) -> bool {
         self.service_name().is_some()
     }
@@ -216,7 +216,7 @@ impl Principal {
         }
     }
 
-    /// The values of the condition keys that are about the caller; `None` for keys that are not.
+    /// Returns the values of a condition key that describes the caller, or `None` for any other key.
     pub(crate) fn values(&self, key: &ConditionKey) -> Option<Values<'_>> {
         use ConditionKey as Key;
         let text = Values::of_text;
@@ -237,7 +237,7 @@ impl Principal {
                 text(found.map(|(_, value)| value.as_str()))
             }
             Key::TokenIssueTime => self.session.token_issued.map_or(Values::Missing, |at| one(Value::Time(at))),
-            // Lasting credentials never show a second factor, and AWS leaves the keys out for them.
+            // Long-term credentials never use multi-factor authentication, and AWS omits these keys for them.
             Key::MultiFactorAuthPresent => match self.session.token_issued {
                 Some(_) => one(Value::Flag(self.session.multi_factor_age.is_some())),
                 None => Values::Missing,

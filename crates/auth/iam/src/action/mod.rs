@@ -1,21 +1,21 @@
-//! The actions that policies speak of, and on what each of them acts.
+//! The policy actions and the resource type of each.
 
-/// On what an action acts, which decides the resources that a statement may give it.
+/// The resource type of an action. It determines which resources a statement may combine with the action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionResource {
     /// An object, or the objects of a key pattern.
     Object,
     /// A bucket.
     Bucket,
-    /// The whole account, or something that is neither a bucket nor an object.
+    /// The whole account, or a resource that is neither a bucket nor an object.
     Other,
 }
 
-/// Declares [`Action`], its names and what each acts on, in one place.
+/// Declares [`Action`] with the name and the resource type of each variant.
 macro_rules! actions {
     ($($resource:ident { $($variant:ident $name:literal,)* })*) => {
-        /// An action as policies name it (Service Authorization Reference, "Actions defined by Amazon S3", IAM, STS),
-        /// and those of our own.
+        /// A policy action: those of S3, IAM and STS (Service Authorization Reference, "Actions defined by Amazon S3"
+        /// and its equivalents), and Stonecrop's extensions.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "the name beside each action in the table documents it")]
         pub enum Action { $($($variant,)*)* }
@@ -24,12 +24,12 @@ macro_rules! actions {
             /// Every action.
             pub const ALL: &'static [Self] = &[$($(Self::$variant,)*)*];
 
-            /// The name with its service, `s3:GetObject`.
+            /// Returns the name with its service prefix, such as `s3:GetObject`.
             pub const fn name(self) -> &'static str {
                 match self { $($(Self::$variant => $name,)*)* }
             }
 
-            /// What it acts on.
+            /// Returns the resource type of the action.
             pub const fn resource(self) -> ActionResource {
                 match self { $($(Self::$variant => ActionResource::$resource,)*)* }
             }
@@ -333,22 +333,22 @@ actions! {
     }
 }
 
-/// Words of 64 bits that hold one bit for every action.
+/// The number of 64-bit words needed for one bit per action.
 const WORDS: usize = Action::ALL.len().div_ceil(64);
 
-/// A set of actions: what the patterns of a statement name, found once when the statement is parsed.
+/// A bit set of actions. A statement's action patterns are expanded into one when the statement is parsed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ActionSet([u64; WORDS]);
 
 impl Action {
-    /// The actions that `pattern` names in a policy.
+    /// Returns the actions that match the policy pattern `pattern`.
     pub fn matching(pattern: &str) -> Vec<Self> {
         ActionSet::matching(pattern).iter().collect()
     }
 }
 
 impl ActionSet {
-    /// The actions whose names match `pattern`, in which `*` and `?` are wildcards and letter case means nothing.
+    /// Returns the actions whose names match `pattern`, ignoring case. `*` and `?` are wildcards.
     pub(crate) fn matching(pattern: &str) -> Self {
         let pattern = crate::policy::Pattern::glob(&pattern.to_ascii_lowercase());
         let mut set = Self::default();
@@ -360,31 +360,29 @@ impl ActionSet {
         set
     }
 
-    /// Adds `action`.
     pub(crate) fn insert(&mut self, action: Action) {
         let number = action as usize;
         self.0[number / 64] |= 1 << (number % 64);
     }
 
-    /// Adds what `other` has.
+    /// Adds all actions of `other`.
     pub(crate) fn extend(&mut self, other: Self) {
         self.0.iter_mut().zip(other.0).for_each(|(word, more)| *word |= more);
     }
 
-    /// All actions but these.
+    /// Returns the set of all other actions.
     pub(crate) fn complement(&self) -> Self {
         let mut others = Self::default();
         Action::ALL.iter().filter(|action| !self.contains(**action)).for_each(|action| others.insert(*action));
         others
     }
 
-    /// Whether `action` is in it.
     pub(crate) fn contains(&self, action: Action) -> bool {
         let number = action as usize;
         self.0[number / 64] >> (number % 64) & 1 == 1
     }
 
-    /// Its actions in the order of the table.
+    /// Iterates over the actions in declaration order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = Action> + '_ {
         Action::ALL.iter().copied().filter(|action| self.contains(*action))
     }

@@ -1,4 +1,4 @@
-//! The table of actions against the operations of the S3 model.
+//! Checks the action table against the operations of the S3 API model.
 
 use super::*;
 

@@ -3,14 +3,14 @@
 /// Declares [`ConditionKey`] and the names of its variants in one place.
 macro_rules! keys {
     (plain { $($variant:ident $name:literal,)* } tagged { $($tagged:ident $prefix:literal,)* }) => {
-        /// What a condition or a policy variable asks a request for (IAM user guide, "Global condition context keys";
-        /// Service Authorization Reference, "Condition keys for Amazon S3").
+        /// A request attribute that a condition or policy variable refers to (IAM user guide, "Global condition context
+        /// keys"; Service Authorization Reference, "Condition keys for Amazon S3").
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "the name beside each key in the table documents it")]
         pub enum ConditionKey {
             $($variant,)*
             $($tagged(Box<str>),)*
-            /// A key that this table lacks, in lower case: those of identity providers for example.
+            /// A key that is not in the table, such as an identity provider's key, in lower case.
             Other(Box<str>),
         }
 
@@ -18,7 +18,7 @@ macro_rules! keys {
             /// Every key that has no tag in its name.
             pub const PLAIN: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// Reads a name. Letter case means nothing, but in the tag behind a slash it may.
+            /// Parses a key name, ignoring case. The tag name after a slash keeps its case.
             pub fn parse(name: &str) -> Self {
                 let family = |prefix: &str| {
                     let head = name.get(..prefix.len())?;
@@ -29,7 +29,7 @@ macro_rules! keys {
                 Self::Other(name.to_ascii_lowercase().into())
             }
 
-            /// The name as AWS writes it.
+            /// Returns the name in AWS's spelling.
             pub fn name(&self) -> String {
                 match self {
                     $(Self::$variant => $name.to_owned(),)*
@@ -139,8 +139,8 @@ keys! {
 }
 
 impl ConditionKey {
-    /// Whether fixed values of this key confine who may come in, so that what they guard is not public (S3 user guide,
-    /// "The meaning of public").
+    /// Returns whether restricting this key to fixed values makes a statement non-public (S3 user guide, "The meaning
+    /// of public").
     pub(super) fn confines(&self) -> bool {
         matches!(
             self,

@@ -1,4 +1,4 @@
-//! Conditions of statements: a key, an operator and what is expected, compiled once and asked at each request.
+//! Policy conditions. Each has a key, an operator and expected values. It is compiled once and evaluated per request.
 
 mod key;
 mod operator;
@@ -15,14 +15,13 @@ use crate::policy::{PolicyError, Version};
 use operator::Quantifier;
 use test::Test;
 
-/// Where the values of condition keys come from. Asked only for the keys that a statement names, so that nothing is
-/// computed in vain.
+/// Supplies the values of condition keys. Values are requested lazily, only for the keys that a statement uses.
 pub trait Context {
-    /// The values of `key` in this request.
+    /// Returns the values of `key` in this request.
     fn values(&self, key: &ConditionKey) -> Values<'_>;
 }
 
-/// A request without values.
+/// A context in which every key is missing.
 pub struct NoContext;
 
 impl Context for NoContext {
@@ -31,7 +30,7 @@ impl Context for NoContext {
     }
 }
 
-/// One condition: all of a statement's conditions must hold.
+/// One condition. A statement applies only if all its conditions hold.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Condition {
     key: ConditionKey,
@@ -40,11 +39,11 @@ pub(crate) struct Condition {
 }
 
 impl Condition {
-    /// Compiles `key` under `operator` with what is expected.
+    /// Compiles the condition that compares `key` with the `expected` values under `operator`.
     ///
     /// # Errors
     ///
-    /// [`PolicyError::BadConditionValue`] when the operator cannot read an expected value.
+    /// [`PolicyError::BadConditionValue`] if an expected value is invalid for the operator.
     pub(crate) fn compile(
         operator: Operator,
         key: &str,
@@ -56,17 +55,17 @@ impl Condition {
         Ok(Self { key: ConditionKey::parse(key), operator, test })
     }
 
-    /// The key it asks for.
+    /// Returns the key that the condition tests.
     pub(crate) fn key(&self) -> &ConditionKey {
         &self.key
     }
 
-    /// All keys whose values it needs, those of its variables included.
+    /// Returns all keys that evaluation needs, including those of policy variables.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &ConditionKey> {
         std::iter::once(&self.key).chain(self.test.patterns().flat_map(|pattern| pattern.keys()))
     }
 
-    /// Whether it holds in a request.
+    /// Evaluates the condition for a request.
     pub(crate) fn holds(&self, context: &dyn Context) -> bool {
         let values = context.values(&self.key);
         let values = values.as_slice();
@@ -86,14 +85,14 @@ impl Condition {
         match quantifier {
             Quantifier::All => each.all(|holds| holds),
             Quantifier::Any => each.any(|holds| holds),
-            // "Does not equal" of a key with several values is the opposite of "equals".
+            // For a multivalued key, a negated operator holds only if no value matches.
             Quantifier::Whole if negated => each.all(|holds| holds),
             Quantifier::Whole => each.any(|holds| holds),
         }
     }
 
-    /// Whether it holds for so few values of its key that what it guards is not public (S3 user guide, "The meaning of
-    /// public").
+    /// Returns whether the condition is restrictive enough to make its statement non-public (S3 user guide, "The
+    /// meaning of public").
     pub(crate) fn confines(&self) -> bool {
         let Operator { negated, if_exists, quantifier, .. } = self.operator;
         let definite = !negated && !if_exists && quantifier != Quantifier::All;

@@ -1,17 +1,17 @@
-//! The names of condition operators.
+//! Condition operators and the parsing of their names.
 
-/// What an operator does with the values of a request.
+/// A parsed condition operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Operator {
     pub(crate) comparison: Comparison,
-    /// `Not` in its name.
+    /// Whether the name contains `Not`.
     pub(super) negated: bool,
     /// Whether the condition holds when the key is missing.
     pub(super) if_exists: bool,
     pub(super) quantifier: Quantifier,
 }
 
-/// How one value is compared.
+/// The comparison that is applied to each value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Comparison {
     Equals,
@@ -26,7 +26,7 @@ pub(crate) enum Comparison {
     Null,
 }
 
-/// Where a number or date must lie.
+/// The required relation of a number or date to the expected value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
     Equal,
@@ -36,14 +36,14 @@ pub(crate) enum Order {
     GreaterOrEqual,
 }
 
-/// Of how many values of the key the comparison must hold.
+/// The set operator, which determines how many values of the key must satisfy the comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Quantifier {
-    /// The key is taken as one.
+    /// No set operator: the key is treated as a whole.
     Whole,
-    /// `ForAllValues:`; of no values it holds.
+    /// `ForAllValues:`, which is true if the key has no values.
     All,
-    /// `ForAnyValue:`; of no values it does not.
+    /// `ForAnyValue:`, which is false if the key has no values.
     Any,
 }
 
@@ -79,7 +79,7 @@ const OPERATORS: [(&str, Comparison, bool); 27] = [
 ];
 
 impl Operator {
-    /// Reads a name such as `ForAnyValue:StringLikeIfExists`; letter case means nothing.
+    /// Parses a name such as `ForAnyValue:StringLikeIfExists`, ignoring case.
     pub(crate) fn parse(name: &str) -> Option<Self> {
         let (quantifier, rest) = match name.split_once(':') {
             None => (Quantifier::Whole, name),
@@ -93,13 +93,13 @@ impl Operator {
         let base = if if_exists { &rest[..cut] } else { rest };
         let (_, comparison, negated) = *OPERATORS.iter().find(|(known, ..)| known.eq_ignore_ascii_case(base))?;
         let decorated = if_exists || quantifier != Quantifier::Whole;
-        // Null is about existence itself, so neither suffix nor prefix has a meaning with it.
+        // `Null` tests for existence, so it accepts neither `IfExists` nor a set operator.
         (comparison != Comparison::Null || !decorated).then_some(Self { comparison, negated, if_exists, quantifier })
     }
 }
 
 impl Order {
-    /// Whether `found` lies where it must, seen from `expected`.
+    /// Returns whether `found` has this relation to `expected`.
     pub(super) fn holds<T: PartialOrd>(self, found: &T, expected: &T) -> bool {
         match self {
             Self::Equal => found == expected,

@@ -1,4 +1,4 @@
-//! What a condition expects, in the form that compares fastest.
+//! The expected values of a condition, precompiled for fast comparison.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,7 +8,7 @@ use super::{ConditionKey, Context, Value, parse_date};
 use crate::network::Network;
 use crate::policy::{Pattern, Version};
 
-/// Expected values: one of them must match.
+/// The expected values, of which at least one must match.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Test {
     Equals(Vec<Pattern>),
@@ -25,7 +25,7 @@ pub(super) enum Test {
 }
 
 impl Test {
-    /// Reads the expected values; `None` when one of them has not the type of the operator.
+    /// Parses the expected values. Returns `None` if one of them does not have the operator's type.
     pub(super) fn compile(comparison: Comparison, expected: &[String], version: Version) -> Option<Self> {
         let each = expected.iter().map(String::as_str);
         let literal = |text: &str| version.literal(text);
@@ -48,7 +48,7 @@ impl Test {
         }
     }
 
-    /// Whether `value` is one of the expected ones.
+    /// Returns whether `value` matches any of the expected values.
     pub(super) fn matches(&self, value: &Value<'_>, context: &dyn Context) -> bool {
         match self {
             Self::Equals(patterns) | Self::Like(patterns) => {
@@ -80,7 +80,7 @@ impl Test {
         }
     }
 
-    /// The patterns in it, whose variables need values.
+    /// Returns the patterns, which may contain policy variables.
     pub(super) fn patterns(&self) -> impl Iterator<Item = &Pattern> {
         let (texts, arns): (&[Pattern], &[ArnPattern]) = match self {
             Self::Equals(patterns) | Self::EqualsIgnoreCase(patterns) | Self::Like(patterns) => (patterns, &[]),
@@ -90,18 +90,18 @@ impl Test {
         texts.iter().chain(arns.iter().flat_map(|arn| &arn.sections))
     }
 
-    /// Whether what it accepts of `key` is fixed, or a network of a reasonable size.
+    /// Returns whether the test accepts only fixed values of `key`, or only sufficiently small networks.
     pub(super) fn is_narrow(&self, key: &ConditionKey) -> bool {
         let is_anonymous = |pattern: &Pattern| pattern.literal_head().eq_ignore_ascii_case("anonymous");
         match self {
-            // Every unsigned request has this user id.
+            // Every anonymous request has this user ID.
             Self::Equals(patterns) | Self::EqualsIgnoreCase(patterns) | Self::Like(patterns)
                 if *key == ConditionKey::UserId && patterns.iter().any(is_anonymous) =>
             {
                 false
             }
             Self::Equals(patterns) | Self::EqualsIgnoreCase(patterns) => patterns.iter().all(Pattern::is_fixed),
-            // The role's id decides; the names of its sessions may vary.
+            // A fixed role ID before the colon is sufficient. The session name may vary.
             Self::Like(patterns) if *key == ConditionKey::UserId => {
                 patterns.iter().all(|pattern| pattern.is_fixed() || pattern.literal_head().contains(':'))
             }
@@ -125,7 +125,7 @@ fn parse_flag(text: &str) -> Option<bool> {
     }
 }
 
-/// An ARN each of whose six sections is a pattern: a wildcard never reaches over a colon between them.
+/// An ARN pattern with six sections. A wildcard does not match across the colons between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ArnPattern {
     sections: Vec<Pattern>,
@@ -148,7 +148,7 @@ impl ArnPattern {
     }
 }
 
-/// The sections of a pattern of ARNs. The colon of `${aws:username}` separates nothing.
+/// Splits an ARN pattern into sections. A colon inside a variable such as `${aws:username}` is not a separator.
 fn sections(text: &str) -> impl Iterator<Item = &str> {
     let mut inside = false;
     text.splitn(6, move |character| {

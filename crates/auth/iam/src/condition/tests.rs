@@ -1,4 +1,4 @@
-//! Tables of conditions: operator, key, what is expected, what the request has, whether it holds.
+//! Table-driven tests of conditions: operator, key, expected values, request values and result.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Values that a request has for condition keys.
+//! The values of condition keys in a request.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -7,18 +7,18 @@ use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 use time::{Date, OffsetDateTime, PrimitiveDateTime};
 
-/// One value of a condition key, in the type that its key has.
+/// One typed value of a condition key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Value<'a> {
-    /// A text, an ARN, or anything that the request says in letters.
+    /// A string, such as an ARN or a header value.
     Text(Cow<'a, str>),
     /// A number.
     Number(i64),
-    /// Milliseconds since 1970.
+    /// A timestamp in milliseconds since the Unix epoch.
     Time(i64),
-    /// Where a request came from.
+    /// An IP address, such as the source of the request.
     Address(IpAddr),
-    /// Yes or no.
+    /// A boolean.
     Flag(bool),
 }
 
@@ -27,19 +27,19 @@ pub enum Value<'a> {
 pub enum Values<'a> {
     /// The request does not have the key.
     Missing,
-    /// As for most keys.
+    /// A single value, as most keys have.
     One(Value<'a>),
-    /// Of a key with any number of values. Empty counts as missing.
+    /// The values of a multivalued key. An empty list is treated as a missing key.
     Many(Vec<Value<'a>>),
 }
 
 impl<'a> Value<'a> {
-    /// A borrowed text.
+    /// Creates a string value that borrows `text`.
     pub fn text(text: &'a str) -> Self {
         Self::Text(Cow::Borrowed(text))
     }
 
-    /// The value in letters, as string operators compare it.
+    /// Returns the string form that string operators compare.
     pub(super) fn as_text(&self) -> Cow<'_, str> {
         match self {
             Self::Text(text) => Cow::Borrowed(text),
@@ -59,7 +59,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// Milliseconds since 1970.
+    /// Returns the value as a timestamp in milliseconds since the Unix epoch.
     pub(super) fn as_time(&self) -> Option<i64> {
         match self {
             Self::Time(millis) => Some(*millis),
@@ -86,7 +86,7 @@ impl<'a> Value<'a> {
 }
 
 impl<'a> Values<'a> {
-    /// One text, or none.
+    /// Returns a single string value, or a missing key for `None`.
     pub fn of_text(text: Option<&'a str>) -> Self {
         text.map_or(Self::Missing, |text| Self::One(Value::text(text)))
     }
@@ -99,7 +99,7 @@ impl<'a> Values<'a> {
         }
     }
 
-    /// The text that a policy variable stands for: keys with several values have none.
+    /// Returns the string to substitute for a policy variable, or `None` for a missing or multivalued key.
     pub(crate) fn into_single_text(self) -> Option<Cow<'a, str>> {
         match self {
             Self::One(value) => Some(value.into_text()),
@@ -108,7 +108,8 @@ impl<'a> Values<'a> {
     }
 }
 
-/// Reads a date as policies write it: ISO 8601 (W3C note), whole or only down to the day, or seconds since 1970.
+/// Parses a policy date into milliseconds since the Unix epoch. Accepts ISO 8601 (W3C profile) with a precision of a
+/// day or finer, and seconds since the epoch.
 pub(crate) fn parse_date(text: &str) -> Option<i64> {
     if let Ok(seconds) = text.parse::<i64>() {
         return seconds.checked_mul(1000);

@@ -1,61 +1,61 @@
-//! What the evaluator says, and why, so that logs and errors can say it too.
+//! The result of policy evaluation, with the reason for logs and error messages.
 
 use crate::Action;
 
-/// Whether a request may happen.
+/// The authorization decision for a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision<'a> {
-    /// It may.
+    /// The request is allowed.
     Allowed(Allowed<'a>),
-    /// It may not.
+    /// The request is denied.
     Denied(Denied<'a>),
 }
 
-/// What let a request in.
+/// The reason why a request is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Allowed<'a> {
-    /// The caller owns the account that owns the resource.
+    /// The caller is the root user, and its account's own permission is sufficient.
     Root,
-    /// A statement.
+    /// An `Allow` statement applies.
     Policy {
-        /// Where it stands.
+        /// The type of the policy that contains the statement.
         source: PolicySource,
-        /// Its name, if it has one.
+        /// The statement's `Sid`, if it has one.
         sid: Option<&'a str>,
     },
     /// A grant in an access control list.
     Acl,
 }
 
-/// What kept a request out.
+/// The reason why a request is denied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Denied<'a> {
-    /// A statement denies it.
+    /// An explicit deny: a `Deny` statement applies.
     Explicitly {
-        /// Where it stands.
+        /// The type of the policy that contains the statement.
         source: PolicySource,
-        /// Its name, if it has one.
+        /// The statement's `Sid`, if it has one.
         sid: Option<&'a str>,
     },
-    /// Nothing of this kind allows it, and it would have to.
+    /// An implicit deny: a policy of this type must allow the request, and none does.
     Unmentioned(PolicySource),
 }
 
-/// Where a policy belongs.
+/// The type of a policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicySource {
-    /// To the caller.
+    /// An identity-based policy of the caller.
     Identity,
-    /// To the caller, as the most it can have.
+    /// The caller's permissions boundary, which limits its maximum permissions.
     Boundary,
-    /// To the session.
+    /// A session policy.
     Session,
-    /// To the resource.
+    /// A resource-based policy.
     Resource,
 }
 
 impl Decision<'_> {
-    /// Whether it may happen.
+    /// Returns whether the request is allowed.
     pub fn is_allowed(&self) -> bool {
         matches!(self, Self::Allowed(_))
     }
@@ -73,7 +73,8 @@ impl PolicySource {
 }
 
 impl Denied<'_> {
-    /// Why `action` is denied, as AWS words it behind "is not authorized to perform: ... on resource: ...".
+    /// Returns the reason for denying `action`, as AWS words it after "is not authorized to perform: ... on resource:
+    /// ...".
     pub fn explain(&self, action: Action) -> String {
         match self {
             Self::Explicitly { source, .. } => {

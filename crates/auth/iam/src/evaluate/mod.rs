@@ -1,9 +1,9 @@
-//! The one evaluator: whether a request may happen (IAM user guide, "Policy evaluation logic"; S3 user guide, "How
+//! The policy evaluator, which authorizes every request (IAM user guide, "Policy evaluation logic"; S3 user guide, "How
 //! Amazon S3 authorizes a request").
 //!
-//! A denial anywhere wins. Otherwise the account of the caller and the owner of the resource both have their say:
-//! within one account either is enough, between accounts both must agree. Boundaries and session policies only take
-//! away.
+//! An explicit deny in any policy takes precedence. Otherwise the caller's identity-based policies and the resource's
+//! policy and ACLs are both evaluated. Within one account, either may allow the request. Across accounts, both must.
+//! Permissions boundaries and session policies only restrict permissions.
 
 mod decision;
 
@@ -18,58 +18,58 @@ use crate::ownership::{ObjectOwnership, PublicAccessBlock};
 use crate::policy::{Asked, Naming, Policy, Resource};
 use crate::principal::Principal;
 
-/// A request, as far as it decides about itself.
+/// The attributes of a request that authorization depends on.
 #[derive(Clone, Copy)]
 pub struct AccessRequest<'a> {
-    /// Who asks.
+    /// The caller.
     pub principal: &'a Principal,
-    /// For what.
+    /// The requested action.
     pub action: Action,
-    /// On what.
+    /// The resource that the action applies to.
     pub resource: Resource<'a>,
-    /// The values of condition keys that are not about the caller.
+    /// The values of the condition keys that do not describe the caller.
     pub context: &'a dyn Context,
 }
 
-/// What the account of the caller says. Root needs none of it.
+/// The policies that apply to the caller's identity. The root user needs none.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct IdentityPolicies<'a> {
     /// Policies of the user and its groups, or of the role.
     pub granted: &'a [Arc<Policy>],
     /// The permissions boundary.
     pub boundary: Option<&'a Policy>,
-    /// The policies given to STS with the session, if any were.
+    /// The session policies passed to STS, if any.
     pub session: Option<&'a [Arc<Policy>]>,
 }
 
 impl IdentityPolicies<'_> {
-    /// Whether a decision about `action` may depend on a key that `is_sought` accepts, so that its values must be
-    /// there.
+    /// Returns whether a decision about `action` may depend on a condition key that satisfies `is_sought`. The caller
+    /// must then supply the values of that key.
     pub fn needs(&self, action: Action, is_sought: impl Fn(&ConditionKey) -> bool + Copy) -> bool {
         let shared = self.granted.iter().chain(self.session.unwrap_or_default()).map(Arc::as_ref);
         shared.chain(self.boundary).any(|policy| policy.needs(action, is_sought))
     }
 }
 
-/// What the owner of the resource says.
+/// The policy, ACLs and access settings of a resource.
 #[derive(Clone, Copy, Debug)]
 pub struct ResourcePolicies<'a> {
-    /// Canonical id of the account that owns the bucket, or the role.
+    /// The canonical user ID of the account that owns the bucket or role.
     pub owner: &'a str,
-    /// The policy of the bucket, or of the role.
+    /// The bucket policy, or the trust policy of the role.
     pub policy: Option<&'a Policy>,
-    /// The ACL of the bucket; `None` when only its owner may do anything with it.
+    /// The bucket ACL, or `None` if the bucket is private to its owner.
     pub acl: Option<&'a Acl>,
-    /// The ACL of the object, or of the one that an upload is to become, when there is one. It names its owner.
+    /// The ACL of the object or multipart upload, if there is one. It identifies the object's owner.
     pub object_acl: Option<&'a Acl>,
-    /// Whether the ACLs mean anything.
+    /// The object ownership setting, which determines whether ACLs apply.
     pub ownership: ObjectOwnership,
-    /// What the public may not.
+    /// The Block Public Access settings.
     pub block: PublicAccessBlock,
 }
 
 impl<'a> ResourcePolicies<'a> {
-    /// Those of something that has a policy but no ACLs: a role.
+    /// Returns the resource policies of a role, which has a trust policy and no ACLs.
     pub fn of_role(owner: &'a str, policy: &'a Policy) -> Self {
         Self {
             owner,
@@ -82,7 +82,7 @@ impl<'a> ResourcePolicies<'a> {
     }
 }
 
-/// Decides about `request`. `resource` is `None` where nothing exists yet that could have an owner.
+/// Authorizes `request`. `resource` is `None` if there is no existing resource that has an owner.
 pub fn evaluate<'a>(
     request: &AccessRequest<'a>,
     identity: &IdentityPolicies<'a>,
@@ -101,8 +101,8 @@ pub fn evaluate<'a>(
     }
 }
 
-/// Whether what `request` asks for may be refused for some objects of `bucket` although it is allowed for others: by a
-/// denial, by `NotResource`, or by a condition on the object. In doubt it says yes.
+/// Returns whether `request` may be denied for some objects of `bucket` although it is allowed for others. The cause
+/// can be a `Deny`, a `NotResource` or a condition on the object. False positives are possible.
 pub fn may_exclude_objects(
     request: &AccessRequest<'_>,
     bucket: &str,
@@ -116,7 +116,7 @@ pub fn may_exclude_objects(
     shared.chain(identity.boundary).chain(resource.policy).any(|policy| policy.may_exclude_objects(&asked, bucket))
 }
 
-/// Values of the request together with those that are about the caller.
+/// A context that adds the caller's condition keys to those of the request.
 struct WithPrincipal<'a> {
     principal: &'a Principal,
     context: &'a dyn Context,
@@ -128,7 +128,7 @@ impl Context for WithPrincipal<'_> {
     }
 }
 
-/// The first statement that denies, wherever it stands.
+/// Returns the first explicit deny in any of the policies.
 fn find_denial<'a>(
     asked: &Asked<'_>,
     identity: &IdentityPolicies<'a>,
@@ -150,14 +150,15 @@ fn find_denial<'a>(
     granted.or_else(boundary).or_else(session).or_else(of_resource)
 }
 
-/// Nobody can lock an account out of its own bucket: its root can always read, replace and delete the policy.
+/// Returns whether the owner's root user is reading, replacing or deleting the bucket policy. The bucket policy cannot
+/// deny this, so an account cannot be locked out of its own bucket.
 fn may_repair(asked: &Asked<'_>, resource: &ResourcePolicies<'_>) -> bool {
     let on_policy =
         matches!(asked.action, Action::GetBucketPolicy | Action::PutBucketPolicy | Action::DeleteBucketPolicy);
     on_policy && asked.principal.is_root() && asked.principal.canonical_id() == Some(resource.owner)
 }
 
-/// What the caller's own account allows.
+/// Evaluates the caller's identity-based policies, permissions boundary and session policies.
 fn ask_identity<'a>(asked: &Asked<'_>, identity: &IdentityPolicies<'a>) -> Result<Allowed<'a>, Denied<'a>> {
     let granted = if asked.principal.is_root() {
         Some(Allowed::Root)
@@ -173,7 +174,7 @@ fn ask_identity<'a>(asked: &Asked<'_>, identity: &IdentityPolicies<'a>) -> Resul
     Ok(granted)
 }
 
-/// Whether the boundary and the session policies leave what is asked.
+/// Checks that the permissions boundary and the session policies allow the request.
 fn check_limits<'a>(asked: &Asked<'_>, identity: &IdentityPolicies<'a>) -> Result<(), Denied<'a>> {
     if identity.boundary.is_some_and(|policy| policy.allows(asked).is_none()) {
         return Err(Denied::Unmentioned(PolicySource::Boundary));
@@ -185,7 +186,7 @@ fn check_limits<'a>(asked: &Asked<'_>, identity: &IdentityPolicies<'a>) -> Resul
     }
 }
 
-/// Joins what the caller's account says with what the owner of the resource says.
+/// Combines the result for the caller's identity with that of the resource's policy and ACLs.
 fn combine<'a>(
     asked: &Asked<'_>,
     own: Result<Allowed<'a>, Denied<'a>>,
@@ -197,10 +198,10 @@ fn combine<'a>(
     let limits = check_limits(asked, identity);
     match (own, offered) {
         (Ok(allowed), _) if owns || began(asked, resource) => Decision::Allowed(allowed),
-        // Between accounts, and for an account's users, the account passes on what it was offered.
+        // Cross-account access: the resource's owner allows it, and the caller's account has delegated it.
         (Ok(_), Some((_, allowed))) => Decision::Allowed(allowed),
         (Ok(_), None) => Decision::Denied(Denied::Unmentioned(PolicySource::Resource)),
-        // Who is named in person needs nobody to pass anything on, and no limit of its account reaches that far.
+        // A principal that is matched directly needs no delegation. Boundaries and session policies do not limit it.
         (Err(_), Some((Naming::Direct, allowed))) if owns || is_alone(asked.principal) => Decision::Allowed(allowed),
         (Err(_), Some((Naming::Role, allowed))) if owns || is_alone(asked.principal) => match limits {
             Ok(()) => Decision::Allowed(allowed),
@@ -211,12 +212,12 @@ fn combine<'a>(
     }
 }
 
-/// Whether no account stands behind the caller that would have a say.
+/// Returns whether the caller has no account, and therefore no identity-based policies.
 fn is_alone(principal: &Principal) -> bool {
     principal.account_id().is_none()
 }
 
-/// The account whose own word counts: that of the bucket, but for an object that somebody else still owns.
+/// Returns the account that controls access: the bucket owner, unless ACLs apply and another account owns the object.
 fn responsible<'a>(asked: &Asked<'_>, resource: &ResourcePolicies<'a>) -> &'a str {
     match resource.object_acl {
         Some(acl) if resource.ownership.has_acls() && !overrules(asked.action) => &acl.owner,
@@ -224,7 +225,7 @@ fn responsible<'a>(asked: &Asked<'_>, resource: &ResourcePolicies<'a>) -> &'a st
     }
 }
 
-/// Actions in which the owner of a bucket overrules the owners of its objects: it may always clean up.
+/// Returns whether the bucket owner controls `action` regardless of the object's owner, so that it can always clean up.
 fn overrules(action: Action) -> bool {
     matches!(
         action,
@@ -236,26 +237,27 @@ fn overrules(action: Action) -> bool {
     )
 }
 
-/// Whether what is asked is about an upload that the account of the caller has begun: it may see and end its own.
+/// Returns whether the request lists the parts of, or aborts, a multipart upload that the caller's account started.
 fn began(asked: &Asked<'_>, resource: &ResourcePolicies<'_>) -> bool {
     let on_upload = matches!(asked.action, Action::AbortMultipartUpload | Action::ListMultipartUploadParts);
     let owner = resource.object_acl.map(|acl| acl.owner.as_str());
     on_upload && owner.is_some() && asked.principal.canonical_id() == owner
 }
 
-/// What the owner of the resource offers, and how it names the caller.
+/// Evaluates the resource's policy and ACLs. Returns the grant that matches the caller most directly.
 fn ask_owner<'a>(asked: &Asked<'_>, resource: &ResourcePolicies<'a>) -> Option<(Naming, Allowed<'a>)> {
     let by_policy = resource.policy.filter(|policy| policy_counts(asked, resource, policy)).and_then(|policy| {
         let (naming, statement) = policy.allows(asked)?;
-        // Who lets everybody in has not thought of services, which act for others.
+        // A wildcard principal does not include services, because they act on behalf of others.
         let named = !asked.principal.is_service() || naming == Naming::Direct;
         named.then_some((naming, Allowed::Policy { source: PolicySource::Resource, sid: statement.sid() }))
     });
     [by_policy, ask_acls(asked, resource)].into_iter().flatten().max_by_key(|(naming, _)| *naming)
 }
 
-/// A bucket's policy gives away only what belongs to the bucket's owner, and a public one not to strangers when that is
-/// restricted. It grants no action of our own: `s3:*` may write it, and must not thereby delete snapshots.
+/// Returns whether the resource's policy can grant this request. It grants access only to resources of the bucket
+/// owner. With `RestrictPublicBuckets`, a public policy grants nothing to other accounts or anonymous callers. It never
+/// grants `stonecrop:` actions: `s3:*` permits writing the policy, which must not lead to deleting snapshots.
 fn policy_counts(asked: &Asked<'_>, resource: &ResourcePolicies<'_>, policy: &Policy) -> bool {
     let owns_object = responsible(asked, resource) == resource.owner;
     let at_home = asked.principal.canonical_id() == Some(resource.owner) || asked.principal.is_service();

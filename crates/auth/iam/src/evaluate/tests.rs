@@ -1,4 +1,4 @@
-//! Tables of decisions, and the properties that hold for every policy.
+//! Table-driven tests of authorization decisions, and property tests over arbitrary policies.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ fn session(account: &Account) -> Principal {
     )
 }
 
-/// The principal of a bucket's statement that names `name` of `account`.
+/// Returns the `Principal` element of a bucket policy statement for `name` in `account`.
 fn named(account: &Account, name: &str) -> String {
     let id = account.account_id();
     match name {
@@ -60,7 +60,7 @@ fn of_identity(effect: &str, action: &str) -> Arc<Policy> {
     Arc::new(Policy::of_identity(&text, PolicyLimit::Managed).unwrap())
 }
 
-/// What decides about one `GetObject` unless a test says otherwise.
+/// The inputs of one authorization decision, by default for `GetObject`.
 struct Case {
     principal: Principal,
     action: Action,
@@ -122,7 +122,7 @@ impl Case {
 #[test]
 fn one_account_needs_one_word_and_two_accounts_need_both() {
     let (home, abroad) = (home(), abroad());
-    // Who asks; does its own account allow it; whom the bucket's policy names; the outcome.
+    // Columns: caller, whether its identity-based policy allows, principal in the bucket policy, expected result.
     for (principal, own, names, expected) in [
         (Principal::root(&home), false, None, true),
         (user(&home), false, None, false),
@@ -233,10 +233,10 @@ fn boundaries_and_sessions_only_take_away() {
         (session(&home), vec![all()], None, Some(vec![puts()]), None, Err(PolicySource::Session)),
         (session(&home), vec![all()], None, Some(vec![]), None, Err(PolicySource::Session)),
         (session(&home), vec![puts()], None, Some(vec![all()]), None, Err(PolicySource::Identity)),
-        // Named in person, a caller is beyond the limits that its account has set.
+        // The boundary and session policies do not limit a caller that the bucket policy matches directly.
         (user(&home), vec![], Some(puts()), None, by_name("user/ann"), Ok(())),
         (session(&home), vec![], None, Some(vec![puts()]), by_name("session"), Ok(())),
-        // Named as one of many, it is not.
+        // They do limit a caller that is matched by a wildcard or by its role.
         (user(&home), vec![], Some(puts()), None, by_name("*"), Err(PolicySource::Boundary)),
         (session(&home), vec![], None, Some(vec![puts()]), by_name("role/backup"), Err(PolicySource::Session)),
     ] {
@@ -363,7 +363,7 @@ fn the_public_access_block_takes_back_what_is_public() {
     let none = PublicAccessBlock::default();
     let ignore = PublicAccessBlock { ignore_public_acls: true, ..none };
     let restrict = PublicAccessBlock { restrict_public_buckets: true, ..none };
-    // The other two refuse what is new, not what is there.
+    // The other two settings reject new ACLs and policies, and do not affect existing ones.
     let refuse = PublicAccessBlock { block_public_acls: true, block_public_policy: true, ..none };
     let (everyone, other) = (named(&home, "*"), named(&abroad, "root"));
     for (case, expected) in [
@@ -425,7 +425,7 @@ fn roles_are_taken_by_whom_their_policy_trusts() {
     assert!(!decide(&Principal::federated("elsewhere.example.com", "ann"), provider, false));
 }
 
-/// A request from an address, with tags and a prefix.
+/// A request context with a source address, tags and a prefix.
 struct Listing(BTreeMap<ConditionKey, Value<'static>>);
 
 impl Context for Listing {
@@ -467,7 +467,7 @@ fn denials_are_explained_in_the_words_of_aws() {
     assert_eq!(implicit.explain(Action::GetObject), "because no identity-based policy allows the s3:GetObject action");
 }
 
-/// Statements of an identity's policy.
+/// Generates statements for an identity-based policy.
 fn any_statement(effect: &'static str) -> impl Strategy<Value = String> {
     let action = prop_oneof![Just("*"), Just("s3:*"), Just("s3:Get*"), Just("s3:GetObject"), Just("s3:PutObject")];
     let resource = prop_oneof![

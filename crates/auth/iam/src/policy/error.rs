@@ -1,79 +1,79 @@
-//! What is wrong with a policy document.
+//! Validation errors of policy documents.
 
-/// Why a policy was refused. The messages are those that AWS gives, as far as they are known: S3 answers them with
-/// `MalformedPolicy`, IAM with `MalformedPolicyDocument`.
+/// The reason why a policy is invalid. The messages match those of AWS where they are known. S3 returns them as
+/// `MalformedPolicy`, and IAM as `MalformedPolicyDocument`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PolicyError {
-    /// Not text.
+    /// The document is not valid text.
     #[error("This policy contains invalid Json")]
     InvalidJson,
-    /// Not JSON, or a member of an object is there twice. The text gives the cause, the line and the column.
+    /// The document is not JSON, or has a duplicate field. The text gives the cause, the line and the column.
     #[error("This policy contains invalid Json: {0}")]
     JsonSyntax(String),
-    /// No object at all.
+    /// The document is not a JSON object.
     #[error("Policies must be valid JSON and the first byte must be '{{'")]
     NotAnObject,
-    /// Longer than its kind may be.
+    /// The document exceeds the size limit of its policy type.
     #[error("Policy exceeds the maximum allowed document size.")]
     TooLong,
     /// An element has the wrong JSON type.
     #[error("Invalid policy syntax.")]
     Syntax,
-    /// A version that does not exist.
+    /// `Version` is not a known version of the policy language.
     #[error("The policy must contain a valid version string")]
     BadVersion,
-    /// No statement at all.
+    /// The list of statements is empty.
     #[error("Could not parse the policy: Statement is empty!")]
     NoStatement,
-    /// An element without which nothing can be decided, or the complement of one that is there as well.
+    /// A required element is missing or empty.
     #[error("Missing required field {0}")]
     MissingField(&'static str),
-    /// An element that nobody knows: it could be meant as a restriction.
+    /// An element is unknown. Ignoring it would be unsafe, because it might be meant as a restriction.
     #[error("Unknown field {0}")]
     UnknownField(String),
-    /// An element that this kind of policy has not.
+    /// An element is not allowed in this type of policy.
     #[error("Has prohibited field {0}")]
     ProhibitedField(&'static str),
-    /// Principals in a policy that belongs to one.
+    /// An identity-based policy specifies a principal.
     #[error("Policy document should not specify a principal.")]
     PrincipalNotAllowed,
-    /// Neither `Allow` nor `Deny`.
+    /// `Effect` is neither `Allow` nor `Deny`.
     #[error("Invalid effect: {0}")]
     BadEffect(String),
-    /// An action that does not exist, or that has no service in front.
+    /// An action in a bucket policy matches no S3 action.
     #[error("Policy has invalid action")]
     BadAction,
-    /// An action of an identity's policy without its service.
+    /// An action in an identity-based policy or trust policy has no service prefix.
     #[error("Actions/Conditions must be prefaced by a vendor, e.g., iam, sdb, ec2, etc.")]
     NoVendor,
-    /// An action of a role's trust policy that has nothing to do with taking it.
+    /// A trust policy contains an action that is not an STS action.
     #[error("AssumeRole policy may only specify STS AssumeRole actions.")]
     NotSts,
-    /// A resource outside the bucket that the policy belongs to.
+    /// A resource in a bucket policy is outside that bucket.
     #[error("Policy has invalid resource")]
     BadResource,
-    /// A resource of an identity's policy that is no ARN.
+    /// A resource in an identity-based policy is not an ARN.
     #[error("Resource {0} must be in ARN format or \"*\".")]
     NotAnArn(String),
-    /// No resource of the statement is of the kind that the action acts on.
+    /// No resource of the statement has the resource type of the action.
     #[error("Action does not apply to any resource(s) in statement")]
     ActionDoesNotApply,
-    /// A principal of no known form.
+    /// A principal has an unknown format.
     #[error("Invalid principal in policy")]
     BadPrincipal,
-    /// Everybody but somebody would be let in.
+    /// An `Allow` statement uses `NotPrincipal`, which would grant access to everyone else.
     #[error("Allow with NotPrincipal is not allowed.")]
     AllowNotPrincipal,
-    /// An operator that does not exist.
+    /// A condition operator is unknown.
     #[error("Invalid Condition type : {0}")]
     BadOperator(String),
-    /// A key that does not exist.
+    /// A condition key is unknown.
     #[error("Policy has an invalid condition key")]
     BadConditionKey,
-    /// A value that its operator cannot compare.
+    /// A condition value is invalid for its operator.
     #[error("Conditions have an invalid value for key {0}")]
     BadConditionValue(String),
-    /// Two statements of one name.
+    /// Two statements have the same `Sid`.
     #[error("Statement IDs (SID) in a single policy must be unique.")]
     DuplicateSid,
 }

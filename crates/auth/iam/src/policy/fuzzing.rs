@@ -1,5 +1,4 @@
-//! Any policy, against what must hold whatever it says, and any pattern, against one that is matched by trying
-//! everything.
+//! Fuzz targets that check arbitrary policies against invariants, and patterns against a reference matcher.
 
 use std::net::IpAddr;
 
@@ -12,7 +11,7 @@ use crate::{
     evaluate,
 };
 
-/// What policies are asked for: an action and on what.
+/// The actions and resources for which each policy is evaluated.
 const ASKED: [(Action, Resource<'static>); 5] = [
     (Action::GetObject, Resource::S3("photos/team/ann/a.jpg")),
     (Action::PutObject, Resource::S3("photos/a")),
@@ -21,9 +20,9 @@ const ASKED: [(Action, Resource<'static>); 5] = [
     (Action::AssumeRole, Resource::Arn("arn:aws:iam::123456789012:role/r")),
 ];
 
-/// A request that has a value for most keys.
+/// A request context with values for common condition keys.
 struct Rich {
-    /// What the tags of the object are, if it has any.
+    /// The value of every object tag, or `None` if the object has no tags.
     tag: Option<&'static str>,
 }
 
@@ -43,7 +42,7 @@ impl Context for Rich {
     }
 }
 
-/// Where a policy belongs.
+/// The type of entity that a policy is attached to.
 #[derive(Clone, Copy)]
 enum Home {
     Bucket,
@@ -60,7 +59,7 @@ impl Home {
         }
     }
 
-    /// Whether `policy`, and nothing else, lets `principal` do what is asked.
+    /// Returns whether `policy` alone allows `principal` to perform `asked`.
     fn allows(
         self,
         policy: &Policy,
@@ -94,11 +93,13 @@ fn principals() -> [Principal; 3] {
     [Principal::anonymous(), Principal::user(&account, "/", "ann", "AIDAANN"), Principal::root(&account)]
 }
 
-/// A document, as the policy of a bucket, of an identity and of a role.
+/// Parses `input` as a bucket policy, an identity-based policy and a trust policy, and checks each valid result.
 ///
-/// One that was read decides the same after it was written in another order; a denial of everything added to it leaves
-/// nothing; without its denials it allows no less; one that is not public lets in nobody of whom nothing is known; and
-/// where tags of the object matter, it says so.
+/// * Reordering the statements does not change any decision.
+/// * Adding a statement that denies everything leaves nothing allowed.
+/// * Removing the `Deny` statements does not allow less.
+/// * A non-public policy does not allow an anonymous request without context values.
+/// * A policy whose decision depends on object tags reports that it needs them.
 pub fn policy(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     for home in [Home::Bucket, Home::Identity, Home::Role] {
@@ -114,7 +115,7 @@ fn check(home: Home, policy: &Policy, text: &str) {
     let with = |statements: Vec<Json>| {
         let mut document = document.clone();
         document["Statement"] = Json::Array(statements);
-        // It may have become too long.
+        // The modified document may exceed the size limit.
         home.parse(&document.to_string()).ok()
     };
     let reversed = with(statements.iter().rev().cloned().collect());
@@ -141,7 +142,7 @@ fn check(home: Home, policy: &Policy, text: &str) {
                 let less = allows(lenient).into_iter().zip(allowed).any(|(lenient, allowed)| allowed && !lenient);
                 assert!(!less, "without denials: {asked:?} {text}");
             }
-            // The policy of an identity is never that of nobody.
+            // An anonymous caller never has an identity-based policy.
             let open = principal.is_anonymous() && !matches!(home, Home::Identity) && allowed[0];
             assert!(!open || policy.is_public(), "not public: {asked:?} {text}");
             let of_object = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
@@ -150,7 +151,7 @@ fn check(home: Home, policy: &Policy, text: &str) {
     }
 }
 
-/// A statement that denies everything.
+/// Returns a statement that denies everything.
 fn denial(home: Home) -> Json {
     match home {
         Home::Bucket => json!({
@@ -162,9 +163,9 @@ fn denial(home: Home) -> Json {
     }
 }
 
-/// A line with a pattern, then a text.
+/// Splits `input` into a line with a pattern and a text, and matches them.
 ///
-/// The text matches if and only if it does when every way of reading the stars is tried.
+/// The result must equal that of a reference matcher, which uses dynamic programming.
 pub fn pattern(input: &[u8]) {
     let Some((pattern, text)) = std::str::from_utf8(input).ok().and_then(|input| input.split_once('\n')) else {
         return;
@@ -185,7 +186,7 @@ pub fn pattern(input: &[u8]) {
 
 fn matches(pattern: &str, text: &str) -> bool {
     let text: Vec<char> = text.chars().collect();
-    // Whether the pattern so far matches the first so many characters.
+    // `fits[n]` is whether the pattern so far matches the first `n` characters.
     let mut fits: Vec<bool> = (0..=text.len()).map(|length| length == 0).collect();
     for letter in pattern.chars() {
         if letter == '*' {

@@ -1,5 +1,5 @@
-//! JSON that keeps the order of an object's members and refuses to see one of them twice: of two `Effect`s nobody can
-//! say which one counts.
+//! A JSON representation that preserves field order and rejects duplicate fields. A statement with two `Effect` fields
+//! would be ambiguous.
 
 use std::fmt;
 
@@ -17,12 +17,12 @@ pub(super) enum Json {
 }
 
 impl Json {
-    /// Reads one value that fills `text`.
+    /// Parses `text` as exactly one JSON value.
     pub(super) fn parse(text: &str) -> serde_json::Result<Self> {
         serde_json::from_str(text)
     }
 
-    /// The text of a string.
+    /// Returns the contents of a string value.
     pub(super) fn as_text(&self) -> Option<&str> {
         match self {
             Self::Text(text) => Some(text),
@@ -30,7 +30,7 @@ impl Json {
         }
     }
 
-    /// The members of an object.
+    /// Returns the fields of an object.
     pub(super) fn as_object(&self) -> Option<&[(String, Json)]> {
         match self {
             Self::Object(members) => Some(members),
@@ -38,7 +38,7 @@ impl Json {
         }
     }
 
-    /// The elements of a list, or the value itself: policies write a list of one without brackets.
+    /// Returns the elements of a list, or the value itself. Policies may write a one-element list without brackets.
     pub(super) fn elements(&self) -> &[Json] {
         match self {
             Self::List(elements) => elements,
@@ -46,7 +46,7 @@ impl Json {
         }
     }
 
-    /// The texts of a string or a list of strings; `None` when there is anything else in it.
+    /// Returns the strings of a string or a list of strings, or `None` if any element has another type.
     pub(super) fn texts(&self) -> Option<Vec<&str>> {
         self.elements().iter().map(Json::as_text).collect()
     }

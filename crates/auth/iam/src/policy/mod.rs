@@ -1,7 +1,7 @@
-//! Policies: documents that allow and deny, compiled when they are read.
+//! Policies: documents of `Allow` and `Deny` statements, compiled when they are parsed.
 //!
-//! `parse` turns a document (`json`) into a [`Policy`] or into the [`PolicyError`] that AWS would answer. What a
-//! statement names is found out then: its actions as a set of bits, its resources, texts and networks as patterns.
+//! `parse` turns a document (`json`) into a [`Policy`], or into the [`PolicyError`] that AWS would return. It compiles
+//! each statement's actions into a bit set, and its resources and condition values into patterns and networks.
 
 mod error;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -29,9 +29,9 @@ use resource::Resources;
 /// The version of the policy language that a document is written in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Version {
-    /// `2008-10-17`, also when a document says nothing: `${...}` is plain text.
+    /// `2008-10-17`, the default. `${...}` is literal text.
     Oldest,
-    /// `2012-10-17`.
+    /// `2012-10-17`, which supports policy variables.
     Newest,
 }
 
@@ -51,33 +51,33 @@ impl Version {
     }
 }
 
-/// A policy that has been read and can be evaluated.
+/// A compiled policy, ready for evaluation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Policy {
     id: Option<String>,
     statements: Vec<Statement>,
 }
 
-/// What a statement does when it applies.
+/// The `Effect` element of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     Allow,
     Deny,
 }
 
-/// One statement.
+/// A compiled policy statement.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Statement {
     sid: Option<String>,
     effect: Effect,
-    /// `None` in the policies of identities, which speak of their owner.
+    /// `None` in identity-based policies, whose principal is the identity that they are attached to.
     principals: Option<Principals>,
     actions: ActionSet,
     resources: Resources,
     conditions: Vec<Condition>,
 }
 
-/// A request as statements see it.
+/// The request attributes that statements are matched against.
 pub(crate) struct Asked<'a> {
     pub(crate) principal: &'a Principal,
     pub(crate) action: Action,
@@ -86,13 +86,13 @@ pub(crate) struct Asked<'a> {
 }
 
 impl Policy {
-    /// Its `Id`.
+    /// Returns the policy's `Id` element.
     pub fn id(&self) -> Option<&str> {
         self.id.as_deref()
     }
 
-    /// Whether it lets the public in: whether some statement allows something to more than principals, networks and
-    /// sources that one can count (S3 user guide, "The meaning of public").
+    /// Returns whether the policy is public: whether a statement allows access that is not restricted to fixed
+    /// principals, networks or sources (S3 user guide, "The meaning of public").
     pub fn is_public(&self) -> bool {
         self.statements.iter().any(Statement::is_public)
     }
@@ -102,25 +102,25 @@ impl Policy {
         self.statements.iter().any(Statement::allows_everyone)
     }
 
-    /// Whether a decision about `action` may depend on a key that `is_sought` accepts, so that its values must be
-    /// there.
+    /// Returns whether a decision about `action` may depend on a condition key that satisfies `is_sought`. The caller
+    /// must then supply the values of that key.
     pub fn needs(&self, action: Action, is_sought: impl Fn(&ConditionKey) -> bool) -> bool {
         let about = self.statements.iter().filter(|statement| statement.actions.contains(action));
         about.flat_map(Statement::keys).any(is_sought)
     }
 
-    /// Whether a statement may keep the caller from some objects of `bucket`.
+    /// Returns whether a statement may exclude the caller from some objects of `bucket`.
     pub(crate) fn may_exclude_objects(&self, asked: &Asked<'_>, bucket: &str) -> bool {
         self.statements.iter().any(|statement| statement.may_exclude_objects(asked, bucket))
     }
 
-    /// The first statement that denies what is asked.
+    /// Returns the first `Deny` statement that applies to the request.
     pub(crate) fn denies(&self, asked: &Asked<'_>) -> Option<&Statement> {
         let denials = self.statements.iter().filter(|statement| statement.effect == Effect::Deny);
         denials.into_iter().find(|statement| statement.applies(asked) != Naming::None)
     }
 
-    /// The statement that allows what is asked and names the caller most directly, and how it does.
+    /// Returns the applicable `Allow` statement that matches the caller most directly, and the kind of match.
     pub(crate) fn allows(&self, asked: &Asked<'_>) -> Option<(Naming, &Statement)> {
         let allowing = self.statements.iter().filter(|statement| statement.effect == Effect::Allow);
         let mut best: Option<(Naming, &Statement)> = None;
@@ -138,12 +138,13 @@ impl Policy {
 }
 
 impl Statement {
-    /// Its name.
+    /// Returns the statement's `Sid` element.
     pub(crate) fn sid(&self) -> Option<&str> {
         self.sid.as_deref()
     }
 
-    /// How it names the caller, when all else about it fits too. The cheapest questions come first.
+    /// Returns how directly the statement matches the caller, if its actions, resources and conditions also match. The
+    /// cheapest checks run first.
     fn applies(&self, asked: &Asked<'_>) -> Naming {
         if !self.actions.contains(asked.action) {
             return Naming::None;

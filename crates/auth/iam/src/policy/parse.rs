@@ -1,4 +1,4 @@
-//! Reading policy documents (IAM user guide, "Grammar of the IAM JSON policy language").
+//! Parsing of policy documents (IAM user guide, "Grammar of the IAM JSON policy language").
 
 use super::json::Json;
 use super::resource::{Coverage, ResourcePattern, Resources};
@@ -6,29 +6,29 @@ use super::{Effect, Policy, PolicyError, Principals, Statement, Version, princip
 use crate::action::{ActionResource, ActionSet};
 use crate::condition::{Condition, ConditionKey, Operator};
 
-/// How long a policy may be, by where it is kept.
+/// The size limit of a policy, which depends on where it is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyLimit {
     /// A managed policy: 6,144 characters.
     Managed,
-    /// All policies within one user: 2,048.
+    /// All inline policies of one user together: 2,048 characters.
     InUser,
-    /// All policies within one group: 5,120.
+    /// All inline policies of one group together: 5,120 characters.
     InGroup,
-    /// All policies within one role: 10,240.
+    /// All inline policies of one role together: 10,240 characters.
     InRole,
-    /// Given to STS with a request: 2,048.
+    /// A session policy passed to STS: 2,048 characters.
     Session,
 }
 
-/// Longest policy of a bucket, in bytes.
+/// Maximum size of a bucket policy, in bytes.
 const BUCKET_POLICY_SIZE_MAX: usize = 20 * 1024;
 
-/// Longest policy that says who may take a role, in characters other than white space.
+/// Maximum length of a role's trust policy, in characters other than whitespace.
 const TRUST_POLICY_LENGTH_MAX: usize = 2048;
 
 impl PolicyLimit {
-    /// The limit in characters; white space does not count.
+    /// Returns the limit in characters, excluding whitespace.
     pub const fn length_max(self) -> usize {
         match self {
             Self::Managed => 6144,
@@ -39,7 +39,7 @@ impl PolicyLimit {
     }
 }
 
-/// To what a policy belongs, which decides what it may and must say.
+/// The entity that a policy is attached to, which determines its required and allowed elements.
 #[derive(Clone, Copy)]
 enum Owner<'a> {
     Identity,
@@ -48,21 +48,21 @@ enum Owner<'a> {
 }
 
 impl Policy {
-    /// Reads the policy of an identity, or one that limits it.
+    /// Parses an identity-based policy, a permissions boundary or a session policy.
     ///
     /// # Errors
     ///
-    /// [`PolicyError`] that says what is wrong.
+    /// [`PolicyError`] if the document is invalid.
     pub fn of_identity(text: &str, limit: PolicyLimit) -> Result<Self, PolicyError> {
         check_length(text, limit.length_max())?;
         parse(text, Owner::Identity)
     }
 
-    /// Reads the policy of the bucket called `bucket`.
+    /// Parses the bucket policy of `bucket`.
     ///
     /// # Errors
     ///
-    /// [`PolicyError`] that says what is wrong.
+    /// [`PolicyError`] if the document is invalid.
     pub fn of_bucket(text: &str, bucket: &str) -> Result<Self, PolicyError> {
         if BUCKET_POLICY_SIZE_MAX < text.len() {
             return Err(PolicyError::TooLong);
@@ -70,11 +70,11 @@ impl Policy {
         parse(text, Owner::Bucket(bucket))
     }
 
-    /// Reads the policy that says who may take a role.
+    /// Parses the trust policy of a role.
     ///
     /// # Errors
     ///
-    /// [`PolicyError`] that says what is wrong.
+    /// [`PolicyError`] if the document is invalid.
     pub fn of_role(text: &str) -> Result<Self, PolicyError> {
         check_length(text, TRUST_POLICY_LENGTH_MAX)?;
         parse(text, Owner::Role)
@@ -109,7 +109,7 @@ fn parse(text: &str, owner: Owner<'_>) -> Result<Policy, PolicyError> {
     Ok(Policy { id: fields.text("Id")?.map(str::to_owned), statements })
 }
 
-/// The members of an object of which all names are known.
+/// The fields of a JSON object, checked to have only known names.
 struct Fields<'a>(&'a [(String, Json)]);
 
 impl<'a> Fields<'a> {
@@ -128,7 +128,7 @@ impl<'a> Fields<'a> {
         self.get(name).map(|value| value.as_text().ok_or(PolicyError::Syntax)).transpose()
     }
 
-    /// An element or its complement, of which exactly one must be there.
+    /// Returns an element or its `Not` form. Exactly one of the two must be present.
     fn either(&self, name: &'static str, complement: &'static str) -> Result<Either<'a>, PolicyError> {
         match (self.get(name), self.get(complement)) {
             (Some(value), None) => Ok(Either::Only(value)),
@@ -139,13 +139,13 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// The value of an element, or of its complement.
+/// The value of an element such as `Action`, or of its `Not` form.
 enum Either<'a> {
     Only(&'a Json),
     AllBut(&'a Json),
 }
 
-/// Reads the statements of one document.
+/// Parses the statements of one document.
 struct Reader<'a> {
     owner: Owner<'a>,
     version: Version,
@@ -183,7 +183,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The resources of a statement, and in a bucket's policy of what kind they are.
+    /// Parses the resources of a statement. For a bucket policy, also returns the resource types that they cover.
     fn resources(&self, fields: &Fields<'_>) -> Result<(Resources, Coverage), PolicyError> {
         let everything = Coverage { bucket: true, objects: true };
         if matches!(self.owner, Owner::Role) {
@@ -239,7 +239,8 @@ impl Reader<'_> {
                 return Err(PolicyError::ActionDoesNotApply);
             }
             named.extend(set);
-            // A denial of all of S3 is meant to close the bucket. `NotAction` and `Allow` keep their literal meaning.
+            // Denying `s3:*` is meant to close the bucket, so it includes the `stonecrop:` actions. `NotAction` and
+            // `Allow` keep their literal meaning.
             if effect == Effect::Deny && !all_but && text.eq_ignore_ascii_case("s3:*") {
                 named.extend(ActionSet::matching("stonecrop:*"));
             }
@@ -247,7 +248,8 @@ impl Reader<'_> {
         Ok(if all_but { named.complement() } else { named })
     }
 
-    /// Other services may have actions that are unknown here, but a bucket has none of those.
+    /// Validates an action pattern. A bucket policy must match an S3 action. Other policies may use unknown actions,
+    /// which may belong to other services.
     fn check_action(&self, text: &str, set: &ActionSet) -> Result<(), PolicyError> {
         match self.owner {
             Owner::Bucket(_) if set.iter().any(|action| action.name().starts_with("s3")) => Ok(()),
@@ -261,7 +263,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Whether some resource of the statement is of the kind that one of the actions acts on.
+    /// Returns whether the statement covers the resource type of at least one of `actions`.
     fn apply(&self, actions: &ActionSet, coverage: Coverage) -> bool {
         let Owner::Bucket(_) = self.owner else { return true };
         actions.iter().any(|action| match action.resource() {
@@ -286,7 +288,8 @@ impl Reader<'_> {
         Ok(conditions)
     }
 
-    /// A key that a bucket's policy can never meet would be a restriction that does not act.
+    /// Rejects unknown condition keys in a bucket policy. No request has such a key, so the condition could not work as
+    /// intended.
     fn check_key(&self, key: &ConditionKey) -> Result<(), PolicyError> {
         let unknown = matches!(key, ConditionKey::Other(_));
         match self.owner {
@@ -300,13 +303,13 @@ impl Reader<'_> {
         sids.retain(|sid| !sid.is_empty());
         sids.sort_unstable();
         let repeated = sids.windows(2).any(|pair| pair[0] == pair[1]);
-        // Buckets have always taken what IAM refuses.
+        // S3 accepts duplicate `Sid`s in bucket policies, although IAM rejects them.
         let refused = repeated && matches!(self.owner, Owner::Identity | Owner::Role);
         if refused { Err(PolicyError::DuplicateSid) } else { Ok(()) }
     }
 }
 
-/// What a condition expects may be written without quotes when it is a number or boolean.
+/// Returns a condition value as text. Numbers and booleans may be written without quotes.
 fn expected_text(json: &Json) -> Option<String> {
     match json {
         Json::Text(text) | Json::Bare(text) => Some(text.clone()),

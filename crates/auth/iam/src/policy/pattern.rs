@@ -1,31 +1,31 @@
-//! Text with wildcards and policy variables, compiled once.
+//! Compiled glob patterns with wildcards and policy variables.
 
 use std::borrow::Cow;
 
 use crate::condition::{ConditionKey, Context};
 
-/// A pattern that a text matches or not.
+/// A compiled glob pattern.
 ///
-/// Between its stars stand segments; the first is anchored at the start of the text, the last at its end, and each of
-/// the others is taken at the first place where it fits. A segment covers a fixed number of characters, so the first
-/// place is never worse than a later one and nothing is tried twice: a segment without `?` and variables is found in
-/// linear time, the others in their length times that of the text.
+/// The pattern is split into segments at each `*`. The first segment is anchored at the start of the text and the last
+/// at its end. Each other segment is matched greedily at its leftmost position. A segment has a fixed length, so the
+/// leftmost match is never worse than a later one and no backtracking is needed. A segment without `?` and variables is
+/// found in linear time. Other segments take time proportional to their length times that of the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Pattern {
-    /// Never empty. One segment alone is a pattern without a star.
+    /// Never empty. A pattern without `*` has exactly one segment.
     segments: Vec<Segment>,
 }
 
-/// What stands between two stars.
+/// The tokens between two `*` wildcards.
 type Segment = Vec<Token>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Token {
-    /// This text.
+    /// Literal text.
     Text(Box<str>),
-    /// Any one character.
+    /// The `?` wildcard, which matches any one character.
     One,
-    /// The value that the request has, taken literally. A request without the value matches nothing.
+    /// A policy variable, whose value is matched literally. Without a value or a default, it matches nothing.
     Variable(Variable),
 }
 
@@ -35,7 +35,7 @@ struct Variable {
     default: Option<Box<str>>,
 }
 
-/// What has a meaning besides itself in the text of a pattern.
+/// Selects the special syntax that is recognized in a pattern.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Syntax {
     wildcards: bool,
@@ -43,22 +43,22 @@ struct Syntax {
 }
 
 impl Pattern {
-    /// A pattern in which `*` and `?` are wildcards, and nothing else has a meaning.
+    /// Compiles a pattern with the wildcards `*` and `?`, and without policy variables.
     pub(crate) fn glob(text: &str) -> Self {
         Self::parse(text, Syntax { wildcards: true, variables: false })
     }
 
-    /// A pattern with wildcards and policy variables.
+    /// Compiles a pattern with wildcards and policy variables.
     pub(crate) fn glob_with_variables(text: &str) -> Self {
         Self::parse(text, Syntax { wildcards: true, variables: true })
     }
 
-    /// A text without wildcards.
+    /// Compiles a pattern that matches exactly `text`.
     pub(crate) fn literal(text: &str) -> Self {
         Self::parse(text, Syntax { wildcards: false, variables: false })
     }
 
-    /// A text without wildcards, but with policy variables.
+    /// Compiles a pattern with policy variables and without wildcards.
     pub(crate) fn literal_with_variables(text: &str) -> Self {
         Self::parse(text, Syntax { wildcards: false, variables: true })
     }
@@ -84,7 +84,7 @@ impl Pattern {
         pattern
     }
 
-    /// `${*}`, `${?}` and `${$}` stand for the characters themselves; the rest is a key and perhaps a default.
+    /// Appends the contents of `${...}`: an escape for `*`, `?` or `$`, or a condition key with an optional default.
     fn push_variable(&mut self, inside: &str) {
         if matches!(inside, "*" | "?" | "$") {
             return self.push_text(inside);
@@ -108,7 +108,7 @@ impl Pattern {
         }
     }
 
-    /// Stars beside each other are one.
+    /// Appends a `*`. Consecutive stars are merged.
     fn push_star(&mut self) {
         let repeated = self.segments.len() > 1 && self.segments.last().is_some_and(Vec::is_empty);
         if !repeated {
@@ -116,18 +116,18 @@ impl Pattern {
         }
     }
 
-    /// Whether it matches every text.
+    /// Returns whether the pattern is `*`, which matches every text.
     pub(crate) fn is_star(&self) -> bool {
         self.segments.len() == 2 && self.segments.iter().all(Vec::is_empty)
     }
 
-    /// Whether it has no wildcard, and no variable that a request fills.
+    /// Returns whether the pattern has neither wildcards nor variables.
     pub(crate) fn is_fixed(&self) -> bool {
         let is_text = |token: &Token| matches!(token, Token::Text(_));
         self.segments.len() == 1 && self.segments[0].iter().all(is_text)
     }
 
-    /// The text before the first wildcard or variable, and whether that is all.
+    /// Returns the literal text before the first wildcard or variable.
     pub(crate) fn literal_head(&self) -> &str {
         match self.segments[0].first() {
             Some(Token::Text(text)) => text,
@@ -135,7 +135,7 @@ impl Pattern {
         }
     }
 
-    /// The pattern for what follows `prefix`, when the pattern starts with it literally.
+    /// Removes `prefix` from the pattern. Returns `None` unless the pattern starts with it literally.
     pub(crate) fn without_prefix(&self, prefix: &str) -> Option<Self> {
         let rest: Box<str> = self.literal_head().strip_prefix(prefix)?.into();
         let mut without = self.clone();
@@ -147,7 +147,7 @@ impl Pattern {
         Some(without)
     }
 
-    /// The conditions keys whose values it needs.
+    /// Returns the condition keys of the pattern's variables.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &ConditionKey> {
         self.segments.iter().flatten().filter_map(|token| match token {
             Token::Variable(variable) => Some(&variable.key),
@@ -155,7 +155,7 @@ impl Pattern {
         })
     }
 
-    /// Whether `text` matches.
+    /// Returns whether `text` matches, with the values of variables taken from `context`.
     pub(crate) fn matches(&self, text: &str, context: &dyn Context) -> bool {
         let (first, others) = self.segments.split_first().expect("a pattern always has a segment");
         let Some(text) = strip_start(text, first, context) else { return false };
@@ -170,7 +170,7 @@ impl Pattern {
         })
     }
 
-    /// Whether `text`, but for the case of its letters, is this pattern, which has no wildcards.
+    /// Returns whether `text` equals this pattern, ignoring case. The pattern must have no wildcards.
     pub(crate) fn equals_ignoring_case(&self, text: &str, context: &dyn Context) -> bool {
         let mut expected = String::new();
         for token in self.segments.iter().flatten() {
@@ -188,7 +188,7 @@ impl Pattern {
     }
 }
 
-/// The default of a variable, which stands in single quotes.
+/// Parses the default value of a variable, which is enclosed in single quotes.
 fn quoted(text: &str) -> Option<Box<str>> {
     text.trim().strip_prefix('\'')?.strip_suffix('\'').map(Into::into)
 }
@@ -215,7 +215,7 @@ fn strip_end<'t>(text: &'t str, segment: &[Token], context: &dyn Context) -> Opt
     })
 }
 
-/// What follows the first place in `text` where `segment` fits.
+/// Returns the rest of `text` after the leftmost match of `segment`.
 fn strip_through<'t>(text: &'t str, segment: &[Token], context: &dyn Context) -> Option<&'t str> {
     let mut rest = text;
     loop {
@@ -313,7 +313,7 @@ mod tests {
         assert_eq!(rest("*"), None);
     }
 
-    /// The same question answered by a table of all pairs of prefixes.
+    /// A reference matcher that uses dynamic programming over all pairs of prefixes.
     fn oracle(pattern: &[char], text: &[char]) -> bool {
         let mut row = vec![false; text.len() + 1];
         row[0] = true;
@@ -352,7 +352,7 @@ mod tests {
 
     #[test]
     fn many_stars_do_not_explode() {
-        // With backtracking into every star this takes longer than the universe has.
+        // A backtracking matcher would take exponential time on these patterns.
         let pattern = Pattern::glob(&"*a?a".repeat(200));
         assert!(!pattern.matches(&"a".repeat(599), &NoContext));
         let pattern = Pattern::glob(&format!("{}b", "*a".repeat(500)));

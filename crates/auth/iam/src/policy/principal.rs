@@ -1,4 +1,4 @@
-//! Whom a statement of a resource's policy names.
+//! The `Principal` and `NotPrincipal` elements of resource-based policies.
 
 use super::PolicyError;
 use super::json::Json;
@@ -8,9 +8,9 @@ use crate::principal::Principal;
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Entry {
     Everyone,
-    /// An account, by id.
+    /// An account, identified by its account ID.
     Account(Box<str>),
-    /// An account, by the id that ACLs use.
+    /// An account, identified by its canonical user ID.
     Canonical(Box<str>),
     /// A user, role or session.
     Arn(Box<str>),
@@ -19,16 +19,16 @@ enum Entry {
     Federated(Box<str>),
 }
 
-/// How directly a statement names a caller, from not at all upwards.
+/// How directly a statement matches a caller, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Naming {
-    /// Not at all.
+    /// The statement does not match the caller.
     None,
-    /// Its account, which still has to pass the permission on.
+    /// The statement matches the caller's account, which must still delegate the permission to the caller.
     Account,
-    /// Everybody, or the role whose session it is: boundary and session policies still limit it.
+    /// The statement matches everyone or the caller's role. The boundary and session policies still apply.
     Role,
-    /// The caller itself.
+    /// The statement matches the caller itself.
     Direct,
 }
 
@@ -46,13 +46,13 @@ pub(crate) enum Principals {
 pub(crate) struct Entries(Vec<Entry>);
 
 impl Principals {
-    /// How the statement names `caller`.
+    /// Returns how directly the statement matches `caller`.
     pub(crate) fn naming(&self, caller: &Principal) -> Naming {
         match self {
             Self::Only(Entries(entries)) => {
                 entries.iter().map(|entry| entry.naming(caller)).max().unwrap_or(Naming::None)
             }
-            // The account alone does not stand for its users here: whoever excepts a user lists both.
+            // An account in `NotPrincipal` exempts only its root user. Other users must be listed themselves.
             Self::AllBut(Entries(entries)) => {
                 let excepts = |entry: &Entry| match entry.naming(caller) {
                     Naming::None => false,
@@ -64,7 +64,7 @@ impl Principals {
         }
     }
 
-    /// Whether it names only whom one can count.
+    /// Returns whether the statement is limited to fixed principals.
     pub(crate) fn is_confined(&self) -> bool {
         match self {
             Self::Only(Entries(entries)) => !entries.contains(&Entry::Everyone),
@@ -91,7 +91,7 @@ impl Entry {
     }
 }
 
-/// Reads the value of `Principal` or `NotPrincipal`.
+/// Parses the value of `Principal` or `NotPrincipal`.
 ///
 /// # Errors
 ///
@@ -146,7 +146,8 @@ fn parse_arn(arn: &str) -> Option<Entry> {
     named.then(|| Entry::Arn(arn.into()))
 }
 
-/// AWS gives accounts twelve digits. Other stores name tenants, whose policies are understood and match nobody here.
+/// Returns whether `text` can be an account ID. AWS uses 12 digits, but other stores use tenant names. Those are
+/// accepted so that their policies parse, and they match no account here.
 fn is_account(text: &str) -> bool {
     let named = text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
     named && (1..=32).contains(&text.len())

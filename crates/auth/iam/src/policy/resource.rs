@@ -3,20 +3,20 @@
 use super::{Pattern, PolicyError, Version};
 use crate::condition::Context;
 
-/// Starts the ARN of every bucket and object.
+/// The prefix of every bucket and object ARN.
 const S3_PREFIX: &str = "arn:aws:s3:::";
 
-/// What a request is about.
+/// The resource of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource<'a> {
     /// A bucket (`bucket`), an object (`bucket/key`), or all buckets of the account (`*`).
     S3(&'a str),
-    /// Anything else, by its whole ARN.
+    /// Any other resource, identified by its full ARN.
     Arn(&'a str),
 }
 
 impl Resource<'_> {
-    /// The whole ARN.
+    /// Returns the full ARN.
     pub fn arn(&self) -> String {
         match self {
             Self::S3(name) => format!("{S3_PREFIX}{name}"),
@@ -28,11 +28,11 @@ impl Resource<'_> {
 /// `Resource` or `NotResource` of a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Resources {
-    /// One of these.
+    /// `Resource`: one of the patterns must match.
     Only(Vec<ResourcePattern>),
-    /// None of these.
+    /// `NotResource`: none of the patterns may match.
     AllBut(Vec<ResourcePattern>),
-    /// A role's trust policy does not say, it can only mean the role.
+    /// A trust policy has no resource element. Its resource is always the role.
     Own,
 }
 
@@ -40,13 +40,13 @@ pub(super) enum Resources {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ResourcePattern {
     Any,
-    /// For what follows the prefix of S3's ARNs, so that no ARN has to be put together at each request.
+    /// A pattern for the part after the S3 ARN prefix, which avoids building an ARN for each request.
     S3(Pattern),
     Arn(Pattern),
 }
 
 impl Resources {
-    /// Whether the statement is about `resource`.
+    /// Returns whether the statement applies to `resource`.
     pub(super) fn cover(&self, resource: Resource<'_>, context: &dyn Context) -> bool {
         match self {
             Self::Only(patterns) => patterns.iter().any(|pattern| pattern.matches(resource, context)),
@@ -55,7 +55,7 @@ impl Resources {
         }
     }
 
-    /// Whether the statement may be about any object of `bucket`. In doubt it says yes.
+    /// Returns whether the statement may apply to any object of `bucket`. False positives are possible.
     pub(super) fn may_cover_objects_of(&self, bucket: &str) -> bool {
         let Self::Only(patterns) = self else { return true };
         let may_start_with = |pattern: &Pattern, start: &str| {
@@ -69,7 +69,7 @@ impl Resources {
         })
     }
 
-    /// The patterns in it.
+    /// Returns the resource patterns, except for `*`.
     pub(super) fn patterns(&self) -> impl Iterator<Item = &Pattern> {
         let patterns: &[ResourcePattern] = match self {
             Self::Only(patterns) | Self::AllBut(patterns) => patterns,
@@ -92,7 +92,7 @@ impl ResourcePattern {
         }
     }
 
-    /// Reads a resource of an identity's policy.
+    /// Parses a resource of an identity-based policy.
     ///
     /// # Errors
     ///
@@ -109,11 +109,11 @@ impl ResourcePattern {
         Ok(pattern.without_prefix(S3_PREFIX).map_or(Self::Arn(pattern), Self::S3))
     }
 
-    /// Reads a resource of the policy of `bucket`, and says of what kind the resources are that it covers.
+    /// Parses a resource of the policy of `bucket`. Also returns the resource types that it covers.
     ///
     /// # Errors
     ///
-    /// [`PolicyError::BadResource`] for what is not in the bucket.
+    /// [`PolicyError::BadResource`] if the resource is outside the bucket.
     pub(super) fn parse_in_bucket(text: &str, bucket: &str, version: Version) -> Result<(Self, Coverage), PolicyError> {
         let name = text.strip_prefix(S3_PREFIX).ok_or(PolicyError::BadResource)?;
         let (bucket_part, key_part) = match name.split_once('/') {
@@ -126,14 +126,14 @@ impl ResourcePattern {
         }
         let coverage = Coverage {
             bucket: key_part.is_none(),
-            // A star reaches over the slash into the keys.
+            // A `*` in the bucket part also matches the slash and the object key.
             objects: key_part.is_some() || bucket_part.contains('*'),
         };
         Ok((Self::S3(version.glob(name)), coverage))
     }
 }
 
-/// Of what kind the resources of a statement are.
+/// The resource types that a statement covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Coverage {
     pub(super) bucket: bool,

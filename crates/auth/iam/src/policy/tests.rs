@@ -1,4 +1,4 @@
-//! Tables of documents: what is refused with which message, and what counts as public.
+//! Table-driven tests of policy validation errors and of the classification of policies as public.
 
 use super::*;
 
