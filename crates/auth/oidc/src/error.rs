@@ -1,12 +1,12 @@
-//! What goes wrong with a token.
+//! Errors of token verification and of requests to identity providers.
 
-/// Why a token does not count.
+/// The reason why a token was not obtained or accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Not a token, or one of a kind that nobody here believes.
+    /// The token is malformed, uses an unsupported feature, or fails verification.
     #[error("{0}")]
     BadToken(&'static str),
-    /// The issuer's keys cannot be had.
+    /// The identity provider is unreachable or returned an unusable response.
     #[error("{0}")]
     Unreachable(String),
 }

@@ -1,4 +1,4 @@
-//! [`Issuers`]: the keys of identity providers, asked for when they are needed.
+//! [`Issuers`]: fetches the signing keys of identity providers on demand and caches them.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -18,33 +18,33 @@ use crate::Error;
 use crate::key_set::KeySet;
 use crate::token::Token;
 
-/// How long keys are believed before they are asked for again.
+/// The time for which a fetched key set is cached.
 const FRESH: Duration = Duration::from_secs(15 * 60);
 
-/// How long an issuer is left in peace, however many tokens name keys that it does not have.
+/// Minimum interval after a successful fetch before a token with an unknown key ID causes another one.
 const PAUSE: Duration = Duration::from_secs(10);
 
-/// Most issuers whose keys are remembered, and that are asked at once.
+/// Maximum number of cached issuers. `ASKED_MAX` limits the number of concurrent fetches.
 const ISSUERS_MAX: usize = 256;
 const ASKED_MAX: usize = 8;
 
-/// What one document may take.
+/// The timeout and the size limit for fetching one document.
 const LIMITS: Limits = Limits { time: Duration::from_secs(10), size: 256 * 1024 };
 
-/// Keys of identity providers.
+/// A cache of the signing keys of identity providers.
 pub struct Issuers {
     env: Env,
     reach: Reach,
-    /// Authorities (PEM) that vouch for issuers besides those of the machine.
+    /// CA certificates (PEM) that are trusted in addition to those of the system.
     authorities: Vec<u8>,
-    /// Those of the machine are read when they are needed.
+    /// Created on first use, so that the system's CA certificates are loaded only when needed.
     client: OnceCell<Client>,
-    /// By issuer, with the monotonic time at which they were asked for.
+    /// The key sets by issuer, each with the monotonic time at which it was fetched.
     known: Mutex<BTreeMap<String, (Duration, Arc<KeySet>)>>,
     asked: Semaphore,
 }
 
-/// What an issuer says about itself (OpenID Connect Discovery 1.0 §3).
+/// The provider metadata (OpenID Connect Discovery 1.0 §3).
 #[derive(Deserialize)]
 pub(crate) struct Discovery {
     issuer: String,
@@ -54,8 +54,8 @@ pub(crate) struct Discovery {
 }
 
 impl Issuers {
-    /// Issuers on the public internet, or anywhere if `private` ones are allowed too. `authorities` (PEM) vouch for
-    /// them besides those that the machine trusts.
+    /// Creates an empty cache. Issuers must have public addresses unless `private` is set. `authorities` holds CA
+    /// certificates (PEM) that are trusted in addition to those of the system.
     pub fn new(env: Env, private: bool, authorities: Vec<u8>) -> Self {
         let reach = if private { Reach::Everywhere } else { Reach::Public };
         let (known, asked) = (Mutex::default(), Semaphore::new(ASKED_MAX));
@@ -66,7 +66,7 @@ impl Issuers {
     ///
     /// # Errors
     ///
-    /// [`Error::BadToken`] when it has not, [`Error::Unreachable`] when nobody can say.
+    /// [`Error::BadToken`] if the signature is invalid; [`Error::Unreachable`] if the keys cannot be fetched.
     pub async fn verify(&self, issuer: &str, token: &Token) -> Result<(), Error> {
         let keys = self.keys(issuer, token).await?;
         if keys.verifies(token) {
@@ -76,13 +76,13 @@ impl Issuers {
         }
     }
 
-    /// The keys of an issuer: what is remembered, unless that is old or lacks the key that `token` names.
+    /// Returns the key set of an issuer. Fetches it if the cached set has expired or lacks the key of `token`.
     async fn keys(&self, issuer: &str, token: &Token) -> Result<Arc<KeySet>, Error> {
         let _permit = match self.remembered(issuer, token) {
             Some(keys) => return Ok(keys),
             None => self.asked.acquire().await,
         };
-        // Somebody else may have asked meanwhile.
+        // Another task may have fetched the keys while this one waited.
         if let Some(keys) = self.remembered(issuer, token) {
             return Ok(keys);
         }
@@ -119,7 +119,7 @@ impl Issuers {
         Ok(discovery)
     }
 
-    /// The document at `address`. A redirection is none.
+    /// Fetches the document at `address`. A redirect is an error.
     async fn document(&self, address: &str) -> Result<Bytes, Error> {
         let request = Request::get(address).header(ACCEPT, "application/json").body(Bytes::new());
         let answer = self.send(address, request).await?;
@@ -129,7 +129,7 @@ impl Issuers {
         }
     }
 
-    /// The answer to a request for `address`, whatever its status.
+    /// Sends a request to `address` and returns the response, regardless of its status.
     pub(crate) async fn send(
         &self,
         address: &str,

@@ -1,4 +1,4 @@
-//! The keys of an issuer (RFC 7517), each for one algorithm (RFC 7518).
+//! The JSON Web Key Set of an issuer (RFC 7517). Each key is bound to one algorithm (RFC 7518).
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -7,10 +7,10 @@ use serde::Deserialize;
 
 use crate::token::Token;
 
-/// Most keys of one issuer.
+/// Maximum number of keys per issuer. Further keys are ignored.
 const KEYS_MAX: usize = 100;
 
-/// How tokens are signed. There is no choice beyond these: secrets that both sides share prove nothing to a third.
+/// The supported signature algorithms. HMAC is excluded, because a shared secret proves nothing to a third party.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Algorithm {
     /// RSASSA-PKCS1-v1_5 with SHA-256.
@@ -42,7 +42,7 @@ enum Material {
         modulus: Vec<u8>,
         exponent: Vec<u8>,
     },
-    /// The point, uncompressed.
+    /// The public key as an uncompressed curve point.
     P256(Vec<u8>),
 }
 
@@ -66,18 +66,18 @@ struct RawKey {
 }
 
 impl KeySet {
-    /// Reads a set. Keys of other kinds, or for other purposes, are left out.
+    /// Parses a key set. Keys of unsupported types and keys that are not for signatures are skipped.
     pub(crate) fn parse(json: &[u8]) -> Option<Self> {
         let raw: RawSet = serde_json::from_slice(json).ok()?;
         Some(Self(raw.keys.into_iter().take(KEYS_MAX).filter_map(Key::of).collect()))
     }
 
-    /// Whether a key of the set has signed `token`: the one that the token names, if it does.
+    /// Returns whether a key of the set has signed `token`. If the token has a key ID, only that key is tried.
     pub(crate) fn verifies(&self, token: &Token) -> bool {
         self.candidates(token).any(|key| key.verifies(token))
     }
 
-    /// Whether there is a key that may have signed `token`.
+    /// Returns whether the set has a key that may have signed `token`.
     pub(crate) fn knows_key_of(&self, token: &Token) -> bool {
         self.candidates(token).next().is_some()
     }
@@ -166,7 +166,7 @@ mod tests {
         assert!(!signer.set("").knows_key_of(&signer.token(r#"{"alg":"ES256","kid":"other"}"#)));
         assert!(!signer.set(r#","use":"enc""#).verifies(&token));
         assert!(!signer.set(r#","alg":"RS256""#).verifies(&token));
-        // What the token says it is signed with does not decide how the key is used.
+        // The token's `alg` header must not change the algorithm that a key is used with.
         assert!(!signer.set("").verifies(&signer.token(r#"{"alg":"RS256","kid":"k"}"#)));
         let mut damaged = signer.token(r#"{"alg":"ES256","kid":"k"}"#);
         damaged.signed.push('x');

@@ -1,11 +1,14 @@
-//! Tokens of other identity providers (OpenID Connect Core 1.0; RFC 7519): whether the issuer that an account trusts
-//! has really signed one.
+//! Verifies that ID tokens were signed by a trusted identity provider (OpenID Connect Core 1.0; RFC 7519).
 //!
-//! [`Token::parse`] reads a token without believing it; [`Issuers::verify`] asks for the issuer's keys (`key_set` reads
-//! them) and checks the signature. What the claims mean is the caller's. [`RelyingParty`] gets a token for a browser.
+//! [`Token::parse`] parses a token without verifying it. [`Issuers::verify`] fetches the issuer's keys (`key_set`
+//! parses them) and checks the signature. The caller must validate the claims. [`RelyingParty`] obtains a token for a
+//! browser login.
 //!
-//! Invariants: a key verifies with its own algorithm alone, whatever the token says; nothing is fetched from addresses
-//! that are not of the public internet, unless the operator has allowed it, and no redirection is followed.
+//! Invariants:
+//!
+//! * A key is used only with its own algorithm, regardless of the token's header.
+//! * Only public internet addresses are contacted, unless the operator has allowed others.
+//! * Redirects are not followed.
 
 mod error;
 mod issuers;

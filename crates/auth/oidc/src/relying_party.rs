@@ -1,5 +1,5 @@
-//! [`RelyingParty`]: this server as a client of the provider that the operator has named, by the authorization code
-//! flow (OpenID Connect Core 1.0 §3.1) with PKCE (RFC 7636).
+//! [`RelyingParty`]: this server as a client of the configured identity provider. It uses the authorization code flow
+//! (OpenID Connect Core 1.0 §3.1) with PKCE (RFC 7636).
 
 use std::fmt;
 
@@ -20,18 +20,18 @@ use crate::token::Token;
 
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
-/// How this server is registered with a provider.
+/// This server's client registration with a provider.
 #[derive(Clone)]
 pub struct Registration {
-    /// The provider, as its tokens name it.
+    /// The provider's issuer URL, as in the `iss` claim.
     pub issuer: String,
-    /// This server, as its tokens name it.
+    /// This server's client ID, as in the `aud` claim.
     pub client_id: String,
     /// `None` for a public client.
     pub client_secret: Option<String>,
-    /// What is asked for, separated by spaces.
+    /// The requested scopes, separated by spaces.
     pub scopes: String,
-    /// The claim that names policies.
+    /// The name of the claim that lists the user's policies.
     pub policy_claim: String,
 }
 
@@ -41,11 +41,12 @@ impl fmt::Debug for Registration {
     }
 }
 
-/// One login of one browser.
+/// One login attempt of one browser.
 pub struct Attempt<'a> {
-    /// At least 43 random characters that only this browser keeps. State and nonce are derived from them.
+    /// The PKCE code verifier: at least 43 random characters that only this browser stores. The `state` and `nonce`
+    /// parameters are derived from it.
     pub verifier: &'a str,
-    /// Where the provider sends the browser back to.
+    /// The URL to which the provider redirects the browser after the login.
     pub redirect_uri: &'a str,
 }
 
@@ -68,17 +69,18 @@ struct Endpoints {
 }
 
 impl RelyingParty {
-    /// The provider may be in a private network: the operator has named it. `authorities` (PEM) vouch for it, too.
+    /// Creates the client. The provider may be in a private network, because the operator has configured it.
+    /// `authorities` holds additional trusted CA certificates (PEM).
     pub fn new(env: Env, registration: Registration, authorities: Vec<u8>) -> Self {
         Self { registration, issuers: Issuers::new(env, true, authorities), endpoints: OnceCell::new() }
     }
 
-    /// What it was made with.
+    /// Returns the client registration.
     pub fn registration(&self) -> &Registration {
         &self.registration
     }
 
-    /// Where the browser logs in.
+    /// Returns the provider's URL at which the browser logs in.
     ///
     /// # Errors
     ///
@@ -98,11 +100,12 @@ impl RelyingParty {
         Ok(format!("{endpoint}{}{query}", if endpoint.contains('?') { '&' } else { '?' }))
     }
 
-    /// Exchanges what the browser has brought back for an ID token, which is not verified yet.
+    /// Exchanges an authorization code for an ID token. The token's signature is not verified yet.
     ///
     /// # Errors
     ///
-    /// [`Error::BadToken`] if it belongs to another attempt, [`Error::Unreachable`] if the provider gives none.
+    /// [`Error::BadToken`] if the state or nonce belongs to another attempt; [`Error::Unreachable`] if the provider
+    /// returns no token.
     pub async fn redeem(&self, attempt: &Attempt<'_>, state: &str, code: &str) -> Result<String, Error> {
         let foreign = || Error::BadToken("This login was not begun in this browser.");
         if state != attempt.hash("state") {

@@ -1,4 +1,4 @@
-//! A token: what it says, and what its signature covers.
+//! Parsing of JSON Web Tokens (JWTs) into their claims, signing input and signature.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -8,17 +8,17 @@ use serde_json::{Map, Value};
 use crate::Error;
 use crate::key_set::Algorithm;
 
-/// Longest token, as AWS has it.
+/// Maximum token size in bytes, as in AWS.
 const TOKEN_SIZE_MAX: usize = 20_000;
 
-/// A token that has been read, and is not believed yet.
+/// A parsed token whose signature has not been verified.
 pub struct Token {
     pub(crate) algorithm: Algorithm,
     pub(crate) key_id: Option<String>,
-    /// What is signed.
+    /// The signing input: the encoded header and payload.
     pub(crate) signed: String,
     pub(crate) signature: Vec<u8>,
-    /// What it says.
+    /// The claims, which must not be trusted before verification.
     pub claims: Claims,
 }
 
@@ -26,15 +26,15 @@ pub struct Token {
 struct Header {
     alg: String,
     kid: Option<String>,
-    /// Extensions that must be understood: none is.
+    /// Critical extensions. None is supported, so a token with this field is rejected.
     crit: Option<Value>,
 }
 
-/// What a token says about its bearer.
+/// The claims of a token.
 pub struct Claims(Map<String, Value>);
 
 impl Token {
-    /// Reads a token (RFC 7515, compact serialization).
+    /// Parses a token (RFC 7515, compact serialization).
     ///
     /// # Errors
     ///
@@ -65,12 +65,12 @@ impl Token {
 }
 
 impl Claims {
-    /// A claim that is a text.
+    /// Returns a string claim.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.0.get(name)?.as_str()
     }
 
-    /// A claim that is a moment, in seconds since 1970.
+    /// Returns a timestamp claim, in seconds since the Unix epoch.
     pub fn seconds(&self, name: &str) -> Option<u64> {
         let value = self.0.get(name)?;
         #[expect(
@@ -81,7 +81,7 @@ impl Claims {
         value.as_u64().or_else(|| value.as_f64().map(|seconds| seconds as u64))
     }
 
-    /// The texts of a claim that is a text or a list of them.
+    /// Returns the values of a claim that is a string or a list of strings.
     pub fn texts(&self, name: &str) -> Vec<&str> {
         match self.0.get(name) {
             Some(Value::String(text)) => vec![text],
@@ -90,12 +90,12 @@ impl Claims {
         }
     }
 
-    /// A claim of any form.
+    /// Returns a claim of any JSON type.
     pub fn value(&self, name: &str) -> Option<&Value> {
         self.0.get(name)
     }
 
-    /// The names of all claims.
+    /// Returns the names of all claims.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
