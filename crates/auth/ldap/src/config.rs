@@ -1,4 +1,4 @@
-//! Where the directory is, and how users and groups are found in it.
+//! Configuration of the LDAP server and of the searches for users and groups.
 
 use std::fmt;
 
@@ -6,25 +6,25 @@ use zeroize::Zeroizing;
 
 use crate::template;
 
-/// Settings of a directory. In templates `%s` is the name that was typed, and `%d` the user's DN.
+/// The settings of an LDAP directory. In templates, `%s` is the login name and `%d` the user's distinguished name (DN).
 #[derive(Clone, Debug)]
 pub struct Config {
     /// `ldaps://HOST[:PORT]`, or `ldap://HOST[:PORT]`, which uses StartTLS unless the host is this machine.
     pub url: String,
-    /// Who searches. Without one, users are searched for anonymously, and groups as the user.
+    /// The account used for searches. Without one, the user search is anonymous and the group search runs as the user.
     pub service_account: Option<ServiceAccount>,
-    /// How a name becomes a DN.
+    /// The method that resolves a login name to a DN.
     pub users: Lookup,
-    /// Finds the groups of a user.
+    /// The search for the groups of a user.
     pub groups: Search,
 }
 
-/// An entry that may search the directory.
+/// The credentials of a directory entry that may run searches.
 #[derive(Clone)]
 pub struct ServiceAccount {
-    /// Its DN.
+    /// The bind DN.
     pub dn: String,
-    /// Its password.
+    /// The bind password.
     pub password: Zeroizing<String>,
 }
 
@@ -34,12 +34,12 @@ impl fmt::Debug for ServiceAccount {
     }
 }
 
-/// How a name becomes a DN.
+/// The method that resolves a login name to a DN.
 #[derive(Clone, Debug)]
 pub enum Lookup {
-    /// By a template such as `uid=%s,ou=people,dc=example,dc=com`.
+    /// A DN template such as `uid=%s,ou=people,dc=example,dc=com`.
     Dn(String),
-    /// By a search that finds exactly one entry.
+    /// A search, which must find exactly one entry.
     Search(Search),
 }
 
@@ -51,7 +51,7 @@ pub struct Search {
 }
 
 impl Search {
-    /// Returns `None` unless `filter` is a filter (RFC 4515) that depends on the user.
+    /// Creates a search. Returns `None` unless `filter` is a valid filter (RFC 4515) that contains `%s` or `%d`.
     pub fn new(base: String, filter: &str) -> Option<Self> {
         let example = template::filter(filter, "name", "dn");
         let valid = example != filter && ldap3::parse_filter(&example).is_ok();

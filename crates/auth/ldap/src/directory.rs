@@ -1,4 +1,4 @@
-//! [`Directory`]: one connection a login.
+//! [`Directory`]: authenticates users against an LDAP server, with one connection per login.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -14,15 +14,16 @@ use crate::error::Error;
 use crate::spelling::NamingAttribute;
 use crate::template;
 
-/// For a whole login, with the wait for its turn.
+/// Timeout for a whole login, including the wait for a connection permit.
 const TIME_MAX: Duration = Duration::from_secs(10);
 const CONNECTIONS_MAX: usize = 16;
-/// Of a name, and of a password, in bytes.
+/// Maximum size of a login name or password, in bytes.
 const TEXT_SIZE_MAX: usize = 1024;
-/// `noSuchObject`, `invalidDNSyntax`, `inappropriateAuthentication`, `invalidCredentials` (RFC 4511 appendix A).
+/// The bind result codes that mean wrong credentials: `noSuchObject`, `invalidDNSyntax`, `inappropriateAuthentication`
+/// and `invalidCredentials` (RFC 4511 appendix A).
 const REFUSALS: [u32; 4] = [32, 34, 48, 49];
 
-/// An LDAP server.
+/// A client of one LDAP server.
 pub struct Directory {
     env: Env,
     config: Config,
@@ -30,17 +31,17 @@ pub struct Directory {
     connections: Semaphore,
 }
 
-/// Somebody whose password was right.
+/// An authenticated user.
 #[derive(Clone, Debug)]
 pub struct User {
-    /// As the server spells it, however the name was typed.
+    /// The DN in the server's spelling, regardless of how the login name was typed.
     pub dn: String,
-    /// The common names of their groups.
+    /// The common names of the user's groups.
     pub groups: Vec<String>,
 }
 
 impl Directory {
-    /// The server of `config`, whose certificate `roots` vouch for.
+    /// Creates a client for the server in `config`. The server's certificate is verified against `roots`.
     pub fn new(env: Env, config: Config, roots: &Roots) -> Self {
         let starts_tls = config.url.strip_prefix("ldap://").is_some_and(|host| !https::is_loopback(host));
         let tls = Arc::new(roots.config(env.clock.clone()));
@@ -48,13 +49,14 @@ impl Directory {
         Self { env, config, settings, connections: Semaphore::new(CONNECTIONS_MAX) }
     }
 
-    /// Checks a password.
+    /// Verifies a user's password, and returns the user's DN and groups.
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`] if it is not that of exactly one user; the others when nobody can say.
+    /// [`Error::Refused`] unless `name` identifies exactly one user and the password is correct. Any other error means
+    /// that the login could not be checked completely.
     pub async fn authenticate(&self, name: &str, password: &str) -> Result<User, Error> {
-        // Servers written in C may take a password that begins with NUL for an empty one.
+        // Servers written in C may treat a password that starts with NUL as empty.
         if [name, password].iter().any(|text| text.is_empty() || TEXT_SIZE_MAX < text.len() || text.contains('\0')) {
             return Err(Error::Refused);
         }
@@ -68,7 +70,7 @@ impl Directory {
         let _permit = self.connections.acquire().await;
         let (connection, ldap) = LdapConnAsync::with_settings(self.settings.clone(), &self.config.url).await?;
         let mut asked = pin!(self.ask(ldap, name, password));
-        // Driven here and not by a task, the connection ends with the login.
+        // The connection is polled here instead of in a task, so that it closes when the login ends.
         tokio::select! {
             user = &mut asked => user,
             _ = connection.drive() => asked.await,
@@ -118,7 +120,8 @@ impl Directory {
     }
 }
 
-/// Entries with these attributes. A result that the server has cut short is an error: a missing group might deny.
+/// Searches for entries and returns their `attributes`. A truncated result is an error, because a missing group might
+/// have a policy that denies access.
 async fn search(
     ldap: &mut Ldap,
     base: &str,
@@ -134,7 +137,7 @@ fn only(entries: Vec<SearchEntry>) -> Result<SearchEntry, Error> {
     <[SearchEntry; 1]>::try_from(entries).map(|[entry]| entry).map_err(|_| Error::Refused)
 }
 
-/// A filter of one assertion may be configured without parentheses.
+/// Adds the outer parentheses, which a configured filter with one assertion may omit.
 fn parenthesized(filter: String) -> String {
     if filter.starts_with('(') { filter } else { format!("({filter})") }
 }

@@ -1,21 +1,21 @@
-//! Why a user is not authenticated.
+//! Errors of LDAP authentication.
 
-/// Why a user is not authenticated.
+/// The reason why a user was not authenticated.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Correct the name or the password. Which of them is wrong is not told.
+    /// The name or the password is wrong. The error does not reveal which.
     #[error("the user name or the password is wrong")]
     Refused,
-    /// Try again later.
+    /// The login timed out. It can be retried later.
     #[error("the LDAP server does not answer in time")]
     Timeout,
-    /// Let the service account, or the user, read the attribute.
+    /// The attribute with the user's name is unreadable. The service account or the user needs read access to it.
     #[error("the group filter needs the user's name, and the attribute {attribute} cannot be read")]
     UnreadableName {
         /// The attribute that holds the name.
         attribute: String,
     },
-    /// Check the server and the settings.
+    /// An LDAP operation failed. Check the server and the settings.
     #[error("the LDAP server cannot be used: {0}")]
     Failed(#[from] ldap3::LdapError),
 }

@@ -1,10 +1,14 @@
-//! Users of an LDAP directory (RFC 4511): whether a password is theirs, and which groups they are in.
+//! Authenticates users against an LDAP directory (RFC 4511) and looks up their groups.
 //!
-//! [`Directory::authenticate`] opens one connection, finds the user, binds as them and searches for their groups.
-//! `template` puts names into DNs and filters.
+//! [`Directory::authenticate`] opens one connection, finds the user, binds as that user and searches for the user's
+//! groups. `template` substitutes names into distinguished names (DNs) and filters.
 //!
-//! Invariants: an empty password is refused without asking the server, which would take it for an anonymous bind; a
-//! name is escaped wherever it goes; no password leaves this machine without TLS. This crate knows nothing of policies.
+//! Invariants:
+//!
+//! * An empty password is rejected locally, because the server would treat it as an anonymous bind.
+//! * A name is always escaped before it is substituted.
+//! * No password leaves this machine without TLS.
+//! * This crate has no policy code.
 
 mod config;
 mod directory;

@@ -1,7 +1,7 @@
 //! Finds how the directory spells the name of a user who has logged in.
 //!
 //! `uid` matches regardless of case and extra spaces, but `memberUid` matches only exactly (RFC 4519, RFC 2307). A
-//! search for groups by the typed name would miss some groups, and one of those may deny.
+//! group search by the typed name could therefore miss a group whose policy denies access.
 
 /// An assertion such as `uid=%s` or `mail=%s@example.com`, in a filter or a DN template.
 pub(crate) struct NamingAttribute<'a> {
@@ -13,8 +13,8 @@ pub(crate) struct NamingAttribute<'a> {
 impl<'a> NamingAttribute<'a> {
     /// Returns the assertion of `template` that contains the typed name of the user `dn`.
     ///
-    /// Of several it prefers an account name, then the attribute that starts the DN: users can edit neither, and
-    /// `memberUid` refers to them. An address comes last. The order in the template has no influence.
+    /// Among several assertions, an account name is preferred, then the attribute that starts the DN. Users can edit
+    /// neither, and `memberUid` refers to them. An email address comes last. The order in the template is irrelevant.
     pub(crate) fn of(template: &'a str, dn: &str) -> Option<Self> {
         let assertions = template.split(['(', ')', ',', '+']).filter_map(|assertion| assertion.split_once('='));
         let naming = assertions.filter_map(|(name, value)| {
@@ -29,7 +29,7 @@ impl<'a> NamingAttribute<'a> {
         })
     }
 
-    /// Returns the names in the `values` of this attribute. The DN stands in for an attribute that cannot be read.
+    /// Extracts the login names from the `values` of this attribute. Falls back to the DN if there are no values.
     pub(crate) fn names<'v>(&self, mut values: Vec<&'v str>, dn: &'v str) -> Vec<&'v str> {
         let first = dn.split([',', '+']).next().and_then(|first| first.split_once('='));
         if let Some((name, value)) = first.filter(|_| values.is_empty())

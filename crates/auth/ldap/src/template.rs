@@ -1,4 +1,4 @@
-//! Names in DNs (RFC 4514 §2.4) and filters (RFC 4515 §3).
+//! Substitutes escaped names into templates of DNs (RFC 4514 §2.4) and filters (RFC 4515 §3).
 
 use ldap3::{dn_escape, ldap_escape};
 
@@ -6,7 +6,7 @@ pub(crate) fn dn(template: &str, name: &str) -> String {
     template.replace("%s", &dn_escape(name))
 }
 
-/// Replaces only what the template has: a name may contain `%d` itself.
+/// Substitutes `%s` and `%d` in a filter. Substituted text is not scanned again, because a name may contain `%d`.
 pub(crate) fn filter(template: &str, name: &str, dn: &str) -> String {
     let pieces: Vec<String> = template.split("%s").map(|piece| piece.replace("%d", &ldap_escape(dn))).collect();
     pieces.join(&ldap_escape(name))
