@@ -1,7 +1,7 @@
-//! What buckets may be called.
+//! Validation of bucket names.
 
-/// The rules of the S3 user guide, "General purpose bucket naming rules", and of DNS, which older buckets had to
-/// follow: no dash beside a dot.
+/// Returns whether `name` follows the S3 user guide's "General purpose bucket naming rules". It also applies the DNS
+/// rule that older buckets had to follow: no dash next to a dot.
 pub fn is_valid_bucket_name(name: &str) -> bool {
     const RESERVED_PREFIXES: [&str; 3] = ["xn--", "sthree-", "amzn-s3-demo-"];
     const RESERVED_SUFFIXES: [&str; 5] = ["-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3"];

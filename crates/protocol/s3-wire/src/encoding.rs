@@ -1,8 +1,9 @@
-//! Text as editors save it: some of those on Windows begin it with a byte-order mark, or write UTF-16.
+//! Decodes text files as editors save them. Some Windows editors add a byte-order mark or write UTF-16.
 
 use std::borrow::Cow;
 
-/// Reads a document that begins with a character of ASCII, without its mark; `None` for what is no text.
+/// Decodes a UTF-8 or UTF-16 document that starts with an ASCII character, and strips its byte-order mark. Returns
+/// `None` if the encoding is invalid.
 pub fn read_text(bytes: &[u8]) -> Option<Cow<'_, str>> {
     match bytes {
         [0xEF, 0xBB, 0xBF, text @ ..] => std::str::from_utf8(text).ok().map(Cow::Borrowed),

@@ -1,13 +1,13 @@
-//! [`Error`]: why S3 refuses something, as the document that a client reads.
+//! [`Error`]: the content of an S3 error response.
 
 use std::borrow::Cow;
 
 use crate::ErrorCode;
 
-/// Result of reading what a client has sent.
+/// The result of parsing client input.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why something is refused, as the client reads it.
+/// An S3 error, as it is returned to the client.
 #[derive(Debug, thiserror::Error)]
 #[error("{code:?}: {message}")]
 pub struct Error {
@@ -17,17 +17,17 @@ pub struct Error {
 }
 
 impl Error {
-    /// The error `code` with its usual message.
+    /// Creates an error with the default message of `code`.
     pub fn new(code: ErrorCode) -> Self {
         Self::with_message(code, code.message())
     }
 
-    /// The error `code` with a message of its own.
+    /// Creates an error with a custom message.
     pub fn with_message(code: ErrorCode, message: impl Into<Cow<'static, str>>) -> Self {
         Self { code, message: message.into(), details: Vec::new() }
     }
 
-    /// `InvalidArgument` that names the argument and the value it had.
+    /// Creates an `InvalidArgument` error that reports the argument's name and value.
     pub fn invalid_argument(
         message: impl Into<Cow<'static, str>>,
         name: &'static str,
@@ -38,24 +38,24 @@ impl Error {
             .detail("ArgumentValue", value)
     }
 
-    /// Adds an element to the document.
+    /// Adds an element to the error document.
     #[must_use]
     pub fn detail(mut self, name: &'static str, value: impl Into<String>) -> Self {
         self.details.push((name, value.into()));
         self
     }
 
-    /// The code, which clients decide by.
+    /// Returns the machine-readable error code.
     pub fn code(&self) -> ErrorCode {
         self.code
     }
 
-    /// The sentence for people.
+    /// Returns the human-readable message.
     pub fn message(&self) -> &str {
         &self.message
     }
 
-    /// Elements that only some errors have.
+    /// Returns the additional elements of the error document, as names and values.
     pub fn details(&self) -> &[(&'static str, String)] {
         &self.details
     }

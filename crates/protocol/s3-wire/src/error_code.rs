@@ -1,4 +1,4 @@
-//! The one table of S3's error codes.
+//! The table of all S3 error codes, with their HTTP status codes and default messages.
 
 use http::StatusCode;
 
@@ -11,17 +11,17 @@ macro_rules! error_codes {
         pub enum ErrorCode { $($variant,)* }
 
         impl ErrorCode {
-            /// The code as `Error/Code` shows it.
+            /// Returns the code as it appears in `Error/Code`.
             pub fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $code,)* }
             }
 
-            /// The status of the response.
+            /// Returns the HTTP status of the response.
             pub fn status(self) -> StatusCode {
                 match self { $(Self::$variant => StatusCode::$status,)* }
             }
 
-            /// What `Error/Message` says unless the place of the error knows better.
+            /// Returns the default text of `Error/Message`.
             pub(crate) fn message(self) -> &'static str {
                 match self { $(Self::$variant => $message,)* }
             }

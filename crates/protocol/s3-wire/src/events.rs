@@ -1,42 +1,43 @@
-//! The JSON answer of the change feed, and the names of notification targets (`docs/notifications.md`).
+//! The JSON response of the change feed, and the names of notification targets (`docs/notifications.md`).
 
 use serde::{Deserialize, Serialize};
 
-/// Changes of a bucket.
+/// One page of a bucket's change feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedPage {
-    /// In the order in which they have happened.
+    /// The changes, in the order in which they happened.
     pub changes: Vec<FeedChange>,
-    /// The `after` of the next request.
+    /// The value to send as `after` in the next request.
     pub cursor: String,
-    /// Whether the page is full, so that more may be there already.
+    /// Whether the page is full, so that more changes may already be available.
     pub truncated: bool,
-    /// Whether this request has begun the feed.
+    /// Whether this request has started the feed.
     pub begun: bool,
 }
 
 /// One change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedChange {
-    /// Its place in the feed, and its `sequencer` in notifications.
+    /// The position in the feed. Notifications report it as `sequencer`.
     pub cursor: String,
-    /// ISO 8601.
+    /// The time of the change, in ISO 8601 format.
     pub time: String,
-    /// Such as `ObjectCreated:Put`.
+    /// The event name, such as `ObjectCreated:Put`.
     pub event: String,
-    /// The key.
+    /// The object key.
     pub key: String,
-    /// The version, in buckets that have versions.
+    /// The version id, in versioned buckets.
     pub version: Option<String>,
-    /// The size, unless something was removed.
+    /// The object size; `None` for a removal.
     pub size: Option<u64>,
-    /// The entity tag, likewise.
+    /// The ETag; `None` for a removal.
     pub etag: Option<String>,
-    /// The access key of the request; `None` if the store has acted on its own.
+    /// The access key of the request; `None` if the server made the change itself.
     pub requester: Option<String>,
 }
 
-/// Of the `targets`, each `NAME:kind`, the only one that `name` means with or without its kind.
+/// Returns the target that `name` refers to, with or without its kind, if exactly one matches. Each target has the form
+/// `NAME:kind`.
 pub fn find_target<'a>(targets: impl Iterator<Item = &'a str>, name: &str) -> Option<&'a str> {
     let mut found = targets.filter(|target| *target == name || target.split(':').next() == Some(name));
     found.next().filter(|_| found.next().is_none())

@@ -1,18 +1,18 @@
-//! What must hold for any bytes that clients send as XML, as a function that panics where it does not.
+//! The fuzz target for the XML parser: a function that panics if an input violates the parser's invariants.
 //!
-//! `fuzz/` has libFuzzer look for bytes that break it; what it has kept is tried again by the test below.
+//! `fuzz/` runs it under libFuzzer. The test below replays the saved corpus.
 
 use crate::xml::{DEPTH_MAX, ELEMENTS_MAX, Element, Writer};
 
-/// A document in memory is not larger than its text, and has no more elements and depth than it may. What it says can
-/// be written and read back.
+/// Checks that a parsed document has no more text than its input, stays within the limits on depth and element count,
+/// and that its text survives writing and parsing again.
 pub fn xml(input: &[u8]) {
     if let Some(element) = root(input).and_then(|root| Element::parse(input, root).ok()) {
         check(&element, input.len());
     }
 }
 
-/// What the first element seems to be called.
+/// Guesses the name of the root element.
 fn root(body: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(body).ok()?;
     let tag = text.split('<').skip(1).find(|tag| !tag.starts_with(['?', '!']))?;

@@ -1,10 +1,10 @@
-//! How S3 writes things: errors with their codes, XML, moments, percent-encoded names and queries.
+//! The S3 wire formats: errors and their codes, XML, timestamps, percent-encoded names, and query strings.
 //!
-//! What a client has sent is read into plain values, or refused with the [`Error`] that it is told; what it is answered
-//! is written as Amazon S3 writes it. What the values mean, the crates that use this one know.
+//! Client input is parsed into plain values, or rejected with the [`Error`] to return to the client. Responses are
+//! formatted as Amazon S3 formats them. The crates that use this one interpret the values.
 //!
-//! Invariants: everything that is read is bounded, and what was written reads back as it was. This crate knows no
-//! operation, no bucket and no store.
+//! Invariants: all parsing is bounded, and written values parse back unchanged. This crate implements no S3 operation
+//! and does not access buckets or the store.
 
 mod bucket_name;
 mod encoding;

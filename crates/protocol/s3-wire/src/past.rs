@@ -1,4 +1,5 @@
-//! The JSON answers of the requests that Stonecrop adds to S3 (`docs/time-travel-api.md`). Times are ISO 8601.
+//! The JSON responses of Stonecrop's S3 extensions for snapshots, diffs, restores, merges and encryption key usage
+//! (`docs/time-travel-api.md`). Timestamps are in ISO 8601 format.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +9,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SnapshotList {
-    /// The oldest first.
+    /// The snapshots, oldest first.
     pub snapshots: Vec<Snapshot>,
-    /// The rules of its schedule.
+    /// The rules of the bucket's snapshot schedule.
     pub schedule: Option<String>,
     /// The name of the snapshot that undoes the last restore or merge.
     #[serde(default)]
@@ -21,25 +22,25 @@ pub struct SnapshotList {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Snapshot {
-    /// Its name among those of its bucket.
+    /// The name, which is unique within its bucket.
     pub name: String,
-    /// Its name as a bucket.
+    /// The bucket name under which the snapshot can be read.
     pub bucket: String,
-    /// When it was taken.
+    /// The creation time.
     pub taken: String,
-    /// Why: `manual`, `scheduled`, [`UNDO`] or `fork-base`.
+    /// The origin of the snapshot: `manual`, `scheduled`, [`UNDO`] or `fork-base`.
     pub kind: String,
-    /// When it is deleted.
+    /// The time at which the snapshot is deleted automatically.
     pub expires: Option<String>,
-    /// Until when nobody can delete it; `None` once that has passed.
+    /// The time until which the snapshot cannot be deleted; `None` once that has passed.
     pub locked_until: Option<String>,
-    /// Its current objects, if sizes were asked for.
+    /// The number of current objects, if sizes were requested.
     pub objects: Option<u64>,
-    /// The bytes of all their versions, likewise.
+    /// The total size of all versions in bytes, if sizes were requested.
     pub bytes: Option<u64>,
-    /// The bytes that deleting it frees at most, likewise, if they could be counted.
+    /// An upper bound on the bytes that deleting the snapshot frees, if sizes were requested and it could be computed.
     pub frees: Option<u64>,
-    /// The bytes that it has and the next state of its bucket has not, at most; likewise.
+    /// An upper bound on the bytes that the snapshot has and the bucket's next state lacks. Optional like `frees`.
     pub holds: Option<u64>,
 }
 
@@ -50,15 +51,15 @@ pub const UNDO: &str = "undo";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ChangePage {
-    /// In order of key. There may be none although more follow.
+    /// The changes, in key order. The list may be empty even if more pages follow.
     pub changes: Vec<Change>,
-    /// What to send as `after` for the next page; `None` at the end.
+    /// The value to send as `after` for the next page; `None` on the last page.
     pub next: Option<String>,
     /// Whether the whole bucket was restored in one step, which lists no changes.
     pub atomic: bool,
-    /// Whether that has disabled its lifecycle rules.
+    /// Whether that atomic restore has disabled the bucket's lifecycle rules.
     pub lifecycle_disabled: bool,
-    /// Why the restore may not last, why the merge may miss changes, or which objects lack the bucket's encryption.
+    /// A warning that the restore may be undone, the merge may miss changes, or objects lack the bucket's encryption.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
     /// The name of the snapshot that undoes the restore or merge, including its earlier attempts.
@@ -75,9 +76,9 @@ pub struct ChangePage {
 /// A number of versions and delete markers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemovedVersions {
-    /// How many were counted.
+    /// The number counted.
     pub count: u64,
-    /// Whether these are all.
+    /// Whether the count is complete rather than a lower bound.
     pub exact: bool,
 }
 
@@ -85,15 +86,15 @@ pub struct RemovedVersions {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Change {
-    /// How.
+    /// The kind of difference.
     pub change: ChangeKind,
-    /// The key.
+    /// The object key.
     pub key: String,
-    /// Its object on the first side of a diff, or in the bucket that is restored or merged into.
+    /// The object on the first side of a diff, or in the bucket that is restored or merged into.
     pub before: Option<Side>,
-    /// Its object on the other side.
+    /// The object on the other side.
     pub after: Option<Side>,
-    /// What a restore or a merge does with it.
+    /// The action that a restore or a merge takes for this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
 }
@@ -102,11 +103,11 @@ pub struct Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ChangeKind {
-    /// Only the second side has it.
+    /// Only the second side has the key.
     Added,
-    /// Both have it.
+    /// Both sides have the key, with different objects.
     Replaced,
-    /// Only the first side has it.
+    /// Only the first side has the key.
     Deleted,
 }
 
@@ -114,34 +115,34 @@ pub enum ChangeKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Side {
-    /// Its size.
+    /// The size in bytes.
     pub size: u64,
-    /// Its entity tag, without quotes.
+    /// The ETag, without quotes.
     pub etag: String,
-    /// When it was written.
+    /// The last-modified time.
     pub modified: String,
 }
 
-/// What a restore or a merge does with a key.
+/// The action that a restore or a merge takes for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The change is made.
+    /// The change is applied.
     Applied,
-    /// Both sides have changed it, and the target's stays.
+    /// Both sides have changed the key, and the target's object is kept.
     Kept,
-    /// Both sides have changed it, and nobody has said whose stays.
+    /// Both sides have changed the key, and the request does not specify which side wins.
     Conflict,
-    /// Somebody wrote it meanwhile, and it is left alone.
+    /// The key was written concurrently and is left unchanged.
     Skipped,
 }
 
-/// One page of the use of encryption keys.
+/// One page of the report on encryption key usage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyUsagePage {
-    /// The counts of one key and bucket add up over all pages.
+    /// The usage rows. The counts for one key and bucket must be summed over all pages.
     pub usage: Vec<KeyUsage>,
-    /// What to send as `after` for the next page; `None` at the end.
+    /// The value to send as `after` for the next page; `None` on the last page.
     pub next: Option<String>,
 }
 
@@ -179,8 +180,8 @@ pub struct KeyUsage {
     pub bucket: String,
     /// `bucket`, `fork` or `snapshot`.
     pub kind: String,
-    /// Versions and unfinished uploads that need the key.
+    /// The number of versions and incomplete uploads that need the key.
     pub versions: u64,
-    /// Those of them that the server cannot decrypt with it.
+    /// How many of those the server cannot decrypt with the key.
     pub unreadable: u64,
 }

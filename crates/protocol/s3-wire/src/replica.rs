@@ -1,10 +1,10 @@
 //! Headers of requests between stores.
 
-/// When the version that is written was written first, in RFC 3339 format.
+/// The original last-modified time of the replicated version, in RFC 3339 format.
 pub const SOURCE_MTIME: &str = "x-minio-source-mtime";
-/// The entity tag that it had then.
+/// The original ETag of the replicated version.
 pub const SOURCE_ETAG: &str = "x-minio-source-etag";
-/// Says that it is to be refused rather than written as a new version.
+/// Marks a write as a replica, which must be rejected rather than stored as an ordinary new version.
 pub const REPLICATION_REQUEST: &str = "x-minio-source-replication-request";
-/// Says that a shadow asks, and of which bucket.
+/// Marks a request that a shadow bucket sends to its migration source. The value identifies the bucket.
 pub const SHADOW: &str = "x-stonecrop-shadow";

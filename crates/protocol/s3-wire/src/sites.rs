@@ -1,4 +1,4 @@
-//! The JSON of the requests about sites and replication (`docs/replication.md`).
+//! The JSON types of the requests and responses about sites and replication (`docs/replication.md`).
 
 use serde::{Deserialize, Serialize};
 
@@ -6,17 +6,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NewSite {
-    /// Its name.
+    /// The name of the site.
     pub name: String,
-    /// The access key with which it is asked.
+    /// The access key that signs requests to the site.
     pub access_key: String,
-    /// Its secret.
+    /// The secret key.
     pub secret_key: String,
-    /// All the rest.
+    /// The address and replication options.
     pub options: SiteOptions,
 }
 
-/// Where a site is, and how it is sent to. It is also stored, by the order of its fields.
+/// The address and replication options of a site. The struct is also stored, so its field order is part of the format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SiteOptions {
@@ -24,177 +24,179 @@ pub struct SiteOptions {
     pub url: String,
     /// The region to sign for.
     pub region: String,
-    /// Whether it gets only requests that every S3 service knows.
+    /// Whether the site is treated as a plain S3 service, without Stonecrop's extensions.
     pub plain: bool,
-    /// Whether it gets accounts, users, policies and keys.
+    /// Whether accounts, users, policies and keys are replicated to the site.
     pub identities: bool,
-    /// The pause between two rounds.
+    /// The interval between two rounds.
     pub every_seconds: u64,
-    /// How long the snapshots of a round are kept at most.
+    /// The maximum lifetime of a round's pinned snapshots.
     pub hold_seconds: u64,
-    /// Of those that apply at a time of day, the last one with hours counts, else the last one.
+    /// The bandwidth limits. The last limit whose time window includes the current time applies, or else the last one
+    /// without a window.
     pub limits: Vec<Limit>,
 }
 
-/// A limit of the bandwidth.
+/// A bandwidth limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Limit {
-    /// Bytes of objects a second.
+    /// The rate of object data, in bytes per second.
     pub rate: u64,
-    /// From and until which minute of the day, in UTC; `None` is always.
+    /// The time window, as start and end minute of the day in UTC; `None` means always.
     pub minutes: Option<(u16, u16)>,
 }
 
-/// A site.
+/// A configured site and its current status.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SiteEntry {
-    /// Its name.
+    /// The name of the site.
     pub name: String,
-    /// Where it is, and how it is sent to.
+    /// The address and replication options.
     pub options: SiteOptions,
-    /// Why it does not answer, or lacks the identities.
+    /// The reason why the site is unreachable or lacks the identities.
     pub error: Option<String>,
-    /// A consequence of the change that was just made to it.
+    /// A warning about the change that was just made to the site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }
 
-/// How the replication of a bucket stands.
+/// The replication status of a bucket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReplicationStatus {
     /// Whether the bucket is a read-only replica itself.
     pub replica: bool,
-    /// Whether it is replicated both ways. Only the site at which that was asked for has the other among its targets.
+    /// Whether the bucket is replicated both ways. Only the site that started the pair lists the other as a target.
     #[serde(default)]
     pub paired: bool,
-    /// Where it is replicated to.
+    /// The status of each replication target.
     pub targets: Vec<TargetStatus>,
 }
 
-/// How the replication to one bucket of a site stands.
+/// The status of the replication to one bucket at a site.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetStatus {
-    /// The site.
+    /// The name of the site.
     pub site: String,
-    /// The bucket there.
+    /// The target bucket.
     pub bucket: String,
-    /// How it is now.
+    /// The current state.
     pub state: TargetState,
-    /// Whether the rules ask for an exact copy. Otherwise the target may lack what they leave out, and have more.
+    /// Whether the rules require an exact copy. Otherwise the target may lack excluded versions, and have extra ones.
     pub exact: bool,
-    /// The last state of the source that has arrived whole.
+    /// The last state of the source that was replicated completely.
     pub last: Option<Arrived>,
-    /// What has changed here since.
+    /// The local changes since that state.
     pub pending: Pending,
-    /// Why the last round has failed, or the site cannot be asked.
+    /// The reason why the last round failed or the site cannot be queried.
     pub error: Option<String>,
-    /// How many versions have failed in the last round.
+    /// The number of versions that failed in the last round.
     pub failed: u64,
-    /// Key and reason of the first ones.
+    /// The key and the reason of the first few failures.
     pub failures: Vec<(String, String)>,
-    /// Set if changes travel both ways.
+    /// The status of the opposite direction, for two-way replication.
     #[serde(default)]
     pub two_way: Option<TwoWayStatus>,
     /// Notes on the state: checks that were not possible, and settings that differ.
     #[serde(default)]
     pub notes: Vec<String>,
-    /// The first keys of which the target serves another current version than the source.
+    /// The first few keys for which the target serves a different current version than the source.
     #[serde(default)]
     pub diverged: Vec<String>,
 }
 
-/// How the replication from a site stands.
+/// The status of the replication from a site to this cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TwoWayStatus {
-    /// The last state of the site's bucket, if it has arrived whole.
+    /// The last state of the site's bucket, if it was replicated completely.
     pub received: Option<Arrived>,
-    /// Whether that bucket has changed since, or cannot be asked.
+    /// Whether that bucket has changed since, or cannot be queried.
     pub site_has_changes: bool,
-    /// How many writes have lost against one of the other side.
+    /// The number of writes that lost a conflict with the other side.
     pub conflicts: u64,
 }
 
-/// The writes that have lost against one of the other side.
+/// The writes that lost a conflict in two-way replication.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConflictList {
-    /// How many there were.
+    /// The total number, including writes that are no longer listed.
     pub count: u64,
-    /// The last ones, oldest first.
+    /// The most recent losing versions, oldest first.
     pub lost: Vec<LostVersion>,
 }
 
-/// A version as it was before it lost.
+/// A losing version, as it was before the conflict was resolved.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LostVersion {
-    /// Its key.
+    /// The object key.
     pub key: String,
-    /// Its id, unless it is the null version.
+    /// The version id; `None` for the null version.
     pub version: Option<String>,
-    /// Its `Last-Modified`.
+    /// The `Last-Modified` time.
     pub modified: String,
-    /// Its size.
+    /// The size in bytes.
     pub size: u64,
-    /// The site that it was written at; `None` is this cluster.
+    /// The site at which the version was written; `None` is this cluster.
     pub site: Option<String>,
-    /// The snapshot there that keeps it, as the name of a bucket.
+    /// The snapshot at that site that preserves the version, as a bucket name.
     pub snapshot: String,
-    /// When it lost.
+    /// The time at which the conflict was detected.
     pub noticed: String,
 }
 
-/// How a target is.
+/// The state of a replication target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum TargetState {
-    /// Hashes have shown that it has all, it can read all, and neither side has changed since.
+    /// Digests have verified that the target has all versions. It can read them, and neither side has changed since.
     Proven,
-    /// A plain S3 service or an older release has all, but cannot tell whether it can read it.
+    /// The target has all data, but as a plain S3 service or an older release it cannot report whether that is
+    /// readable.
     Compared,
-    /// It lacks the versions under customers' keys, or serves other current versions.
+    /// The target lacks SSE-C versions or Deny statements, or its current versions differ or could not be compared.
     Incomplete,
-    /// Something is left to send or to compare.
+    /// Some changes are not yet sent or verified.
     Behind,
-    /// The last round has failed, or the site cannot be asked.
+    /// The last round failed, the site cannot be queried, or versions are unreadable.
     Failing,
     /// No rule is enabled.
     Disabled,
 }
 
-/// A state of the source that has arrived.
+/// A state of the source that was replicated completely.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Arrived {
-    /// When the source was so. Nothing that is pending is older.
+    /// The time of the source's snapshot. All earlier changes are replicated.
     pub taken: String,
-    /// When it was proven or compared.
+    /// The time at which the target was verified or compared.
     pub checked: String,
-    /// The digest of what the rules select of it.
+    /// The digest of the versions that the rules select.
     pub digest: String,
-    /// Its versions and delete markers.
+    /// The number of versions, including delete markers.
     pub versions: u64,
-    /// Their size.
+    /// The total size of the versions, in bytes.
     pub bytes: u64,
-    /// Versions under customers' keys, which are not sent.
+    /// The number of SSE-C versions, which are not replicated.
     pub skipped: u64,
 }
 
-/// Changes that are not known to have arrived.
+/// The changes that are not confirmed as replicated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Pending {
-    /// How many versions.
+    /// The number of changed versions.
     pub versions: u64,
-    /// Bytes to send.
+    /// The number of bytes to send.
     pub bytes: u64,
     /// Bytes that were replaced or deleted, and that the snapshot of the last round keeps.
     pub held: u64,
-    /// Whether counting has stopped before the end.
+    /// Whether counting stopped early, so that the figures are lower bounds.
     pub more: bool,
 }

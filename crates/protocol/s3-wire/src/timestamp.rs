@@ -1,4 +1,4 @@
-//! The three ways in which S3 writes a moment.
+//! Formats and parses the timestamps that S3 uses in headers, XML bodies, signatures and access logs.
 
 use std::borrow::Cow;
 use std::time::{Duration, SystemTime};
@@ -8,50 +8,50 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime};
 
-/// When the year 9999 ends, in seconds since 1970: no form can say a later moment.
+/// The end of the year 9999, in seconds since 1970. No format can represent a later time.
 const SECONDS_END: u64 = 253_402_300_800;
 
-/// `2013-05-24T00:00:00Z`, which clients write as well.
+/// `2013-05-24T00:00:00Z`: the format without fractional seconds, which clients also send.
 const ISO_8601_SECONDS: &[BorrowedFormatItem<'_>] =
     format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]Z");
 
-/// `2013-05-24T00:00:00.000Z`: what XML bodies carry; clients write any number of digits behind the second.
+/// `2013-05-24T00:00:00.000Z`: the format in XML bodies. Clients send any number of fractional digits.
 const ISO_8601: &[BorrowedFormatItem<'_>] =
     format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond]Z");
 
-/// `20130524T000000Z`: what signatures carry.
+/// `20130524T000000Z`: the format in signatures.
 const ISO_8601_BASIC: &[BorrowedFormatItem<'_>] = format_description!("[year][month][day]T[hour][minute][second]Z");
 
-/// `06/Feb/2019:00:00:38 +0000`: what the logs of buckets carry.
+/// `06/Feb/2019:00:00:38 +0000`: the format in bucket access logs.
 const LOG_DATE: &[BorrowedFormatItem<'_>] =
     format_description!("[day]/[month repr:short]/[year]:[hour]:[minute]:[second] +0000");
 
-/// `2019-02-06-00-00-38`: what their keys carry, and the days that may stand before that.
+/// `2019-02-06-00-00-38`: the format in the keys of access logs. `LOG_KEY_DAY` is their optional date prefix.
 const LOG_KEY: &[BorrowedFormatItem<'_>] = format_description!("[year]-[month]-[day]-[hour]-[minute]-[second]");
 const LOG_KEY_DAY: &[BorrowedFormatItem<'_>] = format_description!("[year]/[month]/[day]");
 
-/// Writes `moment` for a line of a bucket's log.
+/// Formats `moment` for a line of an access log.
 pub fn log_date(moment: UnixMillis) -> String {
     format(moment, LOG_DATE)
 }
 
-/// Writes `moment` for the key of a bucket's log.
+/// Formats `moment` for the key of an access log.
 pub fn log_key(moment: UnixMillis) -> String {
     format(moment, LOG_KEY)
 }
 
-/// Writes the day of `moment` for the key of a bucket's log.
+/// Formats the day of `moment` for the key of an access log.
 pub fn log_key_day(moment: UnixMillis) -> String {
     format(moment, LOG_KEY_DAY)
 }
 
-/// Writes `moment` for an HTTP header; parts of a second are dropped. Beyond the year 9999 the epoch is as good as any.
+/// Formats `moment` for an HTTP header, without fractional seconds. Times after the year 9999 become the epoch.
 pub fn http_date(moment: UnixMillis) -> String {
     let seconds = Some(moment.0 / 1000).filter(|seconds| *seconds < SECONDS_END).unwrap_or_default();
     httpdate::fmt_http_date(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds))
 }
 
-/// Writes `moment` for an XML body. By hand, since a listing holds a thousand of them.
+/// Formats `moment` for an XML body. The code is handwritten for speed, because a listing has a thousand timestamps.
 pub fn iso_8601(moment: UnixMillis) -> String {
     let moment = date_time(moment);
     let (year, month, day) = moment.to_calendar_date();
@@ -75,18 +75,18 @@ pub fn iso_8601(moment: UnixMillis) -> String {
     str::from_utf8(&text).expect("digits and separators are ASCII").to_owned()
 }
 
-/// Writes `moment` for an XML body of a service that knows no parts of seconds.
+/// Formats `moment` for an XML body, without fractional seconds.
 pub fn iso_8601_seconds(moment: UnixMillis) -> String {
     format(moment, ISO_8601_SECONDS)
 }
 
-/// Writes `moment` for a string to sign.
+/// Formats `moment` for a string to sign.
 pub fn iso_8601_basic(moment: UnixMillis) -> String {
     format(moment, ISO_8601_BASIC)
 }
 
-/// Reads an HTTP date in any of its three forms. Clients that take it for a date of mail (RFC 5322) write the zone as
-/// an offset, which AWS accepts. So it does a weekday that is not that of the date.
+/// Parses an HTTP date in any of its three formats. Like AWS, it also accepts a wrong weekday, and a zero offset
+/// instead of `GMT`, which clients send that use email dates (RFC 5322).
 pub fn parse_http_date(text: &str) -> Option<UnixMillis> {
     let with_offset = ["+0000", "-0000"].iter().find_map(|zone| text.strip_suffix(zone));
     let text = with_offset.map_or(Cow::Borrowed(text), |rest| Cow::Owned(format!("{rest}GMT")));
@@ -94,7 +94,7 @@ pub fn parse_http_date(text: &str) -> Option<UnixMillis> {
     Some(UnixMillis(moment.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs() * 1000))
 }
 
-/// The library refuses a wrong weekday.
+/// Tries each weekday in turn, because `httpdate` rejects a wrong one.
 fn parse_on_any_weekday(text: &str) -> Option<SystemTime> {
     let names = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
     let name = &text[..text.find(|letter: char| !letter.is_ascii_alphabetic())?];
@@ -107,17 +107,17 @@ fn parse_on_any_weekday(text: &str) -> Option<SystemTime> {
     dates.filter_map(|date| httpdate::parse_http_date(&date).ok()).next()
 }
 
-/// Reads the moment of a signature.
+/// Parses the timestamp of a signature.
 pub fn parse_iso_8601_basic(text: &str) -> Option<UnixMillis> {
     parse(text, ISO_8601_BASIC)
 }
 
-/// Reads a moment of an XML body, where clients write ISO 8601 or an HTTP date.
+/// Parses a timestamp in an XML body, where clients send ISO 8601 or an HTTP date.
 pub fn parse_any(text: &str) -> Option<UnixMillis> {
     [ISO_8601, ISO_8601_SECONDS].iter().find_map(|form| parse(text, form)).or_else(|| parse_http_date(text))
 }
 
-/// Reads a moment of RFC 3339, with any offset and any number of decimals.
+/// Parses an RFC 3339 timestamp with any offset and any number of fractional digits.
 pub fn parse_rfc_3339(text: &str) -> Option<UnixMillis> {
     let moment = OffsetDateTime::parse(text, &time::format_description::well_known::Rfc3339).ok()?;
     u64::try_from(moment.unix_timestamp_nanos() / 1_000_000).ok().map(UnixMillis)
@@ -127,7 +127,7 @@ fn format(moment: UnixMillis, form: &[BorrowedFormatItem<'_>]) -> String {
     date_time(moment).format(&form).unwrap_or_default()
 }
 
-/// Beyond the year 9999 no form can say the moment; the epoch is as good as any.
+/// Converts `moment` to a calendar time. Times after the year 9999, which no format can represent, become the epoch.
 fn date_time(moment: UnixMillis) -> OffsetDateTime {
     let nanoseconds = i128::from(moment.0) * 1_000_000;
     OffsetDateTime::from_unix_timestamp_nanos(nanoseconds).unwrap_or(OffsetDateTime::UNIX_EPOCH)

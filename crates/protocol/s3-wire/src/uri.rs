@@ -9,7 +9,7 @@ use crate::{Error, ErrorCode, Result};
 /// Every byte that SigV4's `UriEncode` escapes.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
-/// The same for the path, whose slashes stay.
+/// The bytes that are escaped in a path, where slashes are preserved.
 const ENCODED_PATH: &AsciiSet = &ENCODED.remove(b'/');
 
 /// Encodes `text` as SigV4 does in names and values of the query.
@@ -56,7 +56,7 @@ fn hexadecimal(digit: u8) -> Option<u8> {
     }
 }
 
-/// The decoded query of a request, in its order.
+/// The decoded query parameters of a request, in their original order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
     pairs: Vec<(String, String)>,
@@ -81,29 +81,29 @@ impl Query {
         Ok(Self { pairs: segments.map(decode_pair).collect::<Result<_>>()? })
     }
 
-    /// The first value of `name`.
+    /// Returns the first value of `name`.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.pairs.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
     }
 
-    /// Whether `name` occurs, with or without a value.
+    /// Returns whether `name` occurs, with or without a value.
     pub fn has(&self, name: &str) -> bool {
         self.get(name).is_some()
     }
 
-    /// The only value of `name`; `None` when it is missing or repeated.
+    /// Returns the only value of `name`, or `None` if it is missing or repeated.
     pub fn get_single(&self, name: &str) -> Option<&str> {
         let mut values = self.pairs.iter().filter(|(found, _)| found == name);
         let first = values.next()?;
         values.next().is_none().then_some(first.1.as_str())
     }
 
-    /// The first value of `name` unless it is empty, which S3 treats as missing in most places.
+    /// Returns the first value of `name` unless it is empty, which S3 treats as missing in most places.
     pub fn get_non_empty(&self, name: &str) -> Option<&str> {
         self.get(name).filter(|value| !value.is_empty())
     }
 
-    /// All pairs.
+    /// Returns all names and values.
     pub fn pairs(&self) -> &[(String, String)] {
         &self.pairs
     }

@@ -1,10 +1,10 @@
-//! The files of an S3 Inventory report: lists as gzipped CSV, and the manifests that name them.
+//! The files of an S3 Inventory report: lists as gzipped CSV, and the manifests that refer to them.
 //!
-//! A [`Report`] takes rows and gives [`File`]s, which the caller stores in that order. The layout is that of the Amazon
-//! S3 user guide, "Locating your inventory list".
+//! A [`Report`] takes rows and returns [`File`]s, which the caller stores in that order. The layout is that of the
+//! Amazon S3 user guide, "Locating your inventory list".
 //!
-//! Invariants: `manifest.checksum` comes last, so a report that has it is complete. One list is in memory at a time.
-//! This module knows neither where rows come from nor how files are stored.
+//! Invariants: `manifest.checksum` comes last, so a report that has it is complete. Only one list is in memory at a
+//! time. The caller supplies the rows and stores the files.
 
 mod report;
 

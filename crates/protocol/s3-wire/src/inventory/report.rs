@@ -1,4 +1,4 @@
-//! [`Report`]: rows in, files out.
+//! [`Report`]: converts inventory rows into list files and manifests.
 
 use std::io::Write;
 
@@ -13,15 +13,15 @@ use crate::{timestamp, uri};
 /// A list is closed once it has this many compressed bytes.
 const LIST_SIZE: usize = 8 << 20;
 
-/// What a report is about, and where it goes.
+/// The source, destination and columns of a report.
 pub struct Layout {
     /// The bucket whose objects are listed.
     pub source: String,
-    /// The bucket that gets the files.
+    /// The bucket that receives the files.
     pub destination: String,
-    /// The folder there; may be empty.
+    /// The key prefix in the destination bucket; may be empty.
     pub prefix: String,
-    /// Tells the reports of one source apart.
+    /// The id that distinguishes the reports of one source bucket.
     pub id: String,
     /// The columns that follow `Bucket` and `Key`.
     pub columns: Vec<&'static str>,
@@ -29,11 +29,11 @@ pub struct Layout {
 
 /// An object to put into the destination.
 pub struct File {
-    /// Its key.
+    /// The object key.
     pub key: String,
-    /// Its `Content-Type`.
+    /// The `Content-Type`.
     pub content_type: &'static str,
-    /// Its bytes.
+    /// The content.
     pub body: Vec<u8>,
 }
 
@@ -54,7 +54,7 @@ struct ClosedList {
 }
 
 impl Layout {
-    /// The folder of all files, with a slash at its end.
+    /// Returns the common key prefix of all files, with a trailing slash.
     pub fn folder(&self) -> String {
         let Self { prefix, source, id, .. } = self;
         let slash = if prefix.is_empty() || prefix.ends_with('/') { "" } else { "/" };
@@ -63,12 +63,13 @@ impl Layout {
 }
 
 impl Report {
-    /// An empty report. `unique` is a random number, which keeps its lists from replacing those of another.
+    /// Creates an empty report. `unique` is a random number that keeps its lists from overwriting another report's.
     pub fn new(layout: Layout, began: UnixMillis, unique: u128) -> Self {
         Self { layout, began, unique, list_size: LIST_SIZE, open: None, closed: Vec::new() }
     }
 
-    /// Adds the row of an object, with a value for each of [`Layout::columns`]. Returns the list that this has filled.
+    /// Adds the row of an object, with a value for each of [`Layout::columns`]. Returns the list file if it is now
+    /// full.
     #[must_use]
     pub fn add(&mut self, key: &str, values: &[String]) -> Option<File> {
         assert_eq!(values.len(), self.layout.columns.len(), "a row has a value for each column");
@@ -80,12 +81,12 @@ impl Report {
         if list.get_ref().len() < self.list_size { None } else { self.close_list() }
     }
 
-    /// The key of `manifest.json`.
+    /// Returns the key of `manifest.json`.
     pub fn manifest_key(&self) -> String {
         self.dated_key("manifest.json")
     }
 
-    /// The last list and the manifests.
+    /// Returns the last list and the manifests.
     pub fn finish(mut self) -> Vec<File> {
         let last = self.close_list();
         let link = |list: &ClosedList| format!("s3://{}/{}\n", self.layout.destination, list.key);

@@ -1,7 +1,8 @@
-//! A received document as a tree of elements.
+//! Parses a received XML document into a tree of elements.
 //!
-//! The caller bounds the size of the text; depth and number of elements are bounded here. Document types are refused
-//! and no entity is expanded but XML's own five, so a small body cannot become a large one.
+//! The caller bounds the size of the text. This module bounds the depth and the number of elements. DOCTYPE
+//! declarations are rejected and only XML's five predefined entities are expanded, which prevents entity expansion
+//! attacks.
 
 use quick_xml::events::{BytesRef, Event};
 use quick_xml::reader::Reader;
@@ -23,32 +24,32 @@ pub struct Element {
 }
 
 impl Element {
-    /// Reads the document in `body` and checks that its root is called `root`.
+    /// Parses the document in `body` and checks that its root element is called `root`.
     ///
     /// # Errors
     ///
-    /// `MalformedXML` for everything else.
+    /// `MalformedXML` if the document is invalid, exceeds the limits, or has another root.
     pub fn parse(body: &[u8], root: &str) -> Result<Self> {
         let document = read_text(body).and_then(|text| parse_document(&text));
         document.filter(|element| element.name == root).ok_or_else(|| ErrorCode::MalformedXml.into())
     }
 
-    /// Its name, without a namespace prefix.
+    /// Returns the name, without a namespace prefix.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// All children, in order.
+    /// Returns all children, in order.
     pub fn all_children(&self) -> &[Element] {
         &self.children
     }
 
-    /// All children called `name`, in order.
+    /// Returns all children called `name`, in order.
     pub fn children<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Element> {
         self.children.iter().filter(move |child| child.name == name)
     }
 
-    /// The only child called `name`; `None` when there is none.
+    /// Returns the only child called `name`, or `None` if there is none.
     ///
     /// # Errors
     ///
@@ -59,7 +60,7 @@ impl Element {
         if found.next().is_some() { Err(ErrorCode::MalformedXml.into()) } else { Ok(first) }
     }
 
-    /// The text of the only child called `name`, as it stands.
+    /// Returns the untrimmed text of the only child called `name`.
     ///
     /// # Errors
     ///
@@ -68,17 +69,17 @@ impl Element {
         Ok(self.child(name)?.map(|child| child.text.as_str()))
     }
 
-    /// Its own text, as it stands.
+    /// Returns the element's own text, untrimmed.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// Whether the element holds neither children nor text but white space.
+    /// Returns whether the element has no children and no text other than white space.
     pub fn is_empty(&self) -> bool {
         self.children.is_empty() && self.text.trim().is_empty()
     }
 
-    /// Shows itself, which lies `depth` deep, and all that it holds.
+    /// Calls `see` for this element, which is at `depth`, and for all its descendants.
     #[cfg(any(test, feature = "fuzzing"))]
     pub(crate) fn visit(&self, depth: usize, see: &mut dyn FnMut(usize, &Self)) {
         see(depth, self);
@@ -86,7 +87,7 @@ impl Element {
     }
 }
 
-/// `None` for anything that is not one well-formed element, with comments and a declaration around it at most.
+/// Parses exactly one well-formed root element, or returns `None`. Comments and a declaration may surround it.
 fn parse_document(text: &str) -> Option<Element> {
     let mut reader = Reader::from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
     let mut open: Vec<Element> = Vec::new();
@@ -128,8 +129,8 @@ fn close(open: &mut Vec<Element>, root: &mut Option<Element>) -> Option<()> {
     Some(())
 }
 
-/// Adds text to the innermost open element. Outside of the root only white space may stand. A NUL is refused: no
-/// document can say it, so that what holds one could not be read back once it is written.
+/// Adds text to the innermost open element. Only white space is allowed outside the root. NUL is rejected because XML
+/// cannot represent it, so a value that contains it could not be written and parsed again.
 fn append(open: &mut [Element], text: &str) -> Option<()> {
     (!text.contains('\0')).then_some(())?;
     match open.last_mut() {
@@ -139,7 +140,7 @@ fn append(open: &mut [Element], text: &str) -> Option<()> {
     Some(())
 }
 
-/// A character reference, or one of the five entities that XML predefines.
+/// Resolves a character reference, or one of the five entities that XML predefines.
 fn resolve(reference: &BytesRef<'_>) -> Option<char> {
     if let Some(character) = reference.resolve_char_ref().ok()? {
         return Some(character);

@@ -1,4 +1,4 @@
-//! XML bodies: a reader for the few that clients send, a writer for all that we send.
+//! XML bodies: a parser for requests and a writer for responses.
 
 mod element;
 mod writer;

@@ -4,7 +4,7 @@ use std::fmt::{Display, Write};
 
 use crate::xml::NAMESPACE;
 
-/// What begins every document.
+/// The XML declaration that starts every document.
 pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
 /// A document being written. Elements appear in the order of the calls.
@@ -24,7 +24,7 @@ impl Writer {
         Self::start(format!("<{root} xmlns=\"{namespace}\">"), root)
     }
 
-    /// A document of one element that holds text.
+    /// Creates a document with a single element that contains `text`.
     pub fn leaf(root: &'static str, text: &str) -> Self {
         let mut document = Self::new(root);
         document.escaped(text);
@@ -46,7 +46,7 @@ impl Writer {
         self.open.push(name);
     }
 
-    /// Opens an element that says which kind of grantee it is.
+    /// Opens an element with an `xsi:type` attribute, which gives the kind of a grantee.
     pub fn open_typed(&mut self, name: &'static str, kind: &'static str) {
         let schema = "http://www.w3.org/2001/XMLSchema-instance";
         self.raw(format_args!("<{name} xmlns:xsi=\"{schema}\" xsi:type=\"{kind}\">"));
@@ -77,7 +77,7 @@ impl Writer {
         self.tag("</", name);
     }
 
-    /// Closes what is open and returns the document.
+    /// Closes all open elements and returns the document.
     pub fn finish(mut self) -> String {
         while !self.open.is_empty() {
             self.close();
@@ -95,8 +95,8 @@ impl Writer {
         self.text.push('>');
     }
 
-    /// Escapes markup, and control characters as references. XML 1.0 has no way to say most of these at all; AWS writes
-    /// references too, and `encoding-type=url` is the way for clients whose parsers refuse them.
+    /// Escapes markup, and writes control characters as character references. XML 1.0 forbids most of those, but AWS
+    /// writes such references too. Clients whose parsers reject them can use `encoding-type=url`.
     fn escaped(&mut self, text: &str) {
         let mut rest = text;
         while let Some(at) = rest.bytes().position(|byte| MAY_BEGIN_SPECIAL[usize::from(byte)]) {
@@ -131,7 +131,7 @@ const MAY_BEGIN_SPECIAL: [bool; 256] = {
     table
 };
 
-/// Whether XML 1.0 can hold the character as it is, apart from markup.
+/// Returns whether XML 1.0 can contain the character unescaped, disregarding markup.
 pub fn is_writable(character: char) -> bool {
     match character {
         '\t' | '\n' => true,
