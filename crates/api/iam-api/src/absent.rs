@@ -1,5 +1,6 @@
-//! Calls about what nobody has here. They answer as on AWS where there is none, since tools ask before they delete a
-//! user or a role: instance profiles, passwords, second factors, certificates and keys of other services.
+//! Actions on features that Stonecrop does not have: instance profiles, passwords, MFA devices, signing certificates
+//! and credentials for other services. They respond as AWS does when none exist, because tools call them before
+//! deleting a user or role.
 
 use identity::Page;
 use s3_wire::xml::Writer;
@@ -8,41 +9,41 @@ use crate::answer::write_page;
 use crate::call::Call;
 use crate::error::Result;
 
-/// ListInstanceProfilesForRole.
+/// Handles ListInstanceProfilesForRole.
 pub(crate) async fn list_instance_profiles_for_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     call.directory().roles().find(call.account(), call.parameters.required("RoleName")?.to_owned()).await?;
     write_none(document, "InstanceProfiles");
     Ok(())
 }
 
-/// GetLoginProfile and DeleteLoginProfile.
+/// Handles GetLoginProfile and DeleteLoginProfile, which always fail because no login profile exists.
 pub(crate) async fn login_profile(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let name = call.user_name()?.unwrap_or_else(|| call.account());
     Err(identity::Error::NoSuchEntity { what: "Login Profile for User", name }.into())
 }
 
-/// ListMFADevices.
+/// Handles ListMFADevices.
 pub(crate) async fn list_mfa_devices(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     of_user(call, document, "MFADevices").await
 }
 
-/// ListVirtualMFADevices.
+/// Handles ListVirtualMFADevices.
 pub(crate) async fn list_virtual_mfa_devices(_: &Call<'_>, document: &mut Writer) -> Result<()> {
     write_none(document, "VirtualMFADevices");
     Ok(())
 }
 
-/// ListSigningCertificates.
+/// Handles ListSigningCertificates.
 pub(crate) async fn list_signing_certificates(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     of_user(call, document, "Certificates").await
 }
 
-/// ListSSHPublicKeys.
+/// Handles ListSSHPublicKeys.
 pub(crate) async fn list_ssh_public_keys(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     of_user(call, document, "SSHPublicKeys").await
 }
 
-/// ListServiceSpecificCredentials.
+/// Handles ListServiceSpecificCredentials.
 pub(crate) async fn list_service_specific_credentials(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     of_user(call, document, "ServiceSpecificCredentials").await
 }

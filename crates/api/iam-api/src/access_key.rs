@@ -1,4 +1,4 @@
-//! Access keys.
+//! The IAM actions on access keys.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::answer::{page_of, write_page, write_time};
 use crate::call::Call;
 use crate::error::{CallError, Result};
 
-/// CreateAccessKey. `DurationSeconds`, which AWS does not have, lets the key end on its own.
+/// Handles CreateAccessKey. The optional `DurationSeconds`, a Stonecrop extension, makes the key expire.
 pub(crate) async fn create_access_key(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let expires = call.parameters.number("DurationSeconds")?.map(|seconds| {
         let duration = Duration::from_secs(seconds.into());
@@ -25,7 +25,7 @@ pub(crate) async fn create_access_key(call: &Call<'_>, document: &mut Writer) ->
     Ok(())
 }
 
-/// UpdateAccessKey.
+/// Handles UpdateAccessKey.
 pub(crate) async fn update_access_key(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let id = call.parameters.required("AccessKeyId")?.to_owned();
     let active = match call.parameters.required("Status")? {
@@ -36,13 +36,13 @@ pub(crate) async fn update_access_key(call: &Call<'_>, _: &mut Writer) -> Result
     Ok(call.directory().users().set_access_key_active(call.key_holder()?, id, active).await?)
 }
 
-/// DeleteAccessKey.
+/// Handles DeleteAccessKey.
 pub(crate) async fn delete_access_key(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let id = call.parameters.required("AccessKeyId")?.to_owned();
     Ok(call.directory().users().delete_access_key(call.key_holder()?, id).await?)
 }
 
-/// ListAccessKeys.
+/// Handles ListAccessKeys.
 pub(crate) async fn list_access_keys(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let (holder, listing) = (call.key_holder()?, call.parameters.listing()?);
     let page = page_of(call.directory().users().list_access_keys(holder).await?, &listing, |key| key.id.clone());
@@ -51,7 +51,7 @@ pub(crate) async fn list_access_keys(call: &Call<'_>, document: &mut Writer) -> 
     Ok(())
 }
 
-/// GetAccessKeyLastUsed: as far as this node knows, some minutes ago at worst.
+/// Handles GetAccessKeyLastUsed. Uses on other nodes appear with a delay of some minutes.
 pub(crate) async fn get_access_key_last_used(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let id = call.parameters.required("AccessKeyId")?.to_owned();
     let KeyHolder { account, user } = call.directory().users().find_key_holder(id.clone()).await?;
@@ -71,7 +71,7 @@ pub(crate) async fn get_access_key_last_used(call: &Call<'_>, document: &mut Wri
 }
 
 fn write(document: &mut Writer, key: &AccessKeyEntry, account: &str) {
-    // AWS calls the root user by its account.
+    // AWS reports the account ID as the name of the root user.
     document.text("UserName", key.user.as_deref().unwrap_or(account));
     document.text("AccessKeyId", &key.id);
     document.text("Status", if key.active { "Active" } else { "Inactive" });

@@ -1,11 +1,11 @@
-//! The account as a whole.
+//! The IAM action that summarizes an account's entities and quotas.
 
 use s3_wire::xml::Writer;
 
 use crate::call::Call;
 use crate::error::Result;
 
-/// GetAccountSummary.
+/// Handles GetAccountSummary.
 pub(crate) async fn get_account_summary(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let summary = call.directory().accounts().summary(call.account()).await?;
     let entries = [

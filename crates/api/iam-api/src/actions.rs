@@ -1,4 +1,4 @@
-//! Every action: what it needs, and what answers it.
+//! The dispatch table of all IAM and STS actions, with the required permission and the handler of each.
 
 use iam::Action;
 use s3_wire::xml::Writer;
@@ -11,10 +11,10 @@ use crate::{
     session, user, web_identity,
 };
 
-/// Declares what each action is called, what it needs, on what, and which function answers it.
+/// Declares each action's name, handler, required permission and target resource.
 macro_rules! calls {
     ($($namespace:ident { $($name:literal => $module:ident :: $function:ident, $action:ident on $subject:ident;)* })*) => {
-        /// Answers `call` of the action `name`.
+        /// Authorizes and runs the action `name`, and returns the XML response.
         pub(crate) async fn run(call: &Call<'_>, name: &str) -> Result<String> {
             match name {
                 $($($name => {
@@ -29,7 +29,7 @@ macro_rules! calls {
             }
         }
 
-        /// The action called `name`, as logs and metrics know it.
+        /// Returns `name` as a static string for logs and metrics, or `None` if the action is unknown.
         pub fn known_name(name: &str) -> Option<&'static str> {
             match name {
                 $($($name => Some($name),)*)*
@@ -37,7 +37,7 @@ macro_rules! calls {
             }
         }
 
-        /// Every action with what it needs.
+        /// Every action name with its required permission.
         #[cfg(test)]
         const ALL: &[(&str, Action)] = &[$($(($name, Action::$action),)*)*];
     };

@@ -1,4 +1,4 @@
-//! Answers of the Query protocol.
+//! Helpers that write the XML responses of the AWS Query protocol.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use s3_wire::timestamp;
 use s3_wire::uri;
 use s3_wire::xml::Writer;
 
-/// The namespace of IAM's answers.
+/// The XML namespace of IAM responses.
 pub(crate) const IAM_NAMESPACE: &str = "https://iam.amazonaws.com/doc/2010-05-08/";
 
-/// The namespace of STS's answers.
+/// The XML namespace of STS responses.
 pub(crate) const STS_NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
 
-/// Ends a document, which is in its root element.
+/// Appends the response metadata and finishes the document. Only the root element may still be open.
 pub(crate) fn finish(mut document: Writer, request_id: &str) -> String {
     document.open("ResponseMetadata");
     document.text("RequestId", request_id);
@@ -22,17 +22,17 @@ pub(crate) fn finish(mut document: Writer, request_id: &str) -> String {
     document.finish()
 }
 
-/// Writes a moment: IAM knows no parts of seconds.
+/// Writes a timestamp in whole seconds, as IAM does.
 pub(crate) fn write_time(document: &mut Writer, name: &'static str, moment: UnixMillis) {
     document.value(name, timestamp::iso_8601_seconds(moment));
 }
 
-/// Writes the document of a policy, percent-encoded as IAM does.
+/// Writes a policy document, percent-encoded as in IAM.
 pub(crate) fn write_policy(document: &mut Writer, name: &'static str, policy: &str) {
     document.value(name, uri::encode(policy));
 }
 
-/// Writes tags; none of them as nothing.
+/// Writes the `Tags` element, or nothing if there are no tags.
 pub(crate) fn write_tags(document: &mut Writer, tags: &BTreeMap<String, String>) {
     if tags.is_empty() {
         return;
@@ -47,7 +47,7 @@ pub(crate) fn write_tags(document: &mut Writer, tags: &BTreeMap<String, String>)
     document.close();
 }
 
-/// Writes a list of texts.
+/// Writes a list of strings.
 pub(crate) fn write_texts(document: &mut Writer, name: &'static str, texts: &[String]) {
     document.open(name);
     for text in texts {
@@ -66,7 +66,7 @@ pub(crate) fn write_boundary(document: &mut Writer, boundary: Option<&str>) {
     }
 }
 
-/// The page that `listing` wants of entries that are all at hand, each of which has a name of its own.
+/// Selects the page that `listing` requests from a complete list. `name` returns each entry's unique marker.
 pub(crate) fn page_of<T>(all: Vec<T>, listing: &Listing, name: impl Fn(&T) -> String) -> Page<T> {
     let skipped = match &listing.marker {
         Some(marker) => all.iter().position(|entry| name(entry) == *marker).map_or(all.len(), |position| position + 1),
@@ -78,7 +78,7 @@ pub(crate) fn page_of<T>(all: Vec<T>, listing: &Listing, name: impl Fn(&T) -> St
     Page { entries, marker }
 }
 
-/// Writes a page: its entries under `name`, and whether there are more.
+/// Writes the entries of a page in the element `name`, followed by the pagination fields.
 pub(crate) fn write_page<T>(
     document: &mut Writer,
     name: &'static str,
@@ -95,7 +95,7 @@ pub(crate) fn write_page<T>(
     write_end(document, page);
 }
 
-/// Writes whether there are more pages.
+/// Writes the pagination fields `IsTruncated` and `Marker`.
 pub(crate) fn write_end<T>(document: &mut Writer, page: &Page<T>) {
     document.value("IsTruncated", page.marker.is_some());
     if let Some(marker) = &page.marker {

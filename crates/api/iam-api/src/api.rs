@@ -1,4 +1,4 @@
-//! [`IamApi`]: from a call to its answer.
+//! [`IamApi`]: the entry point that turns an IAM or STS request into a response.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,56 +16,56 @@ use crate::call::{Call, Caller};
 use crate::error::{CallError, Result};
 use crate::external::Logins;
 
-/// Actions whose proof is no signature.
+/// The actions that authenticate the caller without a request signature.
 const UNSIGNED: [&str; 3] = ["AssumeRoleWithLDAPIdentity", "AssumeRoleWithWebIdentity", "AssumeRoleWithCertificate"];
 
-/// IAM and STS over the identities of one directory.
+/// The IAM and STS service for one identity directory.
 pub struct IamApi {
     pub(crate) env: Env,
     pub(crate) directory: Arc<Directory>,
     pub(crate) issuers: Issuers,
     pub(crate) logins: Logins,
-    /// The region that conditions are told.
+    /// The value of the condition key `aws:RequestedRegion`.
     pub(crate) region: String,
 }
 
-/// A call whose signature has been checked.
+/// An IAM or STS request whose signature, if it has one, has been verified.
 pub struct Request {
-    /// What it says.
+    /// The request parameters.
     pub parameters: Parameters,
-    /// Who has signed it; `None` when nobody has.
+    /// The owner of the signing key, or `None` for an unsigned request.
     pub signer: Option<Arc<Known>>,
-    /// Its headers.
+    /// The HTTP headers.
     pub headers: HeaderMap,
     /// The client's address, if it is known.
     pub address: Option<IpAddr>,
-    /// Whether the client speaks TLS.
+    /// Whether the client uses TLS.
     pub is_secure: bool,
-    /// What the client has proved by TLS.
+    /// The client's verified TLS certificate, if any.
     pub client_certificate: Option<ClientCertificate>,
-    /// Its id.
+    /// The request ID.
     pub request_id: String,
 }
 
 impl IamApi {
-    /// Serves the identities of `directory`, and asks `issuers` about tokens of others.
+    /// Creates the service for `directory`. `issuers` verifies the tokens of identity providers.
     pub fn new(env: Env, directory: Arc<Directory>, issuers: Issuers, region: String) -> Self {
         Self { env, directory, issuers, logins: Logins::default(), region }
     }
 
-    /// The same, which gives sessions to the users of `logins`, too.
+    /// Enables sessions for the OIDC and LDAP users of `logins`.
     #[must_use]
     pub fn with_logins(self, logins: Logins) -> Self {
         Self { logins, ..self }
     }
 
-    /// Does what `request` asks for. Returns the document that answers it.
+    /// Executes `request` and returns the XML response.
     ///
     /// # Errors
     ///
-    /// What AWS answers for what is wrong with it.
+    /// The error that AWS returns for the same failure.
     pub fn answer(&self, request: Request) -> BoxFuture<'_, Result<String>> {
-        // The box makes this crate compile all actions, not its caller (decision 0034).
+        // Boxing the future makes the actions compile in this crate instead of in the caller's (decision 0034).
         Box::pin(self.run(request))
     }
 

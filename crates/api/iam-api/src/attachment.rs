@@ -1,4 +1,4 @@
-//! Managed policies attached to users, groups and roles.
+//! The IAM actions that attach managed policies to users, groups and roles.
 
 use identity::HolderKind;
 use s3_wire::xml::Writer;
@@ -7,47 +7,47 @@ use crate::answer::write_page;
 use crate::call::Call;
 use crate::error::Result;
 
-/// AttachUserPolicy.
+/// Handles AttachUserPolicy.
 pub(crate) async fn attach_user_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     attach(call, HolderKind::User, "UserName").await
 }
 
-/// DetachUserPolicy.
+/// Handles DetachUserPolicy.
 pub(crate) async fn detach_user_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     detach(call, HolderKind::User, "UserName").await
 }
 
-/// ListAttachedUserPolicies.
+/// Handles ListAttachedUserPolicies.
 pub(crate) async fn list_attached_user_policies(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     list(call, HolderKind::User, "UserName", document).await
 }
 
-/// AttachGroupPolicy.
+/// Handles AttachGroupPolicy.
 pub(crate) async fn attach_group_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     attach(call, HolderKind::Group, "GroupName").await
 }
 
-/// DetachGroupPolicy.
+/// Handles DetachGroupPolicy.
 pub(crate) async fn detach_group_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     detach(call, HolderKind::Group, "GroupName").await
 }
 
-/// ListAttachedGroupPolicies.
+/// Handles ListAttachedGroupPolicies.
 pub(crate) async fn list_attached_group_policies(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     list(call, HolderKind::Group, "GroupName", document).await
 }
 
-/// AttachRolePolicy.
+/// Handles AttachRolePolicy.
 pub(crate) async fn attach_role_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     attach(call, HolderKind::Role, "RoleName").await
 }
 
-/// DetachRolePolicy.
+/// Handles DetachRolePolicy.
 pub(crate) async fn detach_role_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     detach(call, HolderKind::Role, "RoleName").await
 }
 
-/// ListAttachedRolePolicies.
+/// Handles ListAttachedRolePolicies.
 pub(crate) async fn list_attached_role_policies(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     list(call, HolderKind::Role, "RoleName", document).await
 }

@@ -1,5 +1,5 @@
-//! [`Attributes`]: what a session has besides its role, which sessions that it begins may inherit (IAM user guide,
-//! "Chaining roles with session tags", "Monitor and control actions taken with assumed roles").
+//! [`Attributes`]: session tags and source identity, which chained role sessions can inherit (IAM user guide, "Chaining
+//! roles with session tags", "Monitor and control actions taken with assumed roles").
 
 use std::collections::BTreeMap;
 
@@ -10,18 +10,18 @@ use identity::Known;
 use crate::error::{CallError, Result};
 use crate::parameters::Parameters;
 
-/// What a session that is about to begin will have.
+/// The tags and source identity of a session that is about to start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Attributes {
     pub(crate) tags: BTreeMap<String, String>,
-    /// Keys of the tags that sessions begun by this one inherit.
+    /// The keys of the transitive tags, which sessions started by this session inherit.
     pub(crate) transitive: Vec<String>,
-    /// Who stands behind all sessions of a chain.
+    /// The identity of the original caller, which is the same for all sessions of a role chain.
     pub(crate) source_identity: Option<String>,
 }
 
 impl Attributes {
-    /// What the sender of an AssumeRole asks for.
+    /// Reads the attributes from the parameters of an AssumeRole request.
     ///
     /// # Errors
     ///
@@ -34,11 +34,12 @@ impl Attributes {
         })
     }
 
-    /// The same with what a session inherits that `known` begins.
+    /// Adds the transitive tags and the source identity inherited from the caller `known`.
     ///
     /// # Errors
     ///
-    /// `InvalidParameterValue` for a tag that is inherited, `ValidationError` for another source identity.
+    /// `InvalidParameterValue` if a requested tag conflicts with an inherited one; `ValidationError` if the request
+    /// changes the source identity.
     pub(crate) fn inherit(mut self, known: &Known) -> Result<Self> {
         for (key, value) in known.transitive_tags() {
             if self.tags.keys().any(|own| own.eq_ignore_ascii_case(key)) {
@@ -60,12 +61,11 @@ impl Attributes {
         Ok(self)
     }
 
-    /// Checks what fits together.
+    /// Validates the transitive tag keys and the source identity.
     ///
     /// # Errors
     ///
-    /// `InvalidParameterValue` for a transitive key without a tag, `ValidationError` for a source identity of another
-    /// form.
+    /// `InvalidParameterValue` for a transitive key without a tag; `ValidationError` for a malformed source identity.
     pub(crate) fn check(&self) -> Result<()> {
         let has_tag = |key: &String| self.tags.keys().any(|own| own.eq_ignore_ascii_case(key));
         if !self.transitive.iter().all(has_tag) {
@@ -78,7 +78,7 @@ impl Attributes {
             .map_or(Ok(()), |identity| super::session::check_name("SourceIdentity", identity))
     }
 
-    /// What the role must let its taker do so that the session can begin by `action`.
+    /// Returns the actions that the trust policy must allow: `action`, and those required to set these attributes.
     pub(crate) fn actions(&self, action: Action) -> Vec<Action> {
         let added =
             [(!self.tags.is_empty(), Action::TagSession), (self.source_identity.is_some(), Action::SetSourceIdentity)];
@@ -87,7 +87,7 @@ impl Attributes {
     }
 }
 
-/// A call that begins a session, as the policy of its role sees it.
+/// A condition context for trust policies, which adds the attributes of the requested session.
 pub(crate) struct SessionContext<'a, C> {
     pub(crate) call: C,
     pub(crate) attributes: &'a Attributes,

@@ -1,4 +1,4 @@
-//! [`Call`]: a call whose sender is known, and whether it may happen.
+//! [`Call`]: a request with its identified caller, and the authorization of that request.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,34 +16,34 @@ use crate::IamApi;
 use crate::error::{CallError, Result};
 use crate::parameters::Parameters;
 
-/// A call whose sender is known.
+/// A request with its identified caller.
 pub(crate) struct Call<'a> {
     pub(crate) api: &'a IamApi,
     pub(crate) parameters: Parameters,
     pub(crate) caller: Caller,
-    /// What is known about the sender.
+    /// The owner of the signing key, or `None` for an unsigned request.
     pub(crate) known: Option<Arc<Known>>,
     pub(crate) headers: HeaderMap,
     /// The client's address, if it is known.
     pub(crate) address: Option<IpAddr>,
-    /// Whether the client speaks TLS.
+    /// Whether the client uses TLS.
     pub(crate) is_secure: bool,
-    /// What the client has proved by TLS.
+    /// The client's verified TLS certificate, if any.
     pub(crate) client_certificate: Option<ClientCertificate>,
     pub(crate) request_id: String,
 }
 
-/// Who makes a call, as policies see it.
+/// The caller's account, principal and policies.
 pub(crate) struct Caller {
-    /// The account that all of IAM's actions are about.
+    /// The caller's account, which all IAM actions operate on.
     pub(crate) account: Account,
-    /// Whom policies see.
+    /// The principal that policies are evaluated for.
     pub(crate) principal: Principal,
     policies: EffectivePolicies,
 }
 
 impl Caller {
-    /// The sender of a call that `signer` has signed; nobody has signed `None`.
+    /// Returns the caller for `signer`, or the anonymous caller for `None`.
     pub(crate) fn of(signer: Option<&Known>) -> Self {
         let anonymous = || (Account::anonymous(), Principal::anonymous(), EffectivePolicies::default());
         let own = |known: &Known| (known.credential.account.clone(), known.principal.clone(), known.policies.clone());
@@ -51,26 +51,26 @@ impl Caller {
         Self { account, principal, policies }
     }
 
-    /// What its account says about what it may.
+    /// Returns the policies that apply to the caller's identity.
     pub(crate) fn policies(&self) -> IdentityPolicies<'_> {
         self.policies.as_identity()
     }
 }
 
-/// On what an action acts: where its ARN comes from.
+/// The target of an action, which determines the resource ARN used for authorization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Subject {
-    /// Nothing in particular.
+    /// No specific resource (`*`).
     Everything,
-    /// The sender itself, who needs no permission.
+    /// The caller itself. No permission is required.
     Oneself,
-    /// A role of any account, which is asked itself.
+    /// A role in any account. The handler authorizes the request with the role's trust policy.
     RoleToTake,
-    /// The user that is to be made, or that `UserName` names: the sender when it does not.
+    /// The user to be created. `User` is the existing user in `UserName`, or by default the caller.
     NewUser,
     User,
     UsersBelow,
-    /// The user of `AccessKeyId`.
+    /// The user that owns the key in `AccessKeyId`.
     KeyHolder,
     NewGroup,
     Group,
@@ -86,21 +86,21 @@ pub(crate) enum Subject {
 }
 
 impl Call<'_> {
-    /// Identities of the whole cluster.
+    /// Returns the cluster's identity directory.
     pub(crate) fn directory(&self) -> &Directory {
         &self.api.directory
     }
 
-    /// Twelve digits of the sender's account, which all of IAM's actions are about.
+    /// Returns the 12-digit ID of the caller's account, which all IAM actions operate on.
     pub(crate) fn account(&self) -> String {
         self.caller.account.account_id().to_owned()
     }
 
-    /// The user that `UserName` names, or that the sender is.
+    /// Returns the user in `UserName`, or by default the caller.
     ///
     /// # Errors
     ///
-    /// `ValidationError` for a sender that is neither a user nor a root user.
+    /// `ValidationError` if `UserName` is missing and the caller is neither a user nor a root user.
     pub(crate) fn key_holder(&self) -> Result<KeyHolder> {
         let named = self.parameters.owned("UserName");
         let own = self.caller.principal.user_name().map(str::to_owned);
@@ -110,12 +110,12 @@ impl Call<'_> {
         Ok(KeyHolder { account: self.account(), user: named.or(own) })
     }
 
-    /// The name of the user that `UserName` names, or that the sender is; `None` for the root user.
+    /// Returns the name in `UserName`, or by default the caller's. Returns `None` for the root user.
     pub(crate) fn user_name(&self) -> Result<Option<String>> {
         Ok(self.key_holder()?.user)
     }
 
-    /// Refuses what the sender may not do.
+    /// Checks that the caller may perform `action` on `subject`.
     ///
     /// # Errors
     ///
@@ -126,14 +126,14 @@ impl Call<'_> {
         }
         let temporary = self.known.as_ref().is_some_and(|known| known.is_temporary() && !known.is_external());
         if temporary && !self.caller.principal.is_assumed_role() {
-            // As on AWS, where it takes a second factor.
+            // AWS denies this too, unless the session was authenticated with MFA.
             return Err(CallError::denied("Sessions of users cannot change or read identities."));
         }
         let (resource, tags) = self.resource(subject).await?;
         self.check(action, &resource, &tags)
     }
 
-    /// Refuses `action` on `resource`, which has `tags`, unless the sender's account permits it.
+    /// Checks that the caller's policies allow `action` on `resource`, whose tags are `tags`.
     ///
     /// # Errors
     ///
@@ -148,7 +148,7 @@ impl Call<'_> {
         }
     }
 
-    /// The error for what the sender may not do.
+    /// Logs a denial and returns its `AccessDenied` error.
     pub(crate) fn denied(&self, action: Action, resource: &str, reason: &str) -> CallError {
         let (caller, name) = (self.caller.principal.caller_arn().unwrap_or("anonymous"), action.name());
         tracing::debug!(action = name, caller, reason, "denied");
@@ -157,13 +157,13 @@ impl Call<'_> {
         ))
     }
 
-    /// What conditions can ask about the call, which is about something with `tags`.
+    /// Returns the condition context of this request for a resource with `tags`.
     pub(crate) fn context<'a>(&'a self, tags: &'a BTreeMap<String, String>) -> CallContext<'a> {
         CallContext { call: self, tags, now: self.api.env.clock.now() }
     }
 
-    /// The ARN of what an action acts on, and its tags. What is not there has the ARN that it would have in `/`: only
-    /// who may ask learns that.
+    /// Returns the ARN and the tags of an action's target. A missing entity gets the ARN that it would have under the
+    /// path `/`, so that `NoSuchEntity` is returned only to authorized callers.
     async fn resource(&self, subject: Subject) -> Result<(String, BTreeMap<String, String>)> {
         let account = self.account();
         let arn = |kind: &str, rest: &str| format!("arn:aws:iam::{account}:{kind}{rest}");
@@ -180,7 +180,7 @@ impl Call<'_> {
                 let holder = self.directory().users().find_key_holder(id).await;
                 match holder {
                     Ok(holder) if holder.account == account => self.user(holder.user).await?,
-                    // Nobody is told of another account's keys.
+                    // A key of another account is treated like an unknown key, so that its existence is not revealed.
                     Ok(_) | Err(identity::Error::NoSuchEntity { .. }) => untagged(arn("user", "/")),
                     Err(error) => return Err(error.into()),
                 }
@@ -226,7 +226,7 @@ impl Call<'_> {
     }
 }
 
-/// What is there, if it is.
+/// Maps `NoSuchEntity` to `None`.
 fn found<T>(result: identity::Result<T>) -> Result<Option<T>> {
     match result {
         Ok(found) => Ok(Some(found)),
@@ -235,7 +235,7 @@ fn found<T>(result: identity::Result<T>) -> Result<Option<T>> {
     }
 }
 
-/// A call as policies see it, but for its sender.
+/// The condition context of a request, without the keys that describe the caller.
 pub(crate) struct CallContext<'a> {
     call: &'a Call<'a>,
     tags: &'a BTreeMap<String, String>,

@@ -1,4 +1,5 @@
-//! AssumeRoleWithCertificate: what a policy permits, for whom a certificate names. AWS does not have it; MinIO does.
+//! AssumeRoleWithCertificate: a session with the permissions of the policy that a TLS client certificate names. This
+//! action is a MinIO extension and does not exist in AWS.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,16 +11,16 @@ use crate::call::Call;
 use crate::error::{CallError, Result};
 use crate::session::{check_duration, token_size_min, write_credential};
 
-/// How long a session lasts if nothing is said, and how long one may, as in MinIO.
+/// The default and the maximum session duration, as in MinIO.
 const SECONDS: u32 = 3600;
 const SECONDS_MAX: u32 = 7 * 86_400;
 
-/// AssumeRoleWithCertificate. Nobody has signed the call: the certificate is the proof, and its common name names a
-/// policy of the cluster's own account.
+/// Handles AssumeRoleWithCertificate. The request is unsigned, and the certificate authenticates the caller. Its common
+/// name is the name of a policy in the cluster's own account.
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let missing = || CallError::denied("The client has shown no certificate that this server knows how to verify.");
     let certificate = call.client_certificate.as_ref().ok_or_else(missing)?;
-    // A resumed TLS session may be older than that.
+    // A resumed TLS session can outlive the certificate.
     if certificate.expires <= call.api.env.clock.now() {
         return Err(CallError::denied("The certificate of the client has expired."));
     }

@@ -1,4 +1,4 @@
-//! Errors as the Query protocol tells them.
+//! Error responses of the AWS Query protocol.
 
 use std::borrow::Cow;
 
@@ -9,10 +9,10 @@ use s3_wire::{Error, ErrorCode};
 
 use crate::answer::IAM_NAMESPACE;
 
-/// Result of a call.
+/// The result of an IAM or STS request.
 pub type Result<T> = std::result::Result<T, CallError>;
 
-/// One error as a client sees it.
+/// An error response, with its code, HTTP status and message.
 #[derive(Debug)]
 pub struct CallError {
     code: &'static str,
@@ -25,12 +25,12 @@ impl CallError {
         Self { code, status, message: message.into() }
     }
 
-    /// A parameter of a form that nothing can have.
+    /// Returns the error for a parameter with an invalid format or range.
     pub(crate) fn validation(message: impl Into<Cow<'static, str>>) -> Self {
         Self::new("ValidationError", StatusCode::BAD_REQUEST, message)
     }
 
-    /// A parameter that is missing.
+    /// Returns the error for a missing parameter.
     pub(crate) fn missing(parameter: &str) -> Self {
         Self::new(
             "MissingParameter",
@@ -39,52 +39,52 @@ impl CallError {
         )
     }
 
-    /// A parameter that does not go with the others, or with who sends it.
+    /// Returns the error for a parameter that conflicts with other parameters, the caller or the configuration.
     pub(crate) fn bad_value(message: &'static str) -> Self {
         Self::new("InvalidParameterValue", StatusCode::BAD_REQUEST, message)
     }
 
-    /// A form that cannot be read.
+    /// Returns the error for a form that cannot be parsed.
     pub fn malformed(message: &'static str) -> Self {
         Self::new("MalformedQueryString", StatusCode::BAD_REQUEST, message)
     }
 
-    /// An action that this server has not.
+    /// Returns the error for an unsupported action.
     pub(crate) fn unknown_action(name: &str) -> Self {
         Self::new("InvalidAction", StatusCode::BAD_REQUEST, format!("Could not find operation {name}"))
     }
 
-    /// A call that nobody has signed.
+    /// Returns the error for a request that lacks a required signature.
     pub(crate) fn unsigned() -> Self {
         Self::new("MissingAuthenticationToken", StatusCode::FORBIDDEN, "Request is missing Authentication Token")
     }
 
-    /// A call that its sender may not make.
+    /// Returns the error for an unauthorized request.
     pub(crate) fn denied(message: impl Into<Cow<'static, str>>) -> Self {
         Self::new("AccessDenied", StatusCode::FORBIDDEN, message)
     }
 
-    /// A token of another identity provider that proves nothing.
+    /// Returns the error for an invalid web identity token.
     pub(crate) fn bad_web_token(message: impl Into<Cow<'static, str>>) -> Self {
         Self::new("InvalidIdentityToken", StatusCode::BAD_REQUEST, message)
     }
 
-    /// A token of another identity provider whose time is over.
+    /// Returns the error for an expired web identity token.
     pub(crate) fn expired_web_token() -> Self {
         Self::new("ExpiredTokenException", StatusCode::BAD_REQUEST, "The web identity token has expired.")
     }
 
-    /// The code, which clients decide by.
+    /// Returns the error code, which clients use to distinguish errors.
     pub fn code(&self) -> &'static str {
         self.code
     }
 
-    /// The status of the response.
+    /// Returns the HTTP status of the response.
     pub fn status(&self) -> StatusCode {
         self.status
     }
 
-    /// The document that tells it.
+    /// Returns the XML body of the response.
     pub fn document(&self, request_id: &str) -> String {
         let mut document = Writer::in_namespace("ErrorResponse", IAM_NAMESPACE);
         document.open("Error");
@@ -98,7 +98,7 @@ impl CallError {
 }
 
 impl From<Error> for CallError {
-    /// Of what is checked as for all requests.
+    /// Converts an S3 error from the checks that all requests share, such as signature verification.
     fn from(error: Error) -> Self {
         let message = error.message().to_owned();
         match error.code() {

@@ -1,5 +1,5 @@
-//! Sessions without a role, as MinIO has them: a claim of a token, or the groups in an LDAP directory, name managed
-//! policies of the cluster's own account.
+//! Sessions without a role, as in MinIO. A token claim or the user's LDAP groups name managed policies of the cluster's
+//! own account.
 
 use std::slice;
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use crate::error::{CallError, Result};
 use crate::session::{check_duration, token_size_min, write_credential};
 use crate::web_identity::check_claims;
 
-/// How long a session lasts if nothing is said, and how long one may. The provider is not asked again meanwhile.
+/// The default and the maximum session duration. The provider is not consulted again during a session.
 const SECONDS: u32 = 3600;
 const SECONDS_MAX: u32 = 12 * 3600;
 
-/// Who vouches for users that have no identity here.
+/// The external services that authenticate users who have no stored identity.
 #[derive(Clone, Default)]
 pub struct Logins {
     /// An OpenID Connect provider.
@@ -28,14 +28,14 @@ pub struct Logins {
     pub ldap: Option<Arc<ldap::Directory>>,
 }
 
-/// AssumeRoleWithWebIdentity without a role.
+/// Handles AssumeRoleWithWebIdentity without a role.
 pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document: &mut Writer) -> Result<()> {
     let Registration { issuer, client_id, policy_claim, .. } = provider.registration();
     let token = Token::parse(call.parameters.required("WebIdentityToken")?)?;
     provider.verify(&token).await?;
     let audience = check_claims(call, slice::from_ref(client_id), &token.claims)?;
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
-    // Commas separate names only in a single text: a group in a list may have one in its name.
+    // Only a single string is split at commas. A group name in a list may itself contain a comma.
     let names = match token.claims.text(policy_claim) {
         Some(text) => text.split(',').map(str::trim).collect(),
         None => token.claims.texts(policy_claim),
@@ -49,7 +49,7 @@ pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document:
     Ok(())
 }
 
-/// AssumeRoleWithLDAPIdentity. Nobody has signed the call: the password is the proof.
+/// Handles AssumeRoleWithLDAPIdentity. The request is unsigned, and the password authenticates the caller.
 pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let directory = call.api.logins.ldap.as_ref().ok_or_else(|| CallError::bad_value("LDAP is not configured."))?;
     let is_local = call.headers.get(HOST).and_then(|host| host.to_str().ok()).is_some_and(https::is_loopback);
@@ -62,7 +62,8 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
     begin(call, format!("ldap:{}", user.dn), user.groups, lacking, document).await
 }
 
-/// Writes the credentials of a new session, or refuses with `lacking` if none of the policies exists.
+/// Starts a session and writes its credentials. If none of the policies exists, denies the request with the message
+/// `lacking`.
 async fn begin(
     call: &Call<'_>,
     name: String,

@@ -1,4 +1,4 @@
-//! Groups and who is in them.
+//! The IAM actions on groups and their members.
 
 use identity::Group;
 use s3_wire::xml::Writer;
@@ -8,7 +8,7 @@ use crate::call::Call;
 use crate::error::Result;
 use crate::user;
 
-/// CreateGroup.
+/// Handles CreateGroup.
 pub(crate) async fn create_group(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let name = call.parameters.required("GroupName")?.to_owned();
     let group = call.directory().users().create_group(call.account(), name, call.parameters.path()).await?;
@@ -18,7 +18,7 @@ pub(crate) async fn create_group(call: &Call<'_>, document: &mut Writer) -> Resu
     Ok(())
 }
 
-/// GetGroup.
+/// Handles GetGroup.
 pub(crate) async fn get_group(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let name = call.parameters.required("GroupName")?.to_owned();
     let (group, users) = call.directory().users().find_group(call.account(), name, call.parameters.listing()?).await?;
@@ -36,7 +36,7 @@ pub(crate) async fn get_group(call: &Call<'_>, document: &mut Writer) -> Result<
     Ok(())
 }
 
-/// UpdateGroup, which needs the permission on what the group will be called, too.
+/// Handles UpdateGroup, which also requires the permission on the group's new ARN.
 pub(crate) async fn update_group(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let name = parameters.required("GroupName")?.to_owned();
@@ -48,20 +48,20 @@ pub(crate) async fn update_group(call: &Call<'_>, _: &mut Writer) -> Result<()> 
     Ok(call.directory().users().update_group(call.account(), name, new_name, new_path).await?)
 }
 
-/// DeleteGroup.
+/// Handles DeleteGroup.
 pub(crate) async fn delete_group(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let name = call.parameters.required("GroupName")?.to_owned();
     Ok(call.directory().users().delete_group(call.account(), name).await?)
 }
 
-/// ListGroups.
+/// Handles ListGroups.
 pub(crate) async fn list_groups(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let page = call.directory().users().list_groups(call.account(), call.parameters.listing()?).await?;
     write_page(document, "Groups", &page, write);
     Ok(())
 }
 
-/// ListGroupsForUser.
+/// Handles ListGroupsForUser.
 pub(crate) async fn list_groups_for_user(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let name = call.parameters.required("UserName")?.to_owned();
     let page = call.directory().users().list_groups_of_user(call.account(), name, call.parameters.listing()?).await?;
@@ -69,13 +69,13 @@ pub(crate) async fn list_groups_for_user(call: &Call<'_>, document: &mut Writer)
     Ok(())
 }
 
-/// AddUserToGroup.
+/// Handles AddUserToGroup.
 pub(crate) async fn add_user_to_group(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let (group, user) = (call.parameters.required("GroupName")?, call.parameters.required("UserName")?);
     Ok(call.directory().users().add_to_group(call.account(), group.to_owned(), user.to_owned()).await?)
 }
 
-/// RemoveUserFromGroup.
+/// Handles RemoveUserFromGroup.
 pub(crate) async fn remove_user_from_group(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let (group, user) = (call.parameters.required("GroupName")?, call.parameters.required("UserName")?);
     Ok(call.directory().users().remove_from_group(call.account(), group.to_owned(), user.to_owned()).await?)

@@ -1,4 +1,4 @@
-//! Inline policies of users, groups and roles.
+//! The IAM actions on the inline policies of users, groups and roles.
 
 use identity::HolderKind;
 use s3_wire::xml::Writer;
@@ -7,62 +7,62 @@ use crate::answer::{write_end, write_policy, write_texts};
 use crate::call::Call;
 use crate::error::Result;
 
-/// PutUserPolicy.
+/// Handles PutUserPolicy.
 pub(crate) async fn put_user_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     put(call, HolderKind::User, "UserName").await
 }
 
-/// GetUserPolicy.
+/// Handles GetUserPolicy.
 pub(crate) async fn get_user_policy(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     get(call, HolderKind::User, "UserName", document).await
 }
 
-/// DeleteUserPolicy.
+/// Handles DeleteUserPolicy.
 pub(crate) async fn delete_user_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     delete(call, HolderKind::User, "UserName").await
 }
 
-/// ListUserPolicies.
+/// Handles ListUserPolicies.
 pub(crate) async fn list_user_policies(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     list(call, HolderKind::User, "UserName", document).await
 }
 
-/// PutGroupPolicy.
+/// Handles PutGroupPolicy.
 pub(crate) async fn put_group_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     put(call, HolderKind::Group, "GroupName").await
 }
 
-/// GetGroupPolicy.
+/// Handles GetGroupPolicy.
 pub(crate) async fn get_group_policy(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     get(call, HolderKind::Group, "GroupName", document).await
 }
 
-/// DeleteGroupPolicy.
+/// Handles DeleteGroupPolicy.
 pub(crate) async fn delete_group_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     delete(call, HolderKind::Group, "GroupName").await
 }
 
-/// ListGroupPolicies.
+/// Handles ListGroupPolicies.
 pub(crate) async fn list_group_policies(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     list(call, HolderKind::Group, "GroupName", document).await
 }
 
-/// PutRolePolicy.
+/// Handles PutRolePolicy.
 pub(crate) async fn put_role_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     put(call, HolderKind::Role, "RoleName").await
 }
 
-/// GetRolePolicy.
+/// Handles GetRolePolicy.
 pub(crate) async fn get_role_policy(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     get(call, HolderKind::Role, "RoleName", document).await
 }
 
-/// DeleteRolePolicy.
+/// Handles DeleteRolePolicy.
 pub(crate) async fn delete_role_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     delete(call, HolderKind::Role, "RoleName").await
 }
 
-/// ListRolePolicies.
+/// Handles ListRolePolicies.
 pub(crate) async fn list_role_policies(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     list(call, HolderKind::Role, "RoleName", document).await
 }

@@ -1,12 +1,14 @@
-//! IAM and STS: the calls of their Query protocol (IAM API reference; STS API reference), which clients send as forms.
+//! The IAM and STS APIs, in the form-encoded AWS Query protocol (IAM API reference; STS API reference).
 //!
-//! [`IamApi::answer`] takes a call whose sender is known. `actions` says for each action which permission it needs, on
-//! what, and which function answers it; `call` asks for that permission before every one of them. The functions decode
-//! parameters, ask the [`identity::Directory`] once, and encode the answer, one family a file.
+//! [`IamApi::answer`] takes a request whose caller has been identified. `actions` declares each action's handler,
+//! required permission and target resource. `call` checks that permission before the handler runs. A handler decodes
+//! the parameters, calls the [`identity::Directory`] and encodes the response. Each file has one family of actions.
 //!
-//! Invariants: nothing happens before its action is permitted; who has not signed can only bring the token of another
-//! identity provider, a certificate or an LDAP password. This crate knows neither how calls arrive nor how they are
-//! signed, and nothing of S3's buckets.
+//! Invariants:
+//!
+//! * No action takes effect before it is authorized.
+//! * An unsigned request can only present a web identity token, a client certificate or an LDAP password.
+//! * This crate has no transport, signature or bucket code.
 
 mod absent;
 mod access_key;

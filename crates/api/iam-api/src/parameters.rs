@@ -1,4 +1,4 @@
-//! Parameters of calls.
+//! Parsing of request parameters.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use s3_wire::uri::Query;
 
 use crate::error::{CallError, Result};
 
-/// Entries of a page if nothing is said, and most that one can ask for.
+/// The default and the maximum number of entries per page.
 const PAGE_SIZE: usize = 100;
 const PAGE_SIZE_MAX: usize = 1000;
 
-/// Most elements of a list.
+/// Maximum number of elements that are read from a list parameter.
 const ELEMENTS_MAX: usize = 1000;
 
-/// The parameters of a call, from its form and its query.
+/// The parameters of a request, from its query string and its form body.
 pub struct Parameters(BTreeMap<String, String>);
 
 impl Parameters {
-    /// What the query and the form say; of a parameter that is there twice the first counts.
+    /// Merges the query string and the form. For a repeated parameter, the first occurrence is used.
     pub fn new(query: &Query, form: Query) -> Self {
         let mut all = BTreeMap::new();
         for (name, value) in query.pairs().iter().chain(form.pairs()) {
@@ -27,7 +27,7 @@ impl Parameters {
         Self(all)
     }
 
-    /// The name of the action.
+    /// Returns the name of the action.
     ///
     /// # Errors
     ///
@@ -36,7 +36,7 @@ impl Parameters {
         self.required("Action")
     }
 
-    /// A parameter that must be there.
+    /// Returns a required parameter.
     ///
     /// # Errors
     ///
@@ -45,23 +45,24 @@ impl Parameters {
         self.optional(name).ok_or_else(|| CallError::missing(name))
     }
 
-    /// A parameter; an empty one counts as missing. A policy out of a file may begin with the byte-order mark of that.
+    /// Returns a parameter, or `None` if it is missing or empty. Strips a leading byte-order mark, which a policy read
+    /// from a file may have.
     pub(crate) fn optional(&self, name: &str) -> Option<&str> {
         let value = self.0.get(name).map(|value| value.strip_prefix('\u{feff}').unwrap_or(value));
         value.filter(|value| !value.is_empty())
     }
 
-    /// A parameter as an owned text.
+    /// Returns an optional parameter as an owned string.
     pub(crate) fn owned(&self, name: &str) -> Option<String> {
         self.optional(name).map(str::to_owned)
     }
 
-    /// A parameter that means something when it is empty, too.
+    /// Returns a parameter for which an empty value is meaningful.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
         self.0.get(name).cloned()
     }
 
-    /// Refuses parameters, and what stands below them, that ask for what this server does not do.
+    /// Rejects the request if it has one of the unsupported parameters `names`, or a parameter nested under one.
     ///
     /// # Errors
     ///
@@ -75,7 +76,7 @@ impl Parameters {
         }
     }
 
-    /// A parameter that is a number.
+    /// Parses an optional numeric parameter.
     ///
     /// # Errors
     ///
@@ -85,33 +86,33 @@ impl Parameters {
         text.parse().map(Some).map_err(|_| CallError::validation(format!("{name} is not a number: {text}")))
     }
 
-    /// A parameter that is `true` or `false`.
+    /// Returns whether a parameter is `true`, ignoring case.
     pub(crate) fn is_true(&self, name: &str) -> bool {
         self.optional(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// The path of something new.
+    /// Returns the `Path` of a new entity, which defaults to `/`.
     pub(crate) fn path(&self) -> String {
         self.optional("Path").unwrap_or("/").to_owned()
     }
 
-    /// The elements of a list, `NAME.member.1` and so on.
+    /// Returns the elements of a list: `NAME.member.1` and so on.
     pub(crate) fn list(&self, name: &str) -> Vec<String> {
         let element = |number: usize| self.0.get(&format!("{name}.member.{number}"));
         (1..=ELEMENTS_MAX).map_while(element).cloned().collect()
     }
 
-    /// One member of each element of a list, `NAME.member.1.MEMBER` and so on.
+    /// Returns one field of each list element: `NAME.member.1.MEMBER` and so on.
     pub(crate) fn members(&self, name: &str, member: &str) -> Vec<String> {
         let element = |number: usize| self.0.get(&format!("{name}.member.{number}.{member}"));
         (1..=ELEMENTS_MAX).map_while(element).cloned().collect()
     }
 
-    /// `Tags.member.1.Key` and so on.
+    /// Parses the tags: `Tags.member.1.Key`, `Tags.member.1.Value` and so on.
     ///
     /// # Errors
     ///
-    /// `ValidationError` for a tag without value, `InvalidInput` for one that is there twice.
+    /// `ValidationError` for a tag without a value; `InvalidInput` for a duplicate key.
     pub(crate) fn tags(&self) -> Result<BTreeMap<String, String>> {
         let mut tags = BTreeMap::new();
         let (keys, values) = (self.members("Tags", "Key"), self.members("Tags", "Value"));
@@ -127,11 +128,11 @@ impl Parameters {
         Ok(tags)
     }
 
-    /// One of a few words; `None` when it is missing.
+    /// Parses an enumerated parameter by looking it up in `words`. Returns `None` if it is missing.
     ///
     /// # Errors
     ///
-    /// `ValidationError` for another word.
+    /// `ValidationError` for an unknown value.
     pub(crate) fn word<T: Copy>(&self, name: &str, words: &[(&str, T)]) -> Result<Option<T>> {
         let Some(text) = self.optional(name) else { return Ok(None) };
         let found = words.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning);
@@ -142,7 +143,7 @@ impl Parameters {
         found.map(Some).ok_or_else(refused)
     }
 
-    /// Which page is wanted.
+    /// Parses the listing parameters `PathPrefix`, `Marker` and `MaxItems`.
     ///
     /// # Errors
     ///

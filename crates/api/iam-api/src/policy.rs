@@ -1,4 +1,4 @@
-//! Managed policies and their versions.
+//! The IAM actions on managed policies and their versions.
 
 use identity::{HolderKind, ManagedPolicy, PolicyFilter, PolicyScope, PolicyUse, PolicyVersion};
 use s3_wire::xml::Writer;
@@ -7,7 +7,7 @@ use crate::answer::{page_of, write_end, write_page, write_policy, write_tags, wr
 use crate::call::Call;
 use crate::error::{CallError, Result};
 
-/// CreatePolicy.
+/// Handles CreatePolicy.
 pub(crate) async fn create_policy(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let name = (parameters.required("PolicyName")?.to_owned(), parameters.path());
@@ -20,7 +20,7 @@ pub(crate) async fn create_policy(call: &Call<'_>, document: &mut Writer) -> Res
     Ok(())
 }
 
-/// GetPolicy.
+/// Handles GetPolicy.
 pub(crate) async fn get_policy(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let policy = call.directory().policies().find(call.account(), arn(call)?).await?;
     document.open("Policy");
@@ -29,12 +29,12 @@ pub(crate) async fn get_policy(call: &Call<'_>, document: &mut Writer) -> Result
     Ok(())
 }
 
-/// DeletePolicy.
+/// Handles DeletePolicy.
 pub(crate) async fn delete_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     Ok(call.directory().policies().delete(call.account(), arn(call)?).await?)
 }
 
-/// ListPolicies.
+/// Handles ListPolicies.
 pub(crate) async fn list_policies(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let scopes = [("All", PolicyScope::All), ("AWS", PolicyScope::Server), ("Local", PolicyScope::Account)];
@@ -46,7 +46,7 @@ pub(crate) async fn list_policies(call: &Call<'_>, document: &mut Writer) -> Res
     Ok(())
 }
 
-/// CreatePolicyVersion.
+/// Handles CreatePolicyVersion.
 pub(crate) async fn create_policy_version(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let text = call.parameters.required("PolicyDocument")?.to_owned();
     let becomes_default = call.parameters.is_true("SetAsDefault");
@@ -57,7 +57,7 @@ pub(crate) async fn create_policy_version(call: &Call<'_>, document: &mut Writer
     Ok(())
 }
 
-/// GetPolicyVersion.
+/// Handles GetPolicyVersion.
 pub(crate) async fn get_policy_version(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let number = version_number(call)?;
     let versions = call.directory().policies().list_versions(call.account(), arn(call)?).await?;
@@ -72,7 +72,7 @@ pub(crate) async fn get_policy_version(call: &Call<'_>, document: &mut Writer) -
     Ok(())
 }
 
-/// ListPolicyVersions.
+/// Handles ListPolicyVersions.
 pub(crate) async fn list_policy_versions(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let versions = call.directory().policies().list_versions(call.account(), arn(call)?).await?;
     let page = page_of(versions, &call.parameters.listing()?, |version| format!("v{}", version.number));
@@ -80,17 +80,17 @@ pub(crate) async fn list_policy_versions(call: &Call<'_>, document: &mut Writer)
     Ok(())
 }
 
-/// DeletePolicyVersion.
+/// Handles DeletePolicyVersion.
 pub(crate) async fn delete_policy_version(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     Ok(call.directory().policies().delete_version(call.account(), arn(call)?, version_number(call)?).await?)
 }
 
-/// SetDefaultPolicyVersion.
+/// Handles SetDefaultPolicyVersion.
 pub(crate) async fn set_default_policy_version(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     Ok(call.directory().policies().set_default_version(call.account(), arn(call)?, version_number(call)?).await?)
 }
 
-/// ListEntitiesForPolicy.
+/// Handles ListEntitiesForPolicy.
 pub(crate) async fn list_entities_for_policy(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let kinds = [("User", HolderKind::User), ("Role", HolderKind::Role), ("Group", HolderKind::Group)];
     let (kind, how) = (call.parameters.word("EntityFilter", &kinds)?, usage(call)?);
@@ -114,7 +114,7 @@ pub(crate) async fn list_entities_for_policy(call: &Call<'_>, document: &mut Wri
     Ok(())
 }
 
-/// How the policies that are wanted are used.
+/// Parses the `PolicyUsageFilter` parameter.
 fn usage(call: &Call<'_>) -> Result<Option<PolicyUse>> {
     let usages = [("PermissionsPolicy", PolicyUse::Attached), ("PermissionsBoundary", PolicyUse::Boundary)];
     call.parameters.word("PolicyUsageFilter", &usages)

@@ -1,4 +1,4 @@
-//! Identity providers.
+//! The IAM actions on OpenID Connect identity providers.
 
 use s3_wire::xml::Writer;
 
@@ -6,7 +6,7 @@ use crate::answer::{write_tags, write_texts, write_time};
 use crate::call::Call;
 use crate::error::Result;
 
-/// CreateOpenIDConnectProvider.
+/// Handles CreateOpenIDConnectProvider.
 pub(crate) async fn create_provider(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     parameters.refuse(&["ContextProvider", "IdentityCenterInstanceArn"])?;
@@ -19,7 +19,7 @@ pub(crate) async fn create_provider(call: &Call<'_>, document: &mut Writer) -> R
     Ok(())
 }
 
-/// GetOpenIDConnectProvider.
+/// Handles GetOpenIDConnectProvider.
 pub(crate) async fn get_provider(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let provider = call.directory().providers().find(call.account(), arn(call)?).await?;
     document.text("Url", &provider.url);
@@ -30,7 +30,7 @@ pub(crate) async fn get_provider(call: &Call<'_>, document: &mut Writer) -> Resu
     Ok(())
 }
 
-/// ListOpenIDConnectProviders.
+/// Handles ListOpenIDConnectProviders.
 pub(crate) async fn list_providers(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     document.open("OpenIDConnectProviderList");
     for provider in call.directory().providers().list(call.account()).await? {
@@ -42,24 +42,24 @@ pub(crate) async fn list_providers(call: &Call<'_>, document: &mut Writer) -> Re
     Ok(())
 }
 
-/// DeleteOpenIDConnectProvider.
+/// Handles DeleteOpenIDConnectProvider.
 pub(crate) async fn delete_provider(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     Ok(call.directory().providers().delete(call.account(), arn(call)?).await?)
 }
 
-/// AddClientIDToOpenIDConnectProvider.
+/// Handles AddClientIDToOpenIDConnectProvider.
 pub(crate) async fn add_client_id(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let client_id = call.parameters.required("ClientID")?.to_owned();
     Ok(call.directory().providers().add_client(call.account(), arn(call)?, client_id).await?)
 }
 
-/// RemoveClientIDFromOpenIDConnectProvider.
+/// Handles RemoveClientIDFromOpenIDConnectProvider.
 pub(crate) async fn remove_client_id(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let client_id = call.parameters.required("ClientID")?.to_owned();
     Ok(call.directory().providers().remove_client(call.account(), arn(call)?, client_id).await?)
 }
 
-/// UpdateOpenIDConnectProviderThumbprint.
+/// Handles UpdateOpenIDConnectProviderThumbprint.
 pub(crate) async fn update_thumbprint(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let thumbprints = call.parameters.list("ThumbprintList");
     Ok(call.directory().providers().set_thumbprints(call.account(), arn(call)?, thumbprints).await?)

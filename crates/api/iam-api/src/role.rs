@@ -1,4 +1,4 @@
-//! Roles.
+//! The IAM actions on roles.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::call::Call;
 use crate::error::{CallError, Result};
 use crate::user::write_tag_page;
 
-/// CreateRole.
+/// Handles CreateRole.
 pub(crate) async fn create_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let role = NewRole {
@@ -29,7 +29,7 @@ pub(crate) async fn create_role(call: &Call<'_>, document: &mut Writer) -> Resul
     Ok(())
 }
 
-/// GetRole.
+/// Handles GetRole.
 pub(crate) async fn get_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let role = call.directory().roles().find(call.account(), name(call)?).await?;
     document.open("Role");
@@ -38,7 +38,7 @@ pub(crate) async fn get_role(call: &Call<'_>, document: &mut Writer) -> Result<(
     Ok(())
 }
 
-/// UpdateRole.
+/// Handles UpdateRole.
 pub(crate) async fn update_role(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let change = RoleChange {
         trust: None,
@@ -49,7 +49,7 @@ pub(crate) async fn update_role(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     Ok(())
 }
 
-/// UpdateRoleDescription.
+/// Handles UpdateRoleDescription.
 pub(crate) async fn update_role_description(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let description = Some(call.parameters.text("Description").ok_or_else(|| CallError::missing("Description"))?);
     let change = RoleChange { description, ..RoleChange::default() };
@@ -60,7 +60,7 @@ pub(crate) async fn update_role_description(call: &Call<'_>, document: &mut Writ
     Ok(())
 }
 
-/// UpdateAssumeRolePolicy.
+/// Handles UpdateAssumeRolePolicy.
 pub(crate) async fn update_assume_role_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let trust = Some(call.parameters.required("PolicyDocument")?.to_owned());
     let change = RoleChange { trust, ..RoleChange::default() };
@@ -68,43 +68,43 @@ pub(crate) async fn update_assume_role_policy(call: &Call<'_>, _: &mut Writer) -
     Ok(())
 }
 
-/// DeleteRole.
+/// Handles DeleteRole.
 pub(crate) async fn delete_role(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     Ok(call.directory().roles().delete(call.account(), name(call)?).await?)
 }
 
-/// ListRoles.
+/// Handles ListRoles.
 pub(crate) async fn list_roles(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let page = call.directory().roles().list(call.account(), call.parameters.listing()?).await?;
     write_page(document, "Roles", &page, write_listed);
     Ok(())
 }
 
-/// TagRole.
+/// Handles TagRole.
 pub(crate) async fn tag_role(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let tags = call.parameters.tags()?;
     Ok(call.directory().roles().tag(call.account(), name(call)?, tags, Vec::new()).await?)
 }
 
-/// UntagRole.
+/// Handles UntagRole.
 pub(crate) async fn untag_role(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let keys = call.parameters.list("TagKeys");
     Ok(call.directory().roles().tag(call.account(), name(call)?, BTreeMap::new(), keys).await?)
 }
 
-/// ListRoleTags.
+/// Handles ListRoleTags.
 pub(crate) async fn list_role_tags(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let role = call.directory().roles().find(call.account(), name(call)?).await?;
     write_tag_page(call, document, role.tags)
 }
 
-/// PutRolePermissionsBoundary.
+/// Handles PutRolePermissionsBoundary.
 pub(crate) async fn put_boundary(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let boundary = call.parameters.required("PermissionsBoundary")?.to_owned();
     Ok(call.directory().roles().set_boundary(call.account(), name(call)?, Some(boundary)).await?)
 }
 
-/// DeleteRolePermissionsBoundary.
+/// Handles DeleteRolePermissionsBoundary.
 pub(crate) async fn delete_boundary(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     Ok(call.directory().roles().set_boundary(call.account(), name(call)?, None).await?)
 }

@@ -1,4 +1,4 @@
-//! STS: who one is, and temporary credentials.
+//! The STS actions GetCallerIdentity, GetSessionToken and AssumeRole, and helpers for issuing temporary credentials.
 
 use std::time::Duration;
 
@@ -11,23 +11,23 @@ use crate::attributes::{Attributes, SessionContext};
 use crate::call::Call;
 use crate::error::{CallError, Result};
 
-/// Shortest session.
+/// The minimum session duration.
 const SECONDS_MIN: u32 = 900;
 
-/// How long a session of a role lasts if nothing is said, and how long one may that another session has begun.
+/// The default duration of a role session, and the maximum for a chained role session.
 const ROLE_SECONDS: u32 = 3600;
 
-/// How long a session of a user lasts if nothing is said, and how long one may.
+/// The default and the maximum duration of a user's session.
 const USER_SECONDS: u32 = 43_200;
 const USER_SECONDS_MAX: u32 = 129_600;
 
-/// How long a session of a root user may last, and does if nothing is said.
+/// The maximum duration of a root user's session, which is also the default.
 const ROOT_SECONDS_MAX: u32 = 3600;
 
-/// Most bytes that a client may ask a token to have.
+/// The upper limit of `MinimumSessionTokenSize`, in bytes.
 const TOKEN_SIZE_MIN_MAX: usize = 4096;
 
-/// GetCallerIdentity, which nobody can be denied.
+/// Handles GetCallerIdentity, which no policy can deny.
 pub(crate) async fn get_caller_identity(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let principal = &call.caller.principal;
     document.text("Arn", principal.caller_arn().unwrap_or_default());
@@ -36,7 +36,7 @@ pub(crate) async fn get_caller_identity(call: &Call<'_>, document: &mut Writer) 
     Ok(())
 }
 
-/// GetSessionToken, for holders of lasting credentials.
+/// Handles GetSessionToken, which requires long-term credentials.
 pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     refuse_second_factor(call)?;
     let known = call.known.as_ref().ok_or_else(CallError::unsigned)?;
@@ -55,7 +55,8 @@ pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) ->
     Ok(())
 }
 
-/// AssumeRole: the role must trust the sender, and another account's sender must be permitted to ask.
+/// Handles AssumeRole. The role's trust policy must allow the caller. A caller from another account also needs
+/// permission from its own policies.
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     refuse_second_factor(call)?;
     call.parameters.refuse(&["ProvidedContexts"])?;
@@ -66,7 +67,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     if call.caller.principal.is_root() {
         return Err(CallError::denied("Roles may not be assumed by root accounts."));
     }
-    // The session of the role would outlive what has proved who asks.
+    // The role session could outlive the certificate, token or login that authenticated the caller.
     if call.caller.principal.is_federated_user() {
         return Err(CallError::denied("Roles may not be assumed by sessions of certificates, claims or LDAP."));
     }
@@ -103,14 +104,14 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     Ok(())
 }
 
-/// Reads how long the token must be at least.
+/// Parses the `MinimumSessionTokenSize` parameter.
 pub(crate) fn token_size_min(call: &Call<'_>) -> Result<usize> {
     let size = call.parameters.number("MinimumSessionTokenSize")?.unwrap_or(0);
     let size = usize::try_from(size).ok().filter(|size| *size <= TOKEN_SIZE_MIN_MAX);
     size.ok_or_else(|| CallError::validation("MinimumSessionTokenSize must not exceed 4096"))
 }
 
-/// Refuses the code of a second factor: none is registered here that could prove it.
+/// Rejects MFA parameters, because there are no MFA devices to verify a code against.
 fn refuse_second_factor(call: &Call<'_>) -> Result<()> {
     let named = ["SerialNumber", "TokenCode"].iter().any(|name| call.parameters.optional(name).is_some());
     if named {
@@ -120,8 +121,8 @@ fn refuse_second_factor(call: &Call<'_>) -> Result<()> {
     }
 }
 
-/// The role with this ARN, and the canonical way to its account. Who asks for one that is not there is told that it is
-/// denied: others must not learn which roles there are.
+/// Returns the account ID and the role for `arn`. A missing role is reported as `AccessDenied`, so that callers cannot
+/// probe for roles.
 pub(crate) async fn find_role(call: &Call<'_>, action: Action, arn: &str) -> Result<(String, Role)> {
     let malformed = || CallError::validation(format!("{arn} is invalid"));
     let (account, rest) =
@@ -134,11 +135,11 @@ pub(crate) async fn find_role(call: &Call<'_>, action: Action, arn: &str) -> Res
     }
 }
 
-/// Asks the role's account and that of the sender.
+/// Evaluates the role's trust policy together with the caller's policies.
 fn check_trust(call: &Call<'_>, action: Action, account: &str, role: &Role, attributes: &Attributes) -> Result<()> {
     let trust = Policy::of_role(&role.trust).map_err(identity::Error::from)?;
     let own = &call.caller.account;
-    // Between accounts the ids differ, and all that matters is that they do.
+    // For another account, its account ID replaces its canonical ID. It only has to differ from the caller's.
     let owner = if own.account_id() == account { own.canonical_id() } else { account };
     let context = SessionContext { call: call.context(&role.tags), attributes };
     let principal = &call.caller.principal;
@@ -155,7 +156,7 @@ pub(crate) fn session_name(call: &Call<'_>) -> Result<String> {
     Ok(name.to_owned())
 }
 
-/// Checks the name of a session.
+/// Validates a session name or source identity.
 pub(crate) fn check_name(parameter: &str, name: &str) -> Result<()> {
     let characters = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte));
     if (2..=64).contains(&name.len()) && characters {
@@ -167,7 +168,7 @@ pub(crate) fn check_name(parameter: &str, name: &str) -> Result<()> {
     )))
 }
 
-/// Checks how long a session is to last.
+/// Checks that a session duration is between the minimum and `longest`.
 pub(crate) fn check_duration(seconds: u32, longest: u32) -> Result<u32> {
     if (SECONDS_MIN..=longest).contains(&seconds) {
         return Ok(seconds);

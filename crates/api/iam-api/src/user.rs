@@ -1,4 +1,4 @@
-//! Users.
+//! The IAM actions on users.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::answer::{page_of, write_boundary, write_page, write_tags, write_time}
 use crate::call::Call;
 use crate::error::Result;
 
-/// CreateUser.
+/// Handles CreateUser.
 pub(crate) async fn create_user(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let (name, path) = (parameters.required("UserName")?.to_owned(), parameters.path());
@@ -21,7 +21,7 @@ pub(crate) async fn create_user(call: &Call<'_>, document: &mut Writer) -> Resul
     Ok(())
 }
 
-/// GetUser, also of the sender itself.
+/// Handles GetUser. Without `UserName`, it describes the caller.
 pub(crate) async fn get_user(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     document.open("User");
     match call.user_name()? {
@@ -39,7 +39,7 @@ pub(crate) async fn get_user(call: &Call<'_>, document: &mut Writer) -> Result<(
     Ok(())
 }
 
-/// UpdateUser, which needs the permission on what the user will be called, too.
+/// Handles UpdateUser, which also requires the permission on the user's new ARN.
 pub(crate) async fn update_user(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let name = parameters.required("UserName")?.to_owned();
@@ -51,54 +51,54 @@ pub(crate) async fn update_user(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     Ok(call.directory().users().update(call.account(), name, new_name, new_path).await?)
 }
 
-/// DeleteUser.
+/// Handles DeleteUser.
 pub(crate) async fn delete_user(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let name = call.parameters.required("UserName")?.to_owned();
     Ok(call.directory().users().delete(call.account(), name).await?)
 }
 
-/// ListUsers.
+/// Handles ListUsers.
 pub(crate) async fn list_users(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let page = call.directory().users().list(call.account(), call.parameters.listing()?).await?;
     write_page(document, "Users", &page, write_listed);
     Ok(())
 }
 
-/// TagUser.
+/// Handles TagUser.
 pub(crate) async fn tag_user(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let name = call.parameters.required("UserName")?.to_owned();
     let tags = call.parameters.tags()?;
     Ok(call.directory().users().tag(call.account(), name, tags, Vec::new()).await?)
 }
 
-/// UntagUser.
+/// Handles UntagUser.
 pub(crate) async fn untag_user(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let name = call.parameters.required("UserName")?.to_owned();
     let keys = call.parameters.list("TagKeys");
     Ok(call.directory().users().tag(call.account(), name, BTreeMap::new(), keys).await?)
 }
 
-/// ListUserTags.
+/// Handles ListUserTags.
 pub(crate) async fn list_user_tags(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let name = call.parameters.required("UserName")?.to_owned();
     let user = call.directory().users().find(call.account(), name).await?;
     write_tag_page(call, document, user.tags)
 }
 
-/// PutUserPermissionsBoundary.
+/// Handles PutUserPermissionsBoundary.
 pub(crate) async fn put_boundary(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let name = call.parameters.required("UserName")?.to_owned();
     let boundary = call.parameters.required("PermissionsBoundary")?.to_owned();
     Ok(call.directory().users().set_boundary(call.account(), name, Some(boundary)).await?)
 }
 
-/// DeleteUserPermissionsBoundary.
+/// Handles DeleteUserPermissionsBoundary.
 pub(crate) async fn delete_boundary(call: &Call<'_>, _: &mut Writer) -> Result<()> {
     let name = call.parameters.required("UserName")?.to_owned();
     Ok(call.directory().users().set_boundary(call.account(), name, None).await?)
 }
 
-/// Writes the page of `tags` that `call` wants.
+/// Writes the page of `tags` that `call` requests.
 pub(crate) fn write_tag_page(call: &Call<'_>, document: &mut Writer, tags: BTreeMap<String, String>) -> Result<()> {
     let page = page_of(tags.into_iter().collect(), &call.parameters.listing()?, |(key, _)| key.clone());
     write_page(document, "Tags", &page, |document, (key, value)| {
@@ -108,7 +108,7 @@ pub(crate) fn write_tag_page(call: &Call<'_>, document: &mut Writer, tags: BTree
     Ok(())
 }
 
-/// Writes what listings show of a user.
+/// Writes the fields of a user that listings include.
 pub(crate) fn write_listed(document: &mut Writer, user: &User) {
     document.text("Path", &user.path);
     document.text("UserName", &user.name);

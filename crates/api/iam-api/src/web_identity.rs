@@ -1,4 +1,4 @@
-//! AssumeRoleWithWebIdentity: a role for whom another identity provider knows.
+//! AssumeRoleWithWebIdentity: a role session for a user of an OpenID Connect provider.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,16 +15,16 @@ use crate::error::{CallError, Result};
 use crate::external;
 use crate::session::{check_duration, find_role, session_name, token_size_min, write_credential, write_role_user};
 
-/// How long a session lasts if nothing is said.
+/// The default session duration.
 const SECONDS: u32 = 3600;
 
-/// The claim that has tags for the session (IAM user guide, "Passing session tags using AssumeRoleWithWebIdentity").
+/// The claim that holds session tags (IAM user guide, "Passing session tags using AssumeRoleWithWebIdentity").
 const TAGS: &str = "https://aws.amazon.com/tags";
 
-/// The claim that names who stands behind the session and all that follow from it.
+/// The claim that holds the source identity of the session and of all sessions chained from it.
 const SOURCE_IDENTITY: &str = "https://aws.amazon.com/source_identity";
 
-/// AssumeRoleWithWebIdentity. Nobody has signed the call: the token is the proof.
+/// Handles AssumeRoleWithWebIdentity. The request is unsigned, and the token authenticates the caller.
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     if let Some(provider) = call.api.logins.oidc.as_ref().filter(|_| parameters.optional("RoleArn").is_none()) {
@@ -67,7 +67,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     Ok(())
 }
 
-/// The provider of the role's account that has issued the token, if it tells the truth.
+/// Looks up the provider in the role's account by the token's `iss` claim, which has not been verified yet.
 async fn trusted_provider(call: &Call<'_>, account: &str, claims: &Claims) -> Result<Provider> {
     let issuer = claims.text("iss").ok_or_else(|| CallError::bad_web_token("The token has no issuer."))?;
     match call.directory().providers().find_by_issuer(account.to_owned(), issuer.to_owned()).await {
@@ -79,7 +79,7 @@ async fn trusted_provider(call: &Call<'_>, account: &str, claims: &Claims) -> Re
     }
 }
 
-/// Checks that the token is for one of the provider's clients, and of now. Returns the client.
+/// Checks the token's validity period, and that its audience is one of `client_ids`. Returns the matching client ID.
 pub(crate) fn check_claims(call: &Call<'_>, client_ids: &[String], claims: &Claims) -> Result<String> {
     let now = call.api.env.clock.now().0 / 1000;
     let expires =
@@ -95,7 +95,7 @@ pub(crate) fn check_claims(call: &Call<'_>, client_ids: &[String], claims: &Clai
     audience.ok_or_else(|| CallError::bad_web_token("Incorrect token audience"))
 }
 
-/// What the token gives the session besides the role.
+/// Reads the session tags and the source identity from the token's claims.
 fn vouched(claims: &Claims) -> Result<Attributes> {
     let malformed = || CallError::bad_web_token("The tags in the token are malformed.");
     let given = claims.value(TAGS);
@@ -119,7 +119,7 @@ fn session_tags(tags: &serde_json::Value) -> Result<BTreeMap<String, String>> {
     tags.as_object().ok_or_else(malformed)?.iter().map(one).collect()
 }
 
-/// Whether the role lets in whom the provider vouches for.
+/// Checks that the role's trust policy allows the provider's user to assume the role.
 fn check_trust(
     call: &Call<'_>,
     role: &Role,
@@ -143,7 +143,7 @@ fn check_trust(
     Ok(())
 }
 
-/// A call as trust policies see it, with what the token says: `issuer:claim`.
+/// A condition context for trust policies, which adds the token's claims as keys of the form `issuer:claim`.
 struct ClaimsContext<'a> {
     call: CallContext<'a>,
     claims: &'a Claims,
