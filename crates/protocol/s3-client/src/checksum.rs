@@ -1,25 +1,25 @@
-//! [`Checksum`]: what tells whether an object arrived as it was sent.
+//! [`Checksum`]: the CRC checksums that verify the integrity of uploads and downloads.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use crc_fast::{CrcAlgorithm, Digest, checksum, checksum_combine};
 use http::HeaderMap;
 
-/// A checksum of S3 that can be computed piece by piece, in any order.
+/// An S3 checksum algorithm whose results for separate pieces can be combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChecksumKind {
-    /// What stores compute by themselves, and what we send.
+    /// CRC-64/NVME, which servers compute by default and this client sends.
     Crc64Nvme,
-    /// What older versions of the SDKs send.
+    /// CRC-32, which older SDK versions send.
     Crc32,
-    /// What some tools choose for its speed.
+    /// CRC-32C, which some tools choose for its speed.
     Crc32c,
 }
 
 /// The checksum of some bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Checksum {
-    /// How it is computed.
+    /// The algorithm.
     pub kind: ChecksumKind,
     value: u64,
     size: u64,
@@ -28,7 +28,7 @@ pub struct Checksum {
 impl ChecksumKind {
     const ALL: [Self; 3] = [Self::Crc64Nvme, Self::Crc32, Self::Crc32c];
 
-    /// Name of the header that carries it.
+    /// Returns the name of the header that carries this checksum.
     pub fn header(self) -> &'static str {
         match self {
             Self::Crc64Nvme => "x-amz-checksum-crc64nvme",
@@ -45,20 +45,20 @@ impl ChecksumKind {
         }
     }
 
-    /// Size of a value, in bytes.
+    /// Returns the size of a checksum value, in bytes.
     fn width(self) -> usize {
         if self == Self::Crc64Nvme { 8 } else { 4 }
     }
 }
 
-/// A checksum that is computed as the bytes come.
+/// An incremental checksum computation.
 pub struct Summing {
     kind: ChecksumKind,
     digest: Digest,
 }
 
 impl Summing {
-    /// The checksum of no bytes yet.
+    /// Starts a computation over no bytes.
     pub fn new(kind: ChecksumKind) -> Self {
         Self { kind, digest: Digest::new(kind.algorithm()) }
     }
@@ -68,20 +68,20 @@ impl Summing {
         self.digest.update(bytes);
     }
 
-    /// The checksum of all bytes so far.
+    /// Returns the checksum of all bytes added so far.
     pub fn sum(&self) -> Checksum {
         Checksum { kind: self.kind, value: self.digest.finalize(), size: self.digest.get_amount() }
     }
 }
 
 impl Checksum {
-    /// The checksum of `bytes`.
+    /// Computes the checksum of `bytes`.
     pub fn of(kind: ChecksumKind, bytes: &[u8]) -> Self {
         Self { kind, value: checksum(kind.algorithm(), bytes), size: bytes.len() as u64 }
     }
 
-    /// The checksum of these bytes and those of `next` behind them, which is of the same kind. Costs as much as the
-    /// checksum of many kilobytes: small pieces are for a [`Summing`].
+    /// Returns the checksum of these bytes followed by those of `next`, which must be of the same kind. Combining costs
+    /// as much as checksumming many kilobytes, so use a [`Summing`] for small pieces.
     #[must_use]
     pub fn then(self, next: Self) -> Self {
         assert_eq!(self.kind, next.kind, "only checksums of one kind go together");
@@ -89,13 +89,13 @@ impl Checksum {
         Self { value, size: self.size + next.size, ..self }
     }
 
-    /// As headers and documents carry it.
+    /// Returns the value in Base64, as headers and XML documents carry it.
     pub fn encode(self) -> String {
         STANDARD.encode(&self.value.to_be_bytes()[8 - self.kind.width()..])
     }
 
-    /// Which checksum of a whole object the headers of an answer have, and its value as they carry it. Those of objects
-    /// that were uploaded in parts may be computed from the checksums of these, and say nothing without them.
+    /// Returns the kind and the encoded value of the full-object checksum in response headers. Composite checksums of
+    /// multipart objects are ignored, because they cannot be verified without the checksums of the parts.
     pub fn in_headers(headers: &HeaderMap) -> Option<(ChecksumKind, String)> {
         let is_composite = headers.get("x-amz-checksum-type").is_some_and(|kind| kind == "COMPOSITE");
         let found = ChecksumKind::ALL.iter().find_map(|kind| Some((*kind, headers.get(kind.header())?.to_str().ok()?)));

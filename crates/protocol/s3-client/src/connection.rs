@@ -15,22 +15,22 @@ use crate::paced_body::{PacedBody, while_progressing};
 use crate::sign::{Call, Cover};
 use crate::{Endpoint, Error, Result};
 
-/// What the server answered.
+/// A successful response.
 pub struct Answer {
-    /// Headers of the answer.
+    /// The response headers.
     pub headers: HeaderMap,
     /// Length of the body, in bytes.
     pub body_size: u64,
-    /// The body, when the request asked to keep it; empty otherwise.
+    /// The body if the caller chose to keep it, otherwise empty.
     pub body: Bytes,
 }
 
-/// Whether a request keeps the answer's body or only counts it.
+/// Whether the response body is kept or only counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keep {
-    /// Collect the body in memory.
+    /// Collects the body in memory.
     Body,
-    /// Drop each piece as it comes: for downloads that are measured.
+    /// Discards each piece on arrival, for download benchmarks.
     Nothing,
 }
 
@@ -48,7 +48,7 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// [`Error::Connect`] when nobody listens there, or nobody trusted vouches for who does.
+    /// [`Error::Connect`] if the connection fails or the server's certificate is not trusted.
     pub async fn open(env: &Env, endpoint: &Endpoint) -> Result<Self> {
         let client = Client::new(env, endpoint.reach, &endpoint.roots);
         let connect_error = |source| Error::Connect { authority: endpoint.authority().to_owned(), source };
@@ -56,48 +56,48 @@ impl Connection {
         Ok(Self { env: env.clone(), endpoint: endpoint.clone(), sender, progress: Arc::default() })
     }
 
-    /// Sends a signed request with an unsigned payload and waits for the whole answer.
+    /// Sends a signed request with an unsigned payload and waits for the complete response.
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`] when the status is not a success; otherwise as the connection fails.
+    /// [`Error::Refused`] if the status is not a success, and connection errors.
     pub async fn send(&mut self, method: Method, path: &str, body: Bytes, keep: Keep) -> Result<Answer> {
         let request = self.signed(&Call::new(method, path).with_body(body), Cover::Head)?;
         self.exchange(request, keep).await
     }
 
-    /// Sends a request whose signature covers its body, too, and waits for the whole answer.
+    /// Sends a request whose signature also covers its body, and waits for the complete response.
     ///
     /// # Errors
     ///
-    /// As [`Connection::send`].
+    /// Same as [`Connection::send`].
     pub async fn send_whole(&mut self, method: Method, path: &str, body: Bytes) -> Result<Answer> {
         let request = self.signed(&Call::new(method, path).with_body(body), Cover::Body)?;
         self.exchange(request, Keep::Body).await
     }
 
-    /// Calls IAM with the escaped parameters in `form`, and waits for the whole answer.
+    /// Calls the IAM API with the URL-encoded parameters in `form`, and waits for the complete response.
     ///
     /// # Errors
     ///
-    /// As [`Connection::send`].
+    /// Same as [`Connection::send`].
     pub async fn call_iam(&mut self, form: String) -> Result<Answer> {
         let request = self.signed(&Call::of_iam(form)?, Cover::IamCall)?;
         self.exchange(request, Keep::Body).await
     }
 
-    /// Sends a PUT as [`Connection::send`] does, with the `Content-MD5` of its body, which buckets with a lock demand.
+    /// Sends a PUT like [`Connection::send`], with the `Content-MD5` that buckets with object lock require.
     ///
     /// # Errors
     ///
-    /// As [`Connection::send`].
+    /// Same as [`Connection::send`].
     pub async fn put(&mut self, path: &str, body: Bytes, content_md5: &HeaderValue) -> Result<Answer> {
         let mut request = self.signed(&Call::new(Method::PUT, path).with_body(body), Cover::Head)?;
         request.headers_mut().insert("content-md5", content_md5.clone());
         self.exchange(request, Keep::Nothing).await
     }
 
-    /// Sends `call` and waits for the head of the answer, whatever its status is. The body is to be read to its end
+    /// Sends `call` and waits for the response head, whatever its status. The caller must read the body to its end
     /// before the next request. The timeout restarts whenever the server accepts more of the request body.
     pub(crate) async fn begin(&mut self, call: &Call) -> Result<Response<Incoming>> {
         let (request, clock, progress) =

@@ -1,4 +1,4 @@
-//! [`Endpoint`]: where an S3 service is, and as whom it is asked.
+//! [`Endpoint`]: the address of an S3 service and the credentials for it.
 
 use std::fmt;
 
@@ -10,55 +10,55 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use crate::skew::Skew;
 use crate::{Error, Result};
 
-/// What AWS leaves unescaped in a path: unreserved characters and the slash.
+/// The characters that AWS escapes in a path: all except unreserved characters and the slash.
 const PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
 
-/// Where an S3 service is, and as whom requests are signed.
+/// The address of an S3 service, and the credentials that sign requests to it.
 #[derive(Clone)]
 pub struct Endpoint {
-    /// Scheme and authority alone.
+    /// A URI with only a scheme and an authority.
     pub(crate) server: Uri,
-    /// Who may vouch for a server with `https`.
+    /// The trusted certificate authorities for `https`.
     pub(crate) roots: Roots,
     /// The kind of ETags that the service returns.
     pub etags: ETags,
     pub(crate) region: String,
-    /// `None` asks as nobody in particular.
+    /// The signing credentials; `None` sends anonymous requests.
     pub(crate) credentials: Option<Credentials>,
-    /// Which addresses the name of the server may lead to.
+    /// The addresses that the server's name may resolve to.
     pub(crate) reach: Reach,
-    /// What every request says besides, unsigned.
+    /// Extra headers that are sent, unsigned, with every request.
     pub(crate) headers: HeaderMap,
-    /// Set if requests are signed with the time of the server.
+    /// The clock skew, if requests are signed with the server's time.
     pub(crate) skew: Option<Skew>,
 }
 
 /// The kind of ETags that a service returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ETags {
-    /// MD5 digests where Amazon S3 has those.
+    /// MD5 digests, wherever Amazon S3 returns those.
     Digests,
     /// Random values of the same form, as from `minio server --no-compat`.
     Opaque,
 }
 
 impl Endpoint {
-    /// An endpoint at `url` (`http://HOST:PORT` or `https://HOST:PORT`). One with `https` is believed if an authority
-    /// vouches for it that the machine trusts; blocks to read which these are.
+    /// Creates an endpoint for `url` (`http://HOST:PORT` or `https://HOST:PORT`). For `https` it trusts the system's
+    /// certificate authorities, and blocks while it loads them.
     ///
     /// # Errors
     ///
-    /// [`Error::Endpoint`] when `url` is anything else.
+    /// [`Error::Endpoint`] if `url` has any other form.
     pub fn new(url: &str, region: &str, access_key: &str, secret_key: &str) -> Result<Self> {
         let credentials = Credentials::new(access_key, secret_key, None, None, "stonecrop");
         Ok(Self { credentials: Some(credentials), ..Self::anonymous(url, region)? })
     }
 
-    /// The same without a signature: for what everybody may do.
+    /// Creates an endpoint that sends anonymous, unsigned requests.
     ///
     /// # Errors
     ///
-    /// As [`Endpoint::new`].
+    /// Same as [`Endpoint::new`].
     pub fn anonymous(url: &str, region: &str) -> Result<Self> {
         let server = url.trim_end_matches('/').parse().ok().filter(is_server);
         let server: Uri = server.ok_or_else(|| Error::Endpoint { endpoint: url.to_owned() })?;
@@ -76,7 +76,7 @@ impl Endpoint {
         Ok(if endpoint.is_encrypted() { Self { roots: Roots::of_system(), ..endpoint } } else { endpoint })
     }
 
-    /// The same endpoint with the token that temporary credentials come with.
+    /// Adds the session token of temporary credentials.
     pub fn with_session_token(self, token: &str) -> Self {
         let with_token = |own: Credentials| {
             let token = Some(token.to_owned());
@@ -85,46 +85,46 @@ impl Endpoint {
         Self { credentials: self.credentials.map(with_token), ..self }
     }
 
-    /// The same endpoint, which is connected to only at an address within `reach`.
+    /// Restricts connections to addresses within `reach`.
     pub fn within(self, reach: Reach) -> Self {
         Self { reach, ..self }
     }
 
-    /// The same, which signs with the server's time once that has refused ours.
+    /// Enables clock skew correction: after a 403 response, requests are signed with the server's time.
     pub fn following_its_clock(self) -> Self {
         Self { skew: Some(Skew::default()), ..self }
     }
 
-    /// The server's time when ours is `now`. Signatures succeed within 15 minutes, so it may be wrong by as much.
+    /// Estimates the server's time at local time `now`. It may be off by 15 minutes, the skew that signatures tolerate.
     pub fn its_time(&self, now: env::UnixMillis) -> env::UnixMillis {
         self.skew.as_ref().map_or(now, |skew| skew.applied_to(now))
     }
 
-    /// The path of a bucket.
+    /// Returns the escaped request path of a bucket.
     pub fn bucket_path(bucket: &str) -> String {
         crate::service::bucket_path(bucket)
     }
 
-    /// The same endpoint with one more header in every request.
+    /// Adds a header to every request.
     ///
     /// # Errors
     ///
-    /// [`Error::Request`] for a value that no header can hold.
+    /// [`Error::Request`] if `value` is not a valid header value.
     pub fn with_header(mut self, name: &'static str, value: &str) -> Result<Self> {
         self.headers.insert(name, value.parse().map_err(http::Error::from)?);
         Ok(self)
     }
 
-    /// Whether requests travel by TLS.
+    /// Returns whether requests use TLS.
     pub fn is_encrypted(&self) -> bool {
         self.server.scheme_str() == Some("https")
     }
 
-    /// The same endpoint, for which the authorities in `certificates` (PEM) may vouch, too.
+    /// Adds the CA certificates in `certificates` (PEM) to the trusted roots.
     ///
     /// # Errors
     ///
-    /// [`Error::Certificates`] when they cannot be read.
+    /// [`Error::Certificates`] if they cannot be parsed.
     pub fn trust(self, certificates: &[u8]) -> Result<Self> {
         let roots = self.roots.with(certificates).map_err(|source| Error::Certificates { source })?;
         Ok(Self { roots, ..self })
@@ -142,29 +142,29 @@ impl Endpoint {
         Self { roots: Roots::insecure(), ..self }
     }
 
-    /// Host and port, as in `Host`.
+    /// Returns the host and port, as in the `Host` header.
     pub(crate) fn authority(&self) -> &str {
         self.server.authority().map_or("", |authority| authority.as_str())
     }
 
-    /// Path of an object, escaped.
+    /// Returns the escaped request path of an object.
     pub fn object_path(bucket: &str, key: &str) -> String {
         format!("/{bucket}/{}", utf8_percent_encode(key, PATH))
     }
 }
 
-/// Scheme, host and port.
+/// Formats the scheme, host and port.
 impl fmt::Display for Endpoint {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}://{}", self.server.scheme_str().unwrap_or_default(), self.authority())
     }
 }
 
-/// Whether an address names a server and nothing on it.
+/// Returns whether `address` is an HTTP or HTTPS URL without credentials, path or query.
 fn is_server(address: &Uri) -> bool {
     let has_scheme = matches!(address.scheme_str(), Some("http" | "https"));
     let has_host = address.host().is_some_and(|host| !host.is_empty());
-    // Credentials before the host would be sent to nobody, and be told in messages.
+    // Credentials in the URL would never be sent, and would leak into error messages.
     let is_plain = address.authority().is_some_and(|authority| !authority.as_str().contains('@'));
     has_scheme && has_host && is_plain && address.path_and_query().is_some_and(|path| path == "/")
 }

@@ -1,34 +1,34 @@
-//! Why a request could not be made or was refused.
+//! Errors of S3 requests.
 
 use s3_wire::xml::Element;
 
 const UNTRUSTED: &str =
     ", whose certificate is not accepted (a command trusts those in --ca-bundle, a server those in SSL_CERT_FILE)";
 
-/// Why a request could not be made or was refused.
+/// The reason why a request could not be sent or was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Correct the endpoint.
+    /// The endpoint URL is invalid.
     #[error("the endpoint takes http://HOST:PORT or https://HOST:PORT; got {endpoint:?}")]
     Endpoint {
-        /// What was given.
+        /// The invalid URL.
         endpoint: String,
     },
-    /// Correct the file with the certificates.
+    /// The CA certificates cannot be parsed.
     #[error("the certificates of the authorities to trust cannot be read")]
     Certificates {
-        /// What is wrong with them.
+        /// The parse error.
         source: std::io::Error,
     },
-    /// Check that the server is up, and that an authority vouches for it that is trusted.
+    /// The server is unreachable, or its certificate is not trusted.
     #[error("cannot connect to {authority}{}", if https::is_untrusted(.source) { UNTRUSTED } else { "" })]
     Connect {
         /// Host and port.
         authority: String,
-        /// What the system or TLS says.
+        /// The operating system or TLS error.
         source: std::io::Error,
     },
-    /// The connection broke; open another.
+    /// The connection broke and cannot be reused.
     #[error("the connection broke")]
     Http(#[from] hyper::Error),
     /// The request itself is wrong (a header or a key that HTTP cannot carry).
@@ -37,10 +37,10 @@ pub enum Error {
     /// The credentials or headers cannot be signed.
     #[error("cannot sign the request: {reason}")]
     Sign {
-        /// What the signer says.
+        /// The signer's error message.
         reason: String,
     },
-    /// Check the network; ask again.
+    /// The request timed out because the server made no progress. It may be retried.
     #[error("the server has gone silent")]
     Silent,
     /// The server refused the request.
@@ -50,23 +50,23 @@ pub enum Error {
         method: http::Method,
         /// Path and query of the request.
         path: String,
-        /// Status of the answer.
+        /// The HTTP status of the response.
         status: http::StatusCode,
-        /// Body of the answer, an S3 error in XML.
+        /// The response body, normally an S3 error in XML.
         body: String,
     },
-    /// Send it again.
+    /// The stored data does not match the data sent. The upload should be repeated.
     #[error("the server has stored something else than was sent to {path}")]
     Damaged {
         /// Path of the request.
         path: String,
     },
-    /// The answer lacks what the operation promises.
+    /// The response is incomplete or malformed.
     #[error("the answer to {operation} lacks {what}")]
     Answer {
         /// S3 operation.
         operation: &'static str,
-        /// What is missing.
+        /// A description of the missing part.
         what: &'static str,
     },
 }
@@ -76,41 +76,41 @@ impl Error {
         Self::Refused { method, path, status, body: String::from_utf8_lossy(body).into_owned() }
     }
 
-    /// What S3 calls this (`NoSuchKey`, `AccessDenied`), and what the server says of it; `None` if the server did not
-    /// refuse.
+    /// Returns the S3 error code (such as `NoSuchKey`) and the server's message, or `None` if the error is not an error
+    /// response.
     pub fn refusal(&self) -> Option<Refusal> {
         let Self::Refused { status, body, .. } = self else { return None };
         let document = Element::parse(body.as_bytes(), "Error").ok();
         let text = |name| document.as_ref().and_then(|document| document.child_text(name).ok()?).map(str::to_owned);
         Some(Refusal {
-            // Answers to HEAD have no body.
+            // Responses to HEAD have no body.
             code: text("Code").unwrap_or_else(|| status.canonical_reason().unwrap_or_default().replace(' ', "")),
             message: text("Message").unwrap_or_else(|| status.to_string()),
         })
     }
 
-    /// Whether the server has refused with one of these codes.
+    /// Returns whether the server responded with one of these error codes.
     pub fn has_code(&self, codes: &[&str]) -> bool {
         self.refusal().is_some_and(|refusal| codes.contains(&refusal.code.as_str()))
     }
 
-    /// Whether nobody who is trusted vouches for the server.
+    /// Returns whether the server's certificate was not trusted.
     pub fn is_untrusted(&self) -> bool {
         matches!(self, Self::Connect { source, .. } if https::is_untrusted(source))
     }
 
-    /// Whether the server says that what was asked for is not there.
+    /// Returns whether the server responded with 404 Not Found.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::Refused { status: http::StatusCode::NOT_FOUND, .. })
     }
 }
 
-/// Why a server refused a request.
+/// The code and message of an error response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The code of S3; for an answer without a body the name of its status, such as `NotFound`.
+    /// The S3 error code. For a response without a body it is the name of the status, such as `NotFound`.
     pub code: String,
-    /// What the server says to people.
+    /// The server's human-readable message.
     pub message: String,
 }
 

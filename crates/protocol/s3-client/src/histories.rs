@@ -1,8 +1,9 @@
-//! [`Histories`]: the keys of a bucket one after the other, each with all its versions, wherever pages end.
+//! [`Histories`]: iterates over the keys of a bucket, each with all its versions, across page boundaries.
 //!
-//! No request has a marker in a folder below its prefix. Asked for the keys behind `logs/x`, MinIO (2025-01-20) counts
-//! those of `logs-old/` towards the size of the page, and then says that nothing follows. So a listing goes on with the
-//! rest of the marker's folder, then with the rest of each folder around it.
+//! No request uses a marker in a subfolder of its prefix. This works around a bug in MinIO (2025-01-20): when listing
+//! the keys after `logs/x`, it counts those of `logs-old/` towards the page size and then reports the end of the
+//! listing. A listing therefore continues with the rest of the marker's folder, then with the rest of each enclosing
+//! folder.
 
 use std::collections::VecDeque;
 
@@ -10,58 +11,58 @@ use s3_wire::uri::encode;
 
 use crate::{Error, Next, Object, Page, Result, Scope, Service};
 
-/// Most entries of a page.
+/// Maximum number of entries per page.
 const PAGE_SIZE_MAX: usize = 1000;
-/// Most versions of one key, all of which are in memory at once.
+/// Maximum number of versions of one key. All of them are in memory at once.
 const VERSIONS_MAX: usize = 1_000_000;
 
 /// Which keys to list.
 #[derive(Clone, Debug, Default)]
 pub struct KeyRange {
-    /// How they begin.
+    /// The common prefix of the keys.
     pub prefix: String,
-    /// Rolls them up to the first delimiter behind the prefix.
+    /// If set, keys are rolled up into common prefixes at the first delimiter after the prefix.
     pub delimiter: Option<String>,
-    /// Only those above it.
+    /// Only keys greater than this one are listed.
     pub after: String,
     /// Whether to list all versions, and not only current objects.
     pub with_versions: bool,
-    /// About how many will be read, if few.
+    /// A hint of how many keys will be read, if they are few. It reduces the size of the first pages.
     pub expected: Option<usize>,
 }
 
 /// A key, or a common prefix.
 #[derive(Clone, Debug)]
 pub struct History {
-    /// Its name.
+    /// The key or prefix.
     pub key: String,
-    /// Its versions, the oldest first; none of a common prefix.
+    /// The versions, oldest first; empty for a common prefix.
     pub versions: Vec<Object>,
 }
 
-/// A listing under way.
+/// A listing in progress.
 pub struct Histories {
     service: Service,
     bucket: String,
     range: KeyRange,
-    /// What was listed and is not handed out yet; the last key may go on in the next page.
+    /// Keys that were fetched but not yet returned. The last key may have more versions in the next page.
     listed: VecDeque<History>,
-    /// What is not listed yet, the last span first.
+    /// The spans that remain to be listed, as a stack with the next span at the end.
     left: Vec<Span>,
 }
 
 impl Histories {
-    /// A listing of `bucket` that has asked nothing yet.
+    /// Creates a listing of `bucket`. No request is sent yet.
     pub fn new(service: &Service, bucket: &str, range: KeyRange) -> Self {
         let left = range.spans_behind(&range.prefix, &range.after, "");
         Self { service: service.clone(), bucket: bucket.to_owned(), range, listed: VecDeque::new(), left }
     }
 
-    /// The next key; `None` after the last.
+    /// Returns the next key, or `None` after the last.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`]; [`Error::Answer`] if the service does not list in order.
+    /// Same as [`Service::buckets`]; [`Error::Answer`] if the service does not list in order.
     pub async fn next(&mut self) -> Result<Option<History>> {
         while self.listed.len() <= usize::from(self.range.with_versions)
             && let Some(span) = self.left.pop()
@@ -78,15 +79,15 @@ impl Histories {
         Ok(Some(history))
     }
 
-    /// Whether it is known that nothing follows.
+    /// Returns whether the listing is known to have no further keys.
     pub fn has_ended(&self) -> bool {
         self.listed.is_empty() && self.left.is_empty()
     }
 
-    /// Lists a page of `span`, and puts what is left of it back.
+    /// Fetches one page of `span`, and pushes the remainder back onto the stack.
     async fn fetch(&mut self, span: Span) -> Result<()> {
         let page = match self.ask(&span).await {
-            // It has no key that begins so.
+            // MinIO rejects prefixes that none of its keys can have, so the span is empty.
             Err(error) if error.has_code(&["XMinioInvalidObjectName", "XMinioInvalidResourceName"]) => return Ok(()),
             page => page?,
         };
@@ -116,7 +117,7 @@ impl Histories {
     }
 
     async fn ask(&self, span: &Span) -> Result<Page> {
-        // A few more, which tell that the last key has no further versions.
+        // A few extra entries show whether the last key has further versions.
         let expected = if span.is_one_key { Some(1) } else { self.range.expected };
         let size = expected.map_or(PAGE_SIZE_MAX, |expected| PAGE_SIZE_MAX.min(expected + 8));
         let delimiter = self.range.delimiter.as_ref().map(|delimiter| format!("&delimiter={}", encode(delimiter)));
@@ -129,7 +130,7 @@ impl Histories {
     }
 
     fn add(&mut self, key: String, object: Option<Object>) {
-        // Stores differ in whether they repeat where they were told to begin.
+        // Servers differ in whether they include the marker itself in the listing.
         let is_repeated = if object.is_some() { key == self.range.after } else { key <= self.range.after };
         match self.listed.back_mut().filter(|last| last.key == key) {
             Some(last) => last.versions.extend(object),
@@ -139,12 +140,12 @@ impl Histories {
     }
 }
 
-/// Keys that one listing covers.
+/// A range of keys that one paginated listing covers.
 struct Span {
     prefix: String,
-    /// The parameters that say where it begins.
+    /// The query parameters that give the start position.
     from: String,
-    /// Whether only the key is meant that equals the prefix.
+    /// Whether the span contains only the key that equals the prefix.
     is_one_key: bool,
 }
 
@@ -160,7 +161,8 @@ impl KeyRange {
         Span { prefix: prefix.to_owned(), from: format!("{name}={}{version}", encode(marker)), is_one_key: false }
     }
 
-    /// The keys with `prefix` behind `marker`, the last span first. `version` continues the versions of the marker.
+    /// Returns the spans that cover the keys with `prefix` after `marker`, the last span first. `version` is the query
+    /// parameter that continues within the marker's versions.
     fn spans_behind(&self, prefix: &str, marker: &str, version: &str) -> Vec<Span> {
         let Some(rest) = marker.strip_prefix(prefix) else {
             return if marker < prefix { vec![self.span(prefix, "", "")] } else { Vec::new() };
@@ -168,12 +170,12 @@ impl KeyRange {
         let is_folded = match self.delimiter.as_deref() {
             None => false,
             Some("/") => true,
-            // Its common prefixes do not end where folders do.
+            // With any other delimiter, common prefixes do not align with folders.
             Some(_) => return vec![self.span(prefix, marker, version)],
         };
         let (mut spans, mut folder) = (Vec::new(), prefix);
         for slash in rest.match_indices('/').map(|(at, _)| prefix.len() + at) {
-            // The least name behind all of the next folder, as `0` follows the slash.
+            // This is the smallest name after all keys in the subfolder, because `0` follows `/` in ASCII.
             let behind = format!("{}0", &marker[..slash]);
             spans.extend([self.span(folder, &behind, ""), Span { is_one_key: true, ..self.span(&behind, "", "") }]);
             if is_folded {

@@ -1,23 +1,23 @@
 //! [`Keys`]: the credentials that sign requests.
 
-/// A pair of keys, perhaps with the token that temporary ones have.
+/// An access key and its secret key, with a session token if they are temporary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Keys {
-    /// Who asks.
+    /// The access key id.
     pub access_key: String,
-    /// What proves it.
+    /// The secret key.
     pub secret_key: String,
-    /// What temporary keys come with.
+    /// The session token of temporary credentials.
     pub session_token: Option<String>,
 }
 
 impl Keys {
-    /// Both keys, or `None` if neither is there; what is empty is not. One alone is a mistake, and not a wish to ask
-    /// without.
+    /// Combines both keys, or returns `None` if both are missing. An empty string counts as missing.
     ///
     /// # Errors
     ///
-    /// Returns the missing key, as the end of a sentence.
+    /// Fails if only one key is given, which is a mistake and not a request for anonymous access. The error describes
+    /// the missing key, as the end of a sentence.
     pub fn pair(
         access_key: Option<String>,
         secret_key: Option<String>,

@@ -1,11 +1,11 @@
-//! Our own S3 client: signs requests and drives any S3 endpoint with them.
+//! Stonecrop's S3 client, which works with any S3 endpoint.
 //!
-//! [`Endpoint`] says where and as whom; a [`Connection`] sends one signed request at a time; [`load`] measures how an
-//! endpoint answers many of them. [`Service`] has a function an operation for those who want its result: it keeps as
-//! many connections as it needs (`pool`), and asks again what failed in passing. [`Histories`] lists keys with all
-//! their versions, and `replicas` has what it takes to write these elsewhere.
+//! An [`Endpoint`] holds the address and the credentials. A [`Connection`] sends one signed request at a time, and
+//! [`load`] is a load generator that uses such connections. [`Service`] has one method per operation. It pools
+//! connections (`pool`) and retries transient failures. [`Histories`] lists keys with all their versions, and
+//! `replicas` supports writing those versions to another store.
 //!
-//! Invariant: this crate speaks S3 only and knows nothing of the server's insides.
+//! Invariant: this crate uses only the HTTP APIs and does not depend on server internals.
 
 mod checksum;
 mod connection;

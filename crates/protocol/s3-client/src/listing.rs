@@ -9,39 +9,39 @@ use crate::service::{bucket_path, document, moment, text};
 use crate::sign::Call;
 use crate::{Error, Result, Service};
 
-/// What a listing is about.
+/// The keys that a listing covers.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Scope<'a> {
-    /// How the keys begin.
+    /// The common prefix of the keys.
     pub prefix: &'a str,
-    /// Whether keys with a further slash are one entry, as folders are.
+    /// Whether keys with a further slash are rolled up into folders (delimiter `/`).
     pub is_folded: bool,
 }
 
 /// An object, or one version of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Object {
-    /// Its key.
+    /// The object key.
     pub key: String,
     /// Size in bytes.
     pub size: u64,
-    /// When it was written.
+    /// The last-modified time.
     pub modified: UnixMillis,
-    /// Its entity tag, without quotes.
+    /// The ETag, without quotes.
     pub etag: String,
-    /// Its storage class.
+    /// The storage class.
     pub storage_class: String,
-    /// What is known of it as a version, in listings of versions.
+    /// The version attributes, in version listings only.
     pub version: Option<Version>,
 }
 
 impl Object {
-    /// Whether it only says that the object was deleted.
+    /// Returns whether this is a delete marker.
     pub fn is_marker(&self) -> bool {
         self.version.as_ref().is_some_and(|version| version.is_marker)
     }
 
-    /// Its id, in listings of versions.
+    /// Returns the version id, in version listings only.
     pub fn version_id(&self) -> Option<&str> {
         self.version.as_ref().map(|version| version.id.as_str())
     }
@@ -51,38 +51,38 @@ impl Object {
     }
 }
 
-/// What tells versions of an object apart.
+/// The attributes that distinguish the versions of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Version {
-    /// Its identity: `null` for what was written without versions.
+    /// The version id; `null` for an object that was written without versioning.
     pub id: String,
-    /// Whether it is what a GET gives.
+    /// Whether this is the current version.
     pub is_latest: bool,
-    /// Whether it only says that the object was deleted.
+    /// Whether this is a delete marker.
     pub is_marker: bool,
 }
 
-/// A part of a listing.
+/// One page of a listing.
 #[derive(Clone, Debug, Default)]
 pub struct Page {
-    /// Objects in the order of their keys; versions from the newest on.
+    /// The objects in key order. The versions of a key are ordered newest first.
     pub objects: Vec<Object>,
-    /// What the folders of [`Scope::is_folded`] begin with.
+    /// The common prefixes, if [`Scope::is_folded`] is set.
     pub folders: Vec<String>,
-    /// Where the next page begins; `None` at the end.
+    /// The cursor of the next page; `None` on the last page.
     pub next: Option<Next>,
 }
 
-/// Where the next page of a listing begins.
+/// The cursor for the next page of a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Next(pub(crate) String);
 
 impl Service {
-    /// The next objects of `bucket` after `from`, at most 1000.
+    /// Lists the next page of objects in `bucket` after `from`, at most 1000.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn list(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
         let answer = self.ask_list(bucket, "list-type=2", scope, from).await?;
         let page = document(&answer, "ListBucketResult", "ListObjectsV2")?;
@@ -93,11 +93,11 @@ impl Service {
         Ok(Page { objects, folders: folders(&page, &keys)?, next })
     }
 
-    /// The next versions of objects of `bucket` after `from`, at most 1000.
+    /// Lists the next page of versions in `bucket` after `from`, at most 1000.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn list_versions(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
         let answer = self.ask_list(bucket, "versions", scope, from).await?;
         let page = document(&answer, "ListVersionsResult", "ListObjectVersions")?;
@@ -108,23 +108,23 @@ impl Service {
             let version = Version { id, is_latest: text(entry, "IsLatest") == "true", is_marker };
             objects.push(Object { version: Some(version), ..object(entry, &keys)? });
         }
-        // Some stores list versions and markers apart. Sorted by their times they are in order again, the newest first.
+        // Some servers list versions and delete markers separately. Sorting restores the order, newest first.
         let order = |object: &Object| (object.key.clone(), !object.is_latest(), std::cmp::Reverse(object.modified.0));
         objects.sort_by_cached_key(order);
         let next = (text(&page, "IsTruncated") == "true").then(|| {
             let [key, version] = ["NextKeyMarker", "NextVersionIdMarker"].map(|name| text(&page, name));
-            // Escaped in the answer as keys are, which is not quite as queries are.
+            // The response escapes the marker like a key, which differs slightly from query escaping.
             let key = keys.read(&key).unwrap_or(key);
             Next(format!("key-marker={}&version-id-marker={}", encode(&key), encode(&version)))
         });
         Ok(Page { objects, folders: folders(&page, &keys)?, next })
     }
 
-    /// The keys of the first 1000 unfinished multipart uploads of `bucket` that start with `prefix`.
+    /// Returns the keys of the first 1000 incomplete multipart uploads in `bucket` that start with `prefix`.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn keys_of_uploads(&self, bucket: &str, prefix: &str) -> Result<Vec<String>> {
         let answer = self.ask_list(bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
         let page = document(&answer, "ListMultipartUploadsResult", "ListMultipartUploads")?;
@@ -145,7 +145,7 @@ impl Service {
     }
 }
 
-/// How a page writes keys: XML cannot hold all of them as they are.
+/// Decodes the keys of a page, which may be URL-encoded because XML cannot represent every key.
 struct Keys {
     are_escaped: bool,
 }
@@ -159,7 +159,7 @@ impl Keys {
         if !self.are_escaped {
             return Ok(key.to_owned());
         }
-        // Some stores write a space as forms do; a plus is always escaped.
+        // Some servers encode a space as `+`. A literal plus is always escaped.
         decode(&key.replace('+', " ")).map_err(|_| Error::Answer { operation: "the listing", what: "a readable key" })
     }
 }

@@ -1,4 +1,4 @@
-//! Load: many requests of one kind over several connections, and how long each took.
+//! A load generator: sends many requests of one kind over several connections, and measures their latency.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,10 +17,10 @@ use tokio::sync::mpsc;
 
 use crate::{Connection, Endpoint, Error, Keep, Result};
 
-/// What each request of a load does. Object `n` has the key `prefix/n`, zero-padded.
+/// The operation that a load repeats. Object `n` has the key `prefix/n`, zero-padded.
 ///
-/// Each object is worked on once, from 0 on. With a duration the load goes on until that is over: writes with further
-/// objects, reads with any of the objects again and again.
+/// Each object is used once, starting at 0. With a duration, the load runs until that has elapsed: writes continue with
+/// further objects, and reads pick existing objects repeatedly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// Creates the bucket; one request.
@@ -29,7 +29,7 @@ pub enum Operation {
     Put,
     /// Reads object `n` whole.
     Get,
-    /// Asks for the headers of object `n`.
+    /// Requests the headers of object `n`.
     Head,
     /// Lists the next 1000 keys of the prefix; each connection starts over at the end.
     List,
@@ -42,27 +42,27 @@ pub enum Operation {
     },
 }
 
-/// A load to be put on an endpoint.
+/// The parameters of a benchmark run.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// What to do.
+    /// The operation to repeat.
     pub operation: Operation,
-    /// Bucket that it is done in.
+    /// The bucket to use.
     pub bucket: String,
-    /// First part of each key.
+    /// The key prefix.
     pub prefix: String,
     /// Size of each object, in bytes.
     pub object_size: usize,
-    /// Number of operations in all; with a duration, of the objects that there are.
+    /// The total number of operations. With a duration, the number of existing objects.
     pub count: u64,
-    /// How long it takes, whatever gets done by then.
+    /// How long the load runs, if it is limited by time.
     pub duration: Option<Duration>,
-    /// Connections that work side by side.
+    /// The number of concurrent connections.
     pub concurrency: usize,
 }
 
 impl Load {
-    /// The object that operation `number` works on; `None` at the end.
+    /// Returns the object for operation `number`, or `None` when the load is finished.
     fn object(&self, number: u64, elapsed: Duration) -> Option<u64> {
         let is_over = match (self.duration, self.operation) {
             (Some(duration), Operation::Delete) => duration <= elapsed || self.count <= number,
@@ -70,30 +70,30 @@ impl Load {
             (None, _) => self.count <= number,
         };
         let is_repeated = self.duration.is_some() && matches!(self.operation, Operation::Get | Operation::Head);
-        // In no order that a server could guess: by the golden ratio (Knuth, volume 3, 6.4).
+        // Fibonacci hashing gives an order that a server cannot predict (Knuth, volume 3, 6.4).
         let any = |number: u64| (number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 20) % self.count.max(1);
         (!is_over).then(|| if is_repeated { any(number) } else { number })
     }
 }
 
-/// How a load went. Times are of whole operations, as the client sees them.
+/// The results of a load. Latencies are measured at the client and cover whole operations.
 #[derive(Debug, Serialize)]
 pub struct Report {
-    /// Operations done.
+    /// The number of completed operations.
     pub operations: u64,
-    /// Object bytes moved, in either direction.
+    /// The bytes of object data transferred, in either direction.
     pub bytes: u64,
-    /// Time from the first request to the last answer.
+    /// The time from the first request to the last response.
     pub seconds: f64,
-    /// Half of the operations took at most this long.
+    /// The median latency.
     pub p50_milliseconds: f64,
-    /// 99 of 100 operations took at most this long.
+    /// The 99th percentile of the latency.
     pub p99_milliseconds: f64,
-    /// Bytes that the answers' bodies held, for listings.
+    /// The total size of the response bodies, which is of interest for listings.
     pub answer_bytes: u64,
 }
 
-/// Puts `load` on `endpoint` and waits for its end.
+/// Runs `load` against `endpoint` and waits for it to finish.
 ///
 /// # Errors
 ///
@@ -156,8 +156,8 @@ fn report(load: &Load, mut latencies: Vec<Duration>, seconds: f64, answer_bytes:
     Report { operations, bytes, seconds, p50_milliseconds: at(50), p99_milliseconds: at(99), answer_bytes }
 }
 
-/// Size of the longest body that one request of `load` sends, in bytes. Parts of an upload share their bytes, so that
-/// objects larger than the memory can be loaded.
+/// Returns the size of the largest request body of `load`, in bytes. All parts of an upload share one buffer, so
+/// objects can be larger than the available memory.
 fn body_size(load: &Load) -> usize {
     match load.operation {
         Operation::Put => load.object_size,
@@ -166,7 +166,7 @@ fn body_size(load: &Load) -> usize {
     }
 }
 
-/// Bytes that no compression shrinks (an xorshift sequence; Marsaglia 2003).
+/// Returns incompressible bytes (an xorshift sequence; Marsaglia 2003).
 fn pseudorandom(size: usize) -> Bytes {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     let mut bytes = Vec::with_capacity(size + 8);
@@ -190,7 +190,7 @@ struct Worker {
     next: Arc<AtomicU64>,
     /// Token of the next page; `None` at the start of a listing.
     list_from: Option<String>,
-    /// When the whole load began.
+    /// The start time of the whole load.
     started: Duration,
 }
 
@@ -212,7 +212,7 @@ impl Worker {
         }
     }
 
-    /// Does operation `number` and returns the size of the answer's body, in bytes.
+    /// Performs operation `number` and returns the size of the response body, in bytes.
     async fn operate(&mut self, number: u64) -> Result<u64> {
         let Load { bucket, prefix, .. } = &self.load;
         let path = Endpoint::object_path(bucket, &format!("{prefix}/{number:08}"));
@@ -264,7 +264,7 @@ impl Worker {
     }
 }
 
-/// Text of the first element `name` of an answer. Enough for identifiers, which need no unescaping.
+/// Returns the text of the first element `name` in a response. It does not unescape, which suffices for identifiers.
 fn element(body: &[u8], name: &str) -> Option<String> {
     let text = std::str::from_utf8(body).ok()?;
     let (_, rest) = text.split_once(&format!("<{name}>"))?;

@@ -16,7 +16,7 @@ use crate::service::{bucket_path, document, header, object_path, text};
 use crate::sign::Call;
 use crate::{Error, Result, Service};
 
-/// Headers of an object that belong to it wherever it is.
+/// The standard headers that are stored with an object and carried over to its copies.
 const ATTRIBUTES: [&str; 6] =
     ["content-type", "content-encoding", "content-disposition", "content-language", "cache-control", "expires"];
 
@@ -27,27 +27,27 @@ const ENCRYPTION: [&str; 3] = [
     "x-amz-server-side-encryption-bucket-key-enabled",
 ];
 
-/// Where an object is, and which version of it is meant.
+/// The bucket, key and optional version id of an object.
 #[derive(Clone, Copy, Debug)]
 pub struct ObjectName<'a> {
-    /// Its bucket.
+    /// The bucket name.
     pub bucket: &'a str,
-    /// Its key.
+    /// The object key.
     pub key: &'a str,
-    /// One version; `None` for the newest.
+    /// The version id; `None` for the current version.
     pub version: Option<&'a str>,
 }
 
-/// What the headers say of an object.
+/// The attributes of an object, from its response headers.
 #[derive(Clone, Debug)]
 pub struct Description {
     /// Size in bytes.
     pub size: u64,
-    /// When it was written, to the second.
+    /// The last-modified time, with a precision of one second.
     pub modified: UnixMillis,
-    /// Its entity tag, without quotes.
+    /// The ETag, without quotes.
     pub etag: String,
-    /// All headers of the answer.
+    /// All response headers.
     pub headers: HeaderMap,
 }
 
@@ -62,14 +62,14 @@ impl Description {
         }
     }
 
-    /// The headers with which a copy elsewhere is the same object: its type and the like, and its metadata.
+    /// Returns the headers that a copy must preserve: `Content-Type` and similar headers, and the user metadata.
     pub fn attributes(&self) -> HeaderMap {
         let is_own = |name: &str| ATTRIBUTES.contains(&name) || name.starts_with("x-amz-meta-");
         let own = self.headers.iter().filter(|(name, _)| is_own(name.as_str()));
         own.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
-    /// The headers with which a copy in the same service is encrypted in the same way, by SSE-S3 or SSE-KMS.
+    /// Returns the headers that give a copy in the same service the same SSE-S3 or SSE-KMS encryption.
     pub fn encryption(&self) -> HeaderMap {
         let own = self.headers.iter().filter(|(name, _)| ENCRYPTION.contains(&name.as_str()));
         own.map(|(name, value)| (name.clone(), value.clone())).collect()
@@ -79,30 +79,30 @@ impl Description {
 /// An object or version that could not be deleted.
 #[derive(Clone, Debug)]
 pub struct Undeleted {
-    /// Its key.
+    /// The object key.
     pub key: String,
-    /// What the server says.
+    /// The server's error message.
     pub message: String,
 }
 
 impl Service {
-    /// What is known of an object, with its checksum.
+    /// Returns the attributes of an object, including its checksum.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn head(&self, name: ObjectName<'_>) -> Result<Description> {
         let path = object_path(name.bucket, name.key, name.version);
         let call = Call::new(Method::HEAD, path).with_header("x-amz-checksum-mode", "ENABLED")?;
         Ok(Description::of(std::mem::take(self.pool.ask(&call).await?.headers_mut())))
     }
 
-    /// As [`Service::head`], for an object that a user has named. A response to HEAD has no body, so a refusal is
-    /// repeated by GET to learn its cause, such as a missing bucket or a wrong secret.
+    /// Calls [`Service::head`] for an object that a user has specified. A response to HEAD has no body, so a rejected
+    /// request is repeated as a GET to learn the cause, such as a missing bucket or a wrong secret key.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn head_explained(&self, name: ObjectName<'_>) -> Result<Description> {
         let found = self.head(name).await;
         if let Err(Error::Refused { status, .. }) = &found
@@ -118,7 +118,7 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn part_size(&self, name: ObjectName<'_>, etag: &str, number: u16) -> Result<u64> {
         let (path, joint) = (object_path(name.bucket, name.key, name.version), name.version.map_or('?', |_| '&'));
         let call = Call::new(Method::HEAD, format!("{path}{joint}partNumber={number}"));
@@ -126,11 +126,11 @@ impl Service {
         Ok(Description::of(std::mem::take(answer.headers_mut())).size)
     }
 
-    /// Begins to read an object, whole or a range of its bytes. With `etag` only what has this entity tag is read.
+    /// Starts to download an object or a byte range of it. `etag`, if given, is sent as `If-Match`.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn get(
         &self,
         name: ObjectName<'_>,
@@ -150,11 +150,11 @@ impl Service {
         Ok((Description::of(download.headers.clone()), download))
     }
 
-    /// An object or a range of it, of up to 64 MiB. Unlike a download, it is asked for again if it breaks off.
+    /// Reads an object or a range of up to 64 MiB into memory. Unlike a download, it is retried if the body breaks off.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn fetch(&self, name: ObjectName<'_>, range: Option<Range<u64>>) -> Result<Bytes> {
         let mut call = Call::new(Method::GET, object_path(name.bucket, name.key, name.version));
         if let Some(range) = range {
@@ -163,18 +163,18 @@ impl Service {
         Ok(self.pool.ask(&call).await?.into_body())
     }
 
-    /// Writes an object whole, and has the server compare its checksum. Returns its entity tag.
+    /// Uploads an object in one request, with a checksum for the server to verify. Returns the ETag.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`]; [`Error::Damaged`] if a server that knows no such checksum has stored something else.
+    /// Same as [`Service::buckets`]; [`Error::Damaged`] if the server ignores the checksum and its ETag does not match.
     pub async fn put(&self, name: ObjectName<'_>, body: Bytes, headers: HeaderMap, sum: Checksum) -> Result<String> {
         let call = Call { headers, ..Call::new(Method::PUT, object_path(name.bucket, name.key, None)) };
         self.send_checked(call.with_body(body), sum).await
     }
 
-    /// Sends a body with its checksum. A server that does not answer with it has not compared it: then the entity tag
-    /// must be the MD5 of the body, unless the server encrypts.
+    /// Sends a body with its checksum. A server that does not echo the checksum has not verified it. In that case an
+    /// ETag in MD5 form must match the body, unless the server encrypts the object.
     pub(crate) async fn send_checked(&self, call: Call, sum: Checksum) -> Result<String> {
         let call = call.with_header(sum.kind.header(), &sum.encode())?;
         let answer = self.pool.ask(&call).await?;
@@ -192,7 +192,7 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn copy(&self, source: ObjectName<'_>, target: ObjectName<'_>, headers: HeaderMap) -> Result<()> {
         let call = Call { headers, ..Call::new(Method::PUT, object_path(target.bucket, target.key, None)) };
         let answer = self.pool.ask(&call.with_header("x-amz-copy-source", &copy_source(source))?).await?;
@@ -203,17 +203,17 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn delete(&self, name: ObjectName<'_>) -> Result<()> {
         let path = object_path(name.bucket, name.key, name.version);
         self.pool.ask(&Call::new(Method::DELETE, path)).await.map(drop)
     }
 
-    /// Deletes an object if it still has this entity tag, on servers that look at it.
+    /// Deletes an object if it still has this ETag. Servers without conditional deletes ignore the condition.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`]; `PreconditionFailed` for one that has changed.
+    /// Same as [`Service::buckets`]; `PreconditionFailed` for one that has changed.
     pub async fn delete_same(&self, name: ObjectName<'_>, etag: Option<&str>) -> Result<()> {
         let mut call = Call::new(Method::DELETE, object_path(name.bucket, name.key, name.version));
         if let Some(etag) = etag {
@@ -222,11 +222,11 @@ impl Service {
         self.pool.ask(&call).await.map(drop)
     }
 
-    /// Deletes up to 1000 objects or versions in one request, and returns those that remain.
+    /// Deletes up to 1000 objects or versions in one request, and returns those that could not be deleted.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn delete_all(&self, bucket: &str, names: &[(String, Option<String>)]) -> Result<Vec<Undeleted>> {
         let mut request = Writer::new("Delete");
         request.text("Quiet", "true");
@@ -248,18 +248,18 @@ impl Service {
     }
 }
 
-/// An object as the header of a copy names it.
+/// Formats the value of the `x-amz-copy-source` header.
 pub(crate) fn copy_source(ObjectName { bucket, key, version }: ObjectName<'_>) -> String {
     let version = version.map_or(String::new(), |version| format!("?versionId={version}"));
     format!("/{bucket}/{}{version}", encode_path(key))
 }
 
-/// Whether an entity tag has the form of an MD5.
+/// Returns whether an ETag has the form of an MD5 digest.
 pub fn is_md5(etag: &str) -> bool {
     etag.len() == 32 && etag.bytes().all(|digit| digit.is_ascii_hexdigit())
 }
 
-/// The MD5 of `bytes` as entity tags have it.
+/// Returns the MD5 digest of `bytes` in hexadecimal, as in an ETag.
 pub fn hex_md5(bytes: &[u8]) -> String {
     Md5::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }

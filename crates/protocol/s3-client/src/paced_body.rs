@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use crate::pool::SILENCE_MAX;
 use crate::{Error, Result};
 
-/// hyper asks for further pieces only while it buffers less than about 400 KiB.
+/// The size of one piece. hyper polls for further pieces only while it buffers less than about 400 KiB.
 const PIECE_SIZE: usize = 128 << 10;
 
 /// A body in memory, sent in pieces.

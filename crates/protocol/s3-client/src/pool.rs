@@ -1,4 +1,5 @@
-//! [`Pool`]: as many connections to one endpoint as there are requests at a time, and patience with it.
+//! [`Pool`]: a connection pool for one endpoint, with timeouts and retries. It grows to the number of concurrent
+//! requests.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,23 +18,23 @@ use crate::sign::Call;
 use crate::skew::Skew;
 use crate::{Connection, Endpoint, Error, Result};
 
-/// How often a request is sent before its failure counts.
+/// Maximum number of attempts per request.
 const ATTEMPTS_MAX: u32 = 6;
 
-/// How long to wait before the second attempt; twice as long before each further one.
+/// The backoff before the second attempt. It doubles for each further attempt.
 const PAUSE: Duration = Duration::from_millis(150);
 
-/// For each piece of a request body, for the response to begin, and for each piece of it. Completing a large upload
-/// takes some stores minutes.
+/// The inactivity timeout for each piece of a request body, for the response head, and for each piece of the response.
+/// It is long because some servers need minutes to complete a large upload.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(300);
 
-/// No answer that is kept whole is larger: a listing of 1000 long keys is a tenth of it.
+/// Maximum size of a response that is buffered in memory. A listing of 1000 long keys is a tenth of it.
 const ANSWER_SIZE_MAX: usize = 64 << 20;
 
-/// Connections to one endpoint, each used again and again. Clones share them.
+/// A pool of reusable connections to one endpoint. Clones share the pool.
 ///
-/// A request whose connection breaks, or that the server is too busy for, is sent again a few times: send only what may
-/// happen twice.
+/// A request is retried a few times if its connection breaks or the server is overloaded. Send only requests that are
+/// safe to repeat.
 #[derive(Clone)]
 pub(crate) struct Pool(Arc<Shared>);
 
@@ -41,13 +42,13 @@ struct Shared {
     env: Env,
     endpoint: Endpoint,
     idle: Mutex<Vec<Connection>>,
-    /// Somebody who never answered is probably not there: no use in trying again.
+    /// Whether the server has ever responded. If not, it is probably absent, and connect errors are not retried.
     has_answered: AtomicBool,
 }
 
-/// An answer whose body is read piece by piece.
+/// A response whose body is streamed.
 pub struct Download {
-    /// Headers of the answer.
+    /// The response headers.
     pub headers: HeaderMap,
     body: Incoming,
     connection: Option<Connection>,
@@ -55,27 +56,27 @@ pub struct Download {
 }
 
 impl Pool {
-    /// A pool without connections: they are opened as they are needed.
+    /// Creates an empty pool. Connections are opened on demand.
     pub(crate) fn new(env: &Env, endpoint: Endpoint) -> Self {
         let (env, idle) = (env.clone(), Mutex::default());
         Self(Arc::new(Shared { env, endpoint, idle, has_answered: AtomicBool::new(false) }))
     }
 
-    /// Where it leads.
+    /// Returns the endpoint.
     pub(crate) fn endpoint(&self) -> &Endpoint {
         &self.0.endpoint
     }
 
-    /// The outside world that it uses.
+    /// Returns the environment, which provides the clock and randomness.
     pub(crate) fn env(&self) -> &Env {
         &self.0.env
     }
 
-    /// Sends `call` and takes the whole answer into memory.
+    /// Sends `call` and buffers the whole response in memory.
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`] when the status is not a success; otherwise as the connection fails.
+    /// [`Error::Refused`] if the status is not a success, and connection errors.
     pub(crate) fn ask<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Response<Bytes>>> {
         // The box makes this crate compile the exchange, not each of its users (decision 0034).
         Box::pin(async move {
@@ -90,11 +91,11 @@ impl Pool {
         })
     }
 
-    /// Sends `call` and returns once the body of the answer begins.
+    /// Sends `call` and returns once the response head has arrived.
     ///
     /// # Errors
     ///
-    /// As [`Pool::ask`].
+    /// Same as [`Pool::ask`].
     pub(crate) fn download<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Download>> {
         Box::pin(async move {
             let mut attempt = 1;
@@ -115,7 +116,7 @@ impl Pool {
             None => Connection::open(&self.0.env, &self.0.endpoint).await?,
         };
         let begun = match connection.begin(call).await {
-            // The server may have closed it while nobody used it.
+            // The server may have closed the connection while it was idle.
             Err(Error::Http(_)) if was_idle => {
                 connection = Connection::open(&self.0.env, &self.0.endpoint).await?;
                 connection.begin(call).await?
@@ -145,7 +146,7 @@ impl Pool {
 
     fn is_worth_another(&self, error: &Error, attempt: u32) -> bool {
         let may_pass = match error {
-            // What is wrong with certificates stays wrong.
+            // A certificate error is not transient.
             Error::Connect { .. } => self.0.has_answered.load(Ordering::Relaxed) && !error.is_untrusted(),
             Error::Http(_) | Error::Silent => true,
             _ if self.0.endpoint.skew.is_some() && error.has_code(&[Skew::CODE]) => true,
@@ -165,7 +166,7 @@ impl Pool {
     async fn pause(&self, attempt: u32) -> u32 {
         let mut random = [0];
         self.0.env.entropy.fill(&mut random);
-        // Requests that failed together should not come again together.
+        // Jitter keeps requests that failed together from retrying together.
         let share = f64::from(random[0]) / 256.0 + 0.5;
         self.0.env.clock.sleep((PAUSE * 2_u32.pow(attempt - 1)).mul_f64(share)).await;
         attempt + 1
@@ -173,16 +174,16 @@ impl Pool {
 }
 
 impl Download {
-    /// The next piece of the body; `None` at its end.
+    /// Returns the next piece of the body, or `None` at its end.
     ///
     /// # Errors
     ///
-    /// As the connection fails, and [`Error::Silent`].
+    /// Connection errors, and [`Error::Silent`] on a timeout.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
         loop {
             let frame = async { Ok(self.body.frame().await) };
             let Some(frame) = self.pool.within_silence(frame).await? else {
-                // Only now it can be used for another request.
+                // The connection can be reused only after the whole body has been read.
                 if let Some(connection) = self.connection.take() {
                     self.pool.0.idle.lock().push(connection);
                 }
@@ -194,11 +195,11 @@ impl Download {
         }
     }
 
-    /// The rest of the body in one piece, with the headers.
+    /// Reads the rest of the body into memory, and returns it with the headers.
     ///
     /// # Errors
     ///
-    /// As [`Download::next`], and [`Error::Answer`] beyond 64 MiB.
+    /// Same as [`Download::next`], and [`Error::Answer`] beyond 64 MiB.
     pub async fn finish(mut self) -> Result<Response<Bytes>> {
         let mut body = Vec::new();
         while let Some(data) = self.next().await? {

@@ -1,4 +1,4 @@
-//! What it takes to write a version into another store as it is in this one.
+//! Support for copying a version to another store with all its attributes.
 
 use std::collections::BTreeMap;
 
@@ -13,33 +13,33 @@ use crate::service::{bucket_path, document, header, object_path, text};
 use crate::sign::Call;
 use crate::{Description, Object, ObjectName, Result, Service};
 
-/// Storage classes that mean the same everywhere. Others name tiers and archives of one store.
+/// The storage classes that are portable between stores. Others refer to one store's tiers and archives.
 const STORAGE_CLASSES: [&str; 5] =
     ["REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"];
 
-/// All that belongs to a version besides its bytes, its date and its entity tag.
+/// The attributes of a version other than its data, its timestamp and its ETag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Details {
-    /// Its type and the like, and its metadata.
+    /// `Content-Type` and similar headers, and the user metadata.
     pub attributes: HeaderMap,
-    /// Its tags.
+    /// The object tags.
     pub tags: BTreeMap<String, String>,
-    /// Mode and end of a retention that is not over.
+    /// The mode and retain-until date of an unexpired retention.
     pub retention: Option<(String, UnixMillis)>,
-    /// Whether it has a legal hold.
+    /// Whether the version has a legal hold.
     pub is_held: bool,
-    /// Whether the store encrypts it.
+    /// Whether the version has server-side encryption.
     pub is_encrypted: bool,
-    /// Its storage class, unless that is the standard one.
+    /// The storage class, if it is portable and not `STANDARD`.
     pub storage_class: Option<String>,
 }
 
 impl Details {
-    /// The headers with which an upload gets them.
+    /// Returns the headers that set these attributes in an upload.
     ///
     /// # Errors
     ///
-    /// [`crate::Error::Request`] for a value that no header can hold.
+    /// [`crate::Error::Request`] if a value is not a valid header value.
     pub fn headers(&self) -> Result<HeaderMap> {
         let tags: Vec<_> =
             self.tags.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
@@ -58,11 +58,11 @@ impl Details {
 }
 
 impl Object {
-    /// The headers with which a write is a replica of this version, and happens only on top of `below`.
+    /// Returns the headers that make a write a replica of this version, on condition that `below` is the current one.
     ///
     /// # Errors
     ///
-    /// As [`Details::headers`].
+    /// Same as [`Details::headers`].
     pub fn replica_headers(&self, below: Option<&Self>) -> Result<HeaderMap> {
         let below = below.filter(|below| !below.is_marker());
         header_map([
@@ -76,11 +76,11 @@ impl Object {
 }
 
 impl Service {
-    /// The details of the version that was `found`. Asks for its tags if it has any.
+    /// Returns the attributes of the version that `found` describes. Requests its tags if it has any.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn details(&self, name: ObjectName<'_>, found: &Description) -> Result<Details> {
         let header = |name: &str| found.headers.get(name).and_then(|value| value.to_str().ok());
         let mut tags = BTreeMap::new();
@@ -111,7 +111,7 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn is_locked(&self, name: ObjectName<'_>) -> Result<bool> {
         if self.lock_field(name, ["legal-hold", "LegalHold", "Status"]).await? == "ON" {
             return Ok(true);
@@ -134,7 +134,7 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn set_detail(&self, name: ObjectName<'_>, detail: &str, document: String) -> Result<()> {
         self.pool.ask(&Call::new(Method::PUT, detail_path(name, detail)).with_document(document)?).await.map(drop)
     }
@@ -143,30 +143,30 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn put_marker(&self, name: ObjectName<'_>, headers: HeaderMap) -> Result<()> {
         let call = Call { headers, ..Call::new(Method::DELETE, object_path(name.bucket, name.key, None)) };
         self.pool.ask(&call).await.map(drop)
     }
 
-    /// As [`Service::bucket_document`]; `None` also if the service knows no such configuration.
+    /// Like [`Service::bucket_document`], but also returns `None` if the service does not support the configuration.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn known_document(&self, bucket: &str, name: &str) -> Result<Option<Bytes>> {
         match self.bucket_document(bucket, name).await {
             Err(error) if error.has_code(&["NotImplemented", "MethodNotAllowed"]) => Ok(None),
-            // Some take what they do not know for a listing.
+            // Some servers treat an unknown subresource as a listing request.
             answered => Ok(answered?.filter(|body| document(body, "ListBucketResult", "ListObjects").is_err())),
         }
     }
 
-    /// Whether a bucket has or had versioning, and whether it has object lock.
+    /// Returns whether a bucket has ever had versioning enabled, and whether it has object lock.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn versioning_and_lock(&self, bucket: &str) -> Result<(bool, bool)> {
         let says = |body: Option<Bytes>, root, member| {
             let found = body.and_then(|body| document(&body, root, "the request").ok());
@@ -179,11 +179,11 @@ impl Service {
         Ok((true, says(lock, "ObjectLockConfiguration", "ObjectLockEnabled")))
     }
 
-    /// Whether the service calls itself MinIO. Asks about one of its buckets.
+    /// Returns whether the `Server` header identifies the service as MinIO. Probes `bucket`, or else ListBuckets.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn is_minio(&self, bucket: Option<&str>) -> Result<bool> {
         let call = bucket.map_or(Call::new(Method::GET, "/"), |bucket| Call::new(Method::HEAD, bucket_path(bucket)));
         Ok(header(&self.pool.ask(&call).await?, "server").starts_with("MinIO"))
@@ -195,7 +195,7 @@ fn detail_path(name: ObjectName<'_>, detail: &str) -> String {
     format!("{}{separator}{detail}", object_path(name.bucket, name.key, name.version))
 }
 
-/// The headers that have a value.
+/// Builds a header map from the entries that have a value.
 fn header_map(all: impl IntoIterator<Item = (&'static str, Option<String>)>) -> Result<HeaderMap> {
     let mut headers = HeaderMap::new();
     for (name, value) in all.into_iter().filter_map(|(name, value)| Some((name, value?))) {

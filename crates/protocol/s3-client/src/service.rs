@@ -1,4 +1,4 @@
-//! [`Service`]: what an S3 endpoint can be asked for, buckets first.
+//! [`Service`]: the high-level S3 client, and its bucket operations.
 
 use std::time::Duration;
 
@@ -13,33 +13,33 @@ use crate::pool::Pool;
 use crate::sign::{Call, Cover};
 use crate::{Endpoint, Error, Result};
 
-/// An S3 service: one function an operation. Clones share their connections.
+/// A client for an S3 service, with one method per operation. Clones share their connections.
 #[derive(Clone)]
 pub struct Service {
     pub(crate) pool: Pool,
 }
 
-/// A bucket in the list of all.
+/// An entry in the list of buckets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BucketEntry {
-    /// Its name.
+    /// The bucket name.
     pub name: String,
-    /// When it was made.
+    /// The creation time.
     pub created: UnixMillis,
 }
 
 impl Service {
-    /// The service at `endpoint`.
+    /// Creates a client for `endpoint`.
     pub fn new(env: &Env, endpoint: Endpoint) -> Self {
         Self { pool: Pool::new(env, endpoint) }
     }
 
-    /// Where it is.
+    /// Returns the endpoint.
     pub fn endpoint(&self) -> &Endpoint {
         self.pool.endpoint()
     }
 
-    /// Whether both are the same service, asked by the same caller: then it copies by itself.
+    /// Returns whether both clients use the same server and access key, so that server-side copies are possible.
     pub fn is_same(&self, other: &Self) -> bool {
         let caller = |service: &Self| {
             let credentials = service.endpoint().credentials.as_ref();
@@ -48,33 +48,33 @@ impl Service {
         self.endpoint().server == other.endpoint().server && caller(self) == caller(other)
     }
 
-    /// All buckets of the caller.
+    /// Lists all buckets of the caller.
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`] when the status is not a success; otherwise as the connection fails.
+    /// [`Error::Refused`] if the status is not a success, and connection errors.
     pub async fn buckets(&self) -> Result<Vec<BucketEntry>> {
         self.list_buckets("/".to_owned()).await
     }
 
-    /// The buckets of the caller whose names start with `prefix`.
+    /// Lists the caller's buckets whose names start with `prefix`.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn buckets_starting(&self, prefix: &str) -> Result<Vec<BucketEntry>> {
         let mut buckets = self.list_buckets(format!("/?prefix={}", encode(prefix))).await?;
-        // Not every service knows the parameter.
+        // Not every service supports the `prefix` parameter.
         buckets.retain(|bucket| bucket.name.starts_with(prefix));
         Ok(buckets)
     }
 
-    /// The names of the caller's buckets that share an origin with `bucket`: itself, its forks, its source and their
-    /// forks. Deleted buckets that have snapshots are included. Only Stonecrop answers this request.
+    /// Returns the names of the caller's buckets that share an origin with `bucket`: itself, its forks, its source and
+    /// their forks. Deleted buckets that have snapshots are included. Only Stonecrop supports this request.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`]; [`Error::Answer`] if the service does not know the request.
+    /// Same as [`Service::buckets`]; [`Error::Answer`] if the service does not know the request.
     pub async fn related_buckets(&self, bucket: &str) -> Result<Vec<String>> {
         let mut names = Vec::new();
         for prefix in ["", "deleted_"] {
@@ -99,14 +99,14 @@ impl Service {
             .collect())
     }
 
-    /// Makes a bucket, on request one whose objects can be locked.
+    /// Creates a bucket. `headers` can request options such as object lock.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn create_bucket(&self, bucket: &str, headers: HeaderMap) -> Result<()> {
         let region = &self.endpoint().region;
-        // Amazon wants every region named but its first.
+        // Amazon S3 requires a location constraint for every region except `us-east-1`.
         let body = if region == "us-east-1" {
             String::new()
         } else {
@@ -122,16 +122,16 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn delete_bucket(&self, bucket: &str) -> Result<()> {
         self.pool.ask(&Call::new(Method::DELETE, bucket_path(bucket))).await.map(drop)
     }
 
-    /// Whether there is a bucket, as far as the caller may know.
+    /// Returns whether a bucket exists, as far as the caller is allowed to know.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn has_bucket(&self, bucket: &str) -> Result<bool> {
         match self.pool.ask(&Call::new(Method::HEAD, bucket_path(bucket))).await {
             Err(error) if error.is_not_found() => Ok(false),
@@ -139,14 +139,14 @@ impl Service {
         }
     }
 
-    /// A configuration of a bucket as the service writes it, such as `policy`; `None` if it has none.
+    /// Returns a bucket configuration, such as `policy`, in the service's own format, or `None` if it is not set.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn bucket_document(&self, bucket: &str, name: &str) -> Result<Option<Bytes>> {
         match self.pool.ask(&Call::new(Method::GET, format!("{}?{name}", bucket_path(bucket)))).await {
-            // The bucket itself may be missing, too.
+            // A 404 can also mean that the bucket itself is missing, which remains an error.
             Err(error) if error.is_not_found() && !is_without_bucket(&error) => Ok(None),
             answered => answered.map(|answer| Some(answer.into_body())),
         }
@@ -156,18 +156,18 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn set_bucket_document(&self, bucket: &str, name: &str, document: Option<Bytes>) -> Result<()> {
         let method = if document.is_some() { Method::PUT } else { Method::DELETE };
         let path = format!("{}?{name}", bucket_path(bucket));
         self.pool.ask(&Call::new(method, path).with_document(document.unwrap_or_default())?).await.map(drop)
     }
 
-    /// Sends one of the requests that Stonecrop adds to S3, such as `snapshots`, and returns the body of its answer.
+    /// Sends a request of Stonecrop's S3 extensions, such as `snapshots`, and returns the response body.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn extension(
         &self,
         method: Method,
@@ -180,17 +180,17 @@ impl Service {
         self.pool.ask(&Call::new(method, path)).await.map(Response::into_body)
     }
 
-    /// Sends a request of an admin API, whose signature covers its body, and returns the body of its answer.
+    /// Sends an admin API request, whose signature covers its body, and returns the response body.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn administer(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Bytes> {
         let call = Call { cover: Cover::Body, ..Call::new(method, path).with_body(body) };
         self.pool.ask(&call).await.map(Response::into_body)
     }
 
-    /// An address at which anybody may do `method` with an object, for so long from now on.
+    /// Returns a presigned URL for `method` on an object, which expires after `valid`.
     ///
     /// # Errors
     ///
@@ -221,7 +221,7 @@ pub(crate) fn object_path(bucket: &str, key: &str, version: Option<&str>) -> Str
     version.map_or_else(|| path.clone(), |version| format!("{path}?versionId={}", encode(version)))
 }
 
-/// The document in an answer. Copies and completions may fail after their status was sent.
+/// Parses the XML document of a response. A copy or a completion may report an error after a 200 status.
 pub(crate) fn document(body: &[u8], root: &str, operation: &'static str) -> Result<Element> {
     if let Ok(document) = Element::parse(body, root) {
         return Ok(document);
@@ -233,17 +233,17 @@ pub(crate) fn document(body: &[u8], root: &str, operation: &'static str) -> Resu
     Err(Error::Answer { operation, what: "the document that belongs to it" })
 }
 
-/// The text of a child; empty if there is none.
+/// Returns the text of a child, or an empty string if there is none.
 pub(crate) fn text(element: &Element, name: &str) -> String {
     element.child_text(name).ok().flatten().unwrap_or_default().to_owned()
 }
 
-/// The moment in a child; the epoch for one that cannot be read.
+/// Returns the timestamp in a child, or the epoch if it cannot be parsed.
 pub(crate) fn moment(element: &Element, name: &str) -> UnixMillis {
     element.child_text(name).ok().flatten().and_then(timestamp::parse_any).unwrap_or_default()
 }
 
-/// The text of a header; empty if there is none.
+/// Returns the value of a header, or an empty string if there is none.
 pub(crate) fn header(answer: &Response<Bytes>, name: &str) -> String {
     answer.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }

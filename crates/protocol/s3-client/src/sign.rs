@@ -1,4 +1,4 @@
-//! Signatures of requests (AWS Signature Version 4), in their headers or in the query of a link.
+//! Request signing (AWS Signature Version 4), in headers or in the query of a presigned URL.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -20,57 +20,57 @@ use crate::{Endpoint, Error, Result};
 /// How much of a request its signature covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cover {
-    /// The head: hashing large bodies costs more than sending them.
+    /// Only the head (`UNSIGNED-PAYLOAD`), because hashing large bodies costs more than sending them.
     Head,
     /// The head and the body.
     Body,
-    /// The same, for the service `iam`.
+    /// The head and the body, signed for the service `iam`.
     IamCall,
 }
 
 /// A request before it is signed.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
-    /// What is done.
+    /// The HTTP method.
     pub(crate) method: Method,
     /// Path and query, escaped.
     pub(crate) path: String,
-    /// Headers but `Host`, all of which are signed.
+    /// The headers other than `Host`. All of them are signed.
     pub(crate) headers: HeaderMap,
     /// The body, empty for none.
     pub(crate) body: Bytes,
-    /// What the signature covers when a pool sends it.
+    /// The scope of the signature when a pool sends the request.
     pub(crate) cover: Cover,
 }
 
 impl Call {
-    /// A request without headers of its own and without a body.
+    /// Creates a request without extra headers or a body.
     pub(crate) fn new(method: Method, path: impl Into<String>) -> Self {
         Self { method, path: path.into(), headers: HeaderMap::new(), body: Bytes::new(), cover: Cover::Head }
     }
 
-    /// A request of the IAM API with the escaped parameters in `form`.
+    /// Creates an IAM API request with the URL-encoded parameters in `form`.
     pub(crate) fn of_iam(form: String) -> Result<Self> {
         let call = Self { cover: Cover::IamCall, ..Self::new(Method::POST, "/").with_body(form) };
         call.with_header("content-type", "application/x-www-form-urlencoded")
     }
 
-    /// The same with a body.
+    /// Sets the body.
     pub(crate) fn with_body(self, body: impl Into<Bytes>) -> Self {
         Self { body: body.into(), ..self }
     }
 
-    /// The same with a body and its `Content-MD5`, which stores demand of most documents.
+    /// Sets the body and its `Content-MD5`, which servers require for most XML documents.
     pub(crate) fn with_document(self, body: impl Into<Bytes>) -> Result<Self> {
         let body = body.into();
         Ok(self.with_header("content-md5", &STANDARD.encode(Md5::digest(&body)))?.with_body(body))
     }
 
-    /// The same with one more header.
+    /// Adds a header.
     ///
     /// # Errors
     ///
-    /// [`Error::Request`] for a value that no header can hold.
+    /// [`Error::Request`] if `value` is not a valid header value.
     pub(crate) fn with_header(mut self, name: &'static str, value: &str) -> Result<Self> {
         self.headers.insert(name, value.parse().map_err(http::Error::from)?);
         Ok(self)
@@ -78,18 +78,18 @@ impl Call {
 }
 
 impl Endpoint {
-    /// The head of `request` as it is sent at `now`, for callers that deliver it themselves.
+    /// Signs `request` at time `now` and returns its head, for callers that deliver the request themselves.
     ///
     /// # Errors
     ///
-    /// [`Error::Sign`] and [`Error::Request`] for what HTTP cannot carry.
+    /// [`Error::Sign`] or [`Error::Request`] if the request cannot be represented in HTTP.
     pub fn sign(&self, request: Request<Bytes>, cover: Cover, now: UnixMillis) -> Result<Request<()>> {
         let (head, body) = request.into_parts();
         let call = Call { headers: head.headers, ..Call::new(head.method, head.uri.to_string()).with_body(body) };
         Ok(self.signed(&call, cover, now)?.map(drop))
     }
 
-    /// `call` as it is sent at `now`.
+    /// Builds the HTTP request for `call`, signed at time `now`.
     pub(crate) fn signed(&self, call: &Call, cover: Cover, now: UnixMillis) -> Result<Request<Full<Bytes>>> {
         let mut request = Request::builder().method(call.method.clone()).uri(&call.path);
         let headers = request.headers_mut();
@@ -97,7 +97,7 @@ impl Endpoint {
             headers.insert("host", self.authority().parse().map_err(http::Error::from)?);
             headers.extend(self.headers.clone());
             headers.extend(call.headers.clone());
-            // Servers want to be told that there is nothing, too.
+            // Servers require `Content-Length` even for an empty body.
             if call.method == Method::PUT || call.method == Method::POST {
                 headers.insert("content-length", call.body.len().into());
             }
@@ -109,7 +109,7 @@ impl Endpoint {
         Ok(request)
     }
 
-    /// An address at which anybody may do what `call` says, for so long from `now` on.
+    /// Returns a presigned URL for `call`, which expires `valid` after `now`.
     ///
     /// # Errors
     ///
@@ -150,7 +150,7 @@ impl Endpoint {
             .map_err(|error| sign_error(&error))?
             .into();
         let authority = self.authority();
-        // Signed are path and host; the scheme only makes an address of them.
+        // The scheme is not signed. It is only needed to form a valid URL.
         let url = format!("http://{authority}{}", call.path);
         let own = call
             .headers

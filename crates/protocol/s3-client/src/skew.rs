@@ -1,4 +1,4 @@
-//! [`Skew`]: signing with the time of a server whose clock differs, as the SDKs of AWS do.
+//! [`Skew`]: clock skew correction. Requests are signed with the server's time, as in the AWS SDKs.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -12,17 +12,17 @@ use s3_wire::timestamp;
 pub(crate) struct Skew(Arc<AtomicI64>);
 
 impl Skew {
-    /// The code of a request that is refused for its time.
+    /// The error code for a request whose timestamp is too far from the server's time.
     pub(crate) const CODE: &str = "RequestTimeTooSkewed";
 
-    /// The server's time.
+    /// Converts a local time to the server's time.
     pub(crate) fn applied_to(&self, now: UnixMillis) -> UnixMillis {
         UnixMillis(now.0.saturating_add_signed(self.0.load(Ordering::Relaxed)))
     }
 
-    /// Takes it from the headers of an answer.
+    /// Updates the skew from the `Date` header of a response.
     pub(crate) fn learn(&self, headers: &HeaderMap, now: UnixMillis) {
-        /// The signer panics beyond the year 9999.
+        /// The skew is capped, because the signer panics beyond the year 9999.
         const MILLIS_MAX: i64 = 100 * 365 * 24 * 3_600_000;
         let date = headers.get("date").and_then(|date| timestamp::parse_http_date(date.to_str().ok()?));
         if let Some(date) = date {

@@ -1,4 +1,4 @@
-//! A request whose body is too large for memory.
+//! Streaming requests, whose bodies are too large to buffer in memory.
 
 use std::io;
 use std::sync::Arc;
@@ -16,15 +16,15 @@ use crate::paced_body::while_progressing;
 use crate::sign::{Call, Cover};
 use crate::{Error, Result, Service};
 
-/// Most bytes of a refusal that are read.
+/// Maximum number of bytes read from an error response.
 const REFUSAL_SIZE_MAX: usize = 64 << 10;
 
 impl Service {
-    /// Posts `size` bytes to `path`, once, on a connection of its own.
+    /// Posts `size` bytes to `path` on a dedicated connection, without retries.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`]; [`Error::Http`] also when `body` fails.
+    /// Same as [`Service::buckets`]; [`Error::Http`] also when `body` fails.
     pub async fn post_stream(&self, path: &str, size: u64, body: BoxStream<'static, io::Result<Bytes>>) -> Result<()> {
         let (env, endpoint, progress) = (self.pool.env(), self.endpoint(), Arc::new(Notify::new()));
         let connect_error = |source| Error::Connect { authority: endpoint.authority().to_owned(), source };

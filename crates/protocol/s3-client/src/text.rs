@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::fmt::Write;
 
-/// Whether a terminal, a table or a reader could take `character` for something else than text: it moves the cursor,
-/// turns the direction of what follows, or is not seen at all.
+/// Returns whether `character` could mislead a terminal or a reader: it is a control character, changes the text
+/// direction, or is invisible.
 fn is_deceptive(character: char) -> bool {
     character.is_control()
         || matches!(
@@ -14,7 +14,7 @@ fn is_deceptive(character: char) -> bool {
         )
 }
 
-/// `text` as it can be shown: characters that deceive are written as `\u{202e}`.
+/// Returns `text` in a form that is safe to display. Deceptive characters are escaped, as in `\u{202e}`.
 pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(is_deceptive) {
         return Cow::Borrowed(text);
@@ -30,8 +30,8 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// A JSON document in which such characters are escaped as JSON has it: it may be read on a terminal, too. Line breaks
-/// between its members stay.
+/// Escapes deceptive characters in a JSON document with JSON escapes, because it may be shown on a terminal. Line
+/// breaks between its fields are preserved.
 pub fn printable_json(document: &str) -> Cow<'_, str> {
     let is_escaped = |character: char| is_deceptive(character) && character != '\n';
     if !document.contains(is_escaped) {
@@ -50,7 +50,7 @@ pub fn printable_json(document: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// A number of bytes in the largest unit that leaves something before the point.
+/// Formats a number of bytes in the largest binary unit in which it is at least 1.
 pub fn size(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     let power = (bytes.max(1).ilog2() / 10) as usize;
@@ -62,12 +62,12 @@ pub fn size(bytes: u64) -> String {
     format!("{number:.1} {}", UNITS[power])
 }
 
-/// A count of things: `1 object`, `2,500 objects`.
+/// Formats a count with its noun: `1 object`, `2,500 objects`.
 pub fn count(things: u64, thing: &str) -> String {
     format!("{} {thing}{}", number(things), if things == 1 { "" } else { "s" })
 }
 
-/// A number whose thousands are told apart.
+/// Formats a number with thousands separators.
 pub fn number(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();

@@ -13,29 +13,29 @@ use crate::service::{document, object_path, text};
 use crate::sign::Call;
 use crate::{ChecksumKind, Error, ObjectName, Result, Service};
 
-/// An upload under way.
+/// A multipart upload in progress.
 #[derive(Clone, Debug)]
 pub struct Upload {
-    /// Where the object will be.
+    /// The destination bucket.
     pub bucket: String,
-    /// Its key.
+    /// The object key.
     pub key: String,
-    /// What the server calls the upload.
+    /// The upload id that the server has assigned.
     pub id: String,
-    /// Headers of its completion, such as conditions.
+    /// Extra headers for CompleteMultipartUpload, such as preconditions.
     pub completion: HeaderMap,
 }
 
-/// A part that the server has.
+/// An uploaded part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Its number, from 1 on.
+    /// The part number, starting at 1.
     pub number: u32,
-    /// Size in bytes; 0 where the server did not say.
+    /// The size in bytes; 0 if the server did not report it.
     pub size: u64,
-    /// Its entity tag, without quotes.
+    /// The ETag, without quotes.
     pub etag: String,
-    /// Its checksum as the server writes it, if it keeps one.
+    /// The checksum in the server's encoding, if the server stores one.
     pub checksum: Option<String>,
 }
 
@@ -50,11 +50,11 @@ impl Upload {
 }
 
 impl Service {
-    /// Begins an upload in parts, each of which comes with its [`ChecksumKind::Crc64Nvme`].
+    /// Starts a multipart upload whose parts each carry a [`ChecksumKind::Crc64Nvme`] checksum.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn begin_upload(&self, name: ObjectName<'_>, headers: HeaderMap) -> Result<Upload> {
         let path = format!("{}?uploads", object_path(name.bucket, name.key, None));
         let call = Call { headers, ..Call::new(Method::POST, path) };
@@ -72,18 +72,18 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::put`].
+    /// Same as [`Service::put`].
     pub async fn put_part(&self, upload: &Upload, number: u32, body: Bytes, sum: Checksum) -> Result<Part> {
         let size = body.len() as u64;
         let etag = self.send_checked(Call::new(Method::PUT, upload.part_path(number)).with_body(body), sum).await?;
         Ok(Part { number, size, etag, checksum: Some(sum.encode()) })
     }
 
-    /// Has the server take a part from an object of its own.
+    /// Creates a part by a server-side copy of a range of `source`.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn copy_part(
         &self,
         upload: &Upload,
@@ -101,11 +101,11 @@ impl Service {
         Ok(Part { number, size: range.end - range.start, etag, checksum })
     }
 
-    /// All parts that the server has of an upload, in order.
+    /// Lists all uploaded parts, in order.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`]; `NoSuchUpload` for one that is over.
+    /// Same as [`Service::buckets`]; `NoSuchUpload` if the upload was completed or aborted.
     pub async fn parts(&self, upload: &Upload) -> Result<Vec<Part>> {
         let (mut parts, mut marker) = (Vec::new(), String::from("0"));
         loop {
@@ -126,11 +126,11 @@ impl Service {
         }
     }
 
-    /// Makes one object of all `parts`, which are in order, and has the server compare its checksum if there is one.
+    /// Completes the upload from `parts`, which must be in order. The server verifies the checksum `whole`, if given.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn complete_upload(&self, upload: &Upload, parts: &[Part], whole: Option<Checksum>) -> Result<()> {
         let mut body = String::from("<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
         for Part { number, etag, checksum, .. } in parts {
@@ -151,11 +151,11 @@ impl Service {
         document(answer.body(), "CompleteMultipartUploadResult", "CompleteMultipartUpload").map(drop)
     }
 
-    /// Ends an upload without an object.
+    /// Aborts an upload.
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn abort_upload(&self, upload: &Upload) -> Result<()> {
         self.pool.ask(&Call::new(Method::DELETE, upload.path())).await.map(drop)
     }

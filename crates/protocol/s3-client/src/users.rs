@@ -12,7 +12,7 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn user_names(&self) -> Result<Vec<String>> {
         self.list_members("ListUsers", "", |user| Some(text(user, "UserName"))).await
     }
@@ -21,7 +21,7 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// As [`Service::buckets`].
+    /// Same as [`Service::buckets`].
     pub async fn active_keys(&self, user: &str) -> Result<Vec<String>> {
         let if_active = |key: &Element| (text(key, "Status") == "Active").then(|| text(key, "AccessKeyId"));
         self.list_members("ListAccessKeys", &format!("&UserName={}", encode(user)), if_active).await

@@ -90,7 +90,7 @@ impl Reported {
             };
             Some(Self { algorithm, value: STANDARD.decode(value).ok()?, part_count })
         });
-        // Under SSE-KMS and SSE-C an ETag is no MD5. Under SSE-S3, MinIO's multipart ETag is none either.
+        // Under SSE-KMS and SSE-C an ETag is not an MD5. Under SSE-S3, MinIO's multipart ETag is not one either.
         let is_digest = match header("x-amz-server-side-encryption") {
             _ if etags == ETags::Opaque || header("x-amz-server-side-encryption-customer-algorithm").is_some() => false,
             // An object that was appended to has a checksum, and an ETag that only looks like a multipart one.
@@ -108,7 +108,7 @@ impl Reported {
     }
 }
 
-/// Takes all bytes of an object, in order.
+/// Verifies an object against its reported digest. It must be given all bytes of the object, in order.
 pub struct Verifier {
     reported: Reported,
     /// The digest of the object, or of its current part.
@@ -156,7 +156,7 @@ impl Verifier {
         Self { hasher: Hasher::new(reported.algorithm), reported, missing: part_sizes, part_digests: Vec::new() }
     }
 
-    /// Takes the next bytes.
+    /// Hashes the next bytes.
     pub fn add(&mut self, mut bytes: &[u8]) {
         while let Some(missing) = self.missing.last_mut() {
             let Some((end, rest)) = usize::try_from(*missing).ok().and_then(|size| bytes.split_at_checked(size)) else {
@@ -174,7 +174,7 @@ impl Verifier {
 
     /// Returns whether the bytes have the reported digest.
     pub fn matches(mut self) -> bool {
-        // This ends empty parts. After the last part, the hasher is fresh and takes the digests of the parts.
+        // The empty call finishes any empty parts. After the last part, a fresh hasher takes the part digests.
         self.add(&[]);
         self.hasher.add(&self.part_digests);
         self.hasher.finish() == self.reported.value

@@ -1,4 +1,4 @@
-//! The client against a server with TLS, whose certificate an authority of the test's own has signed.
+//! Tests the client against a TLS server whose certificate is signed by a CA that the test creates.
 
 #![expect(clippy::unwrap_used, reason = "a test fails where it panics")]
 
@@ -14,7 +14,7 @@ use s3_client::{Connection, Endpoint, Error, Keep};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsAcceptor;
 
-/// An authority's certificate (PEM), and a server at 127.0.0.1 that it vouches for.
+/// Returns a CA certificate (PEM), and a server at 127.0.0.1 whose certificate that CA has signed.
 fn authority_and_server() -> (String, TlsAcceptor) {
     let key = KeyPair::generate().unwrap();
     let mut parameters = CertificateParams::default();
@@ -32,11 +32,11 @@ fn authority_and_server() -> (String, TlsAcceptor) {
     (authority.pem(), TlsAcceptor::from(Arc::new(config)))
 }
 
-/// Answers every request with the line that it begins with.
+/// Responds to every request with its request line.
 fn serve(env: &Env, mut listener: Box<dyn Listener>, acceptor: TlsAcceptor) -> Task {
     let answering = async move {
         while let Ok((stream, _)) = listener.accept().await {
-            // Who does not trust the certificate hangs up.
+            // A client that does not trust the certificate closes the connection.
             let Ok(mut stream) = acceptor.accept(stream).await else { continue };
             let mut request = Vec::new();
             while let Ok(byte) = stream.read_u8().await {
