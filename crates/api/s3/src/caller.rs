@@ -1,4 +1,4 @@
-//! Who sends a request, and how that was proven.
+//! The caller of a request, and the method by which it was authenticated.
 
 use std::sync::Arc;
 
@@ -9,28 +9,28 @@ use identity::Known;
 use crate::auth::Signature;
 use crate::error::{Error, ErrorCode, Result};
 
-/// The sender of a request.
+/// The authenticated or anonymous sender of a request.
 pub(crate) struct Caller {
-    /// Owner of what the request creates.
+    /// The account that owns the resources that the request creates.
     pub(crate) account: Account,
-    /// Whom policies see.
+    /// The principal for policy evaluation.
     pub(crate) principal: Principal,
-    /// The key that has signed; `None` when nobody has.
+    /// The access key that signed the request. `None` for an anonymous request.
     pub(crate) access_key: Option<AccessKey>,
-    /// How it has signed.
+    /// The location of the signature.
     pub(crate) proof: Proof,
-    /// What is known about who has signed.
+    /// The signer's credential and policies.
     known: Option<Arc<Known>>,
 }
 
 /// How a request was signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Proof {
-    /// Not at all.
+    /// The request is anonymous.
     None,
     /// In the `Authorization` header.
     Header,
-    /// In the query, at this time.
+    /// In the query (a presigned URL), with the signing time.
     Query(UnixMillis),
     /// In a POST form.
     Form,
@@ -39,7 +39,7 @@ pub(crate) enum Proof {
 }
 
 impl Caller {
-    /// The sender of a request with this signature.
+    /// Returns the caller of a request with this signature.
     pub(crate) fn of(signature: Option<&Signature>) -> Self {
         let Some(Signature { known, proof, .. }) = signature else {
             let (account, principal) = (Account::anonymous(), Principal::anonymous());
@@ -54,20 +54,20 @@ impl Caller {
         }
     }
 
-    /// Whether it is the root user of the cluster's own account, by a lasting key: a session must not get at the
-    /// secrets that sites and backups carry.
+    /// Returns whether the caller is the operator: the root user of the root account, with a long-term key. Sessions
+    /// are excluded, because they must not obtain the secrets that sites and backups contain.
     pub(crate) fn is_operator(&self) -> bool {
         let is_lasting = self.known.as_ref().is_some_and(|known| !known.is_temporary());
         is_lasting && self.principal.is_root() && self.account == Account::root()
     }
 
-    /// Refuses everybody else.
+    /// Returns `AccessDenied` unless the caller is the operator.
     pub(crate) fn require_operator(&self) -> Result<()> {
         let message = "Only the root user of the cluster may do this, and not in a session.";
         if self.is_operator() { Ok(()) } else { Err(Error::with_message(ErrorCode::AccessDenied, message)) }
     }
 
-    /// What its account says about what it may.
+    /// Returns the caller's identity-based policies.
     pub(crate) fn policies(&self) -> IdentityPolicies<'_> {
         self.known.as_ref().map(|known| known.policies.as_identity()).unwrap_or_default()
     }

@@ -1,37 +1,38 @@
-//! What the front door can be told.
+//! Configuration of the S3 frontend.
 
 use std::time::Duration;
 
 use iam::Network;
 
-/// Settings of the S3 front door.
+/// Settings of the S3 frontend.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The region that buckets are in unless they were created for another one.
+    /// The region of buckets that were created without a location constraint.
     pub region: String,
-    /// Whether clients may sign for other regions too, and create buckets for them.
+    /// Whether clients may also sign for other regions, and create buckets in them.
     pub any_region: bool,
-    /// Domains below which a host names a bucket (`bucket.domain`), in lower case and without port.
+    /// The base domains for virtual-hosted-style requests (`bucket.domain`), in lower case and without a port.
     pub domains: Vec<String>,
-    /// Domains below which a host names a bucket whose website is asked for, in lower case and without port.
+    /// The base domains for bucket websites, in lower case and without a port.
     pub website_domains: Vec<String>,
-    /// Proxies whose word counts about who asks, and whether by TLS.
+    /// The proxies that are trusted to report the client's address, scheme and host.
     pub trusted_proxies: Vec<Network>,
-    /// Which requests may be signed by version 2.
+    /// The requests for which Signature Version 2 is accepted.
     pub version_2_signatures: Version2,
-    /// Whether identity providers may be at addresses that are not of the public internet, and without TLS.
+    /// Whether identity providers may use private addresses and plain HTTP.
     pub private_issuers: bool,
-    /// Authorities (PEM) that vouch for identity providers besides those that the machine trusts.
+    /// CA certificates (PEM) that are trusted for identity providers and sites, in addition to the system's.
     pub authorities: Vec<u8>,
-    /// How long the rules of lifecycles take a day for: 24 hours, but for tests.
+    /// The length of a day for lifecycle rules. It is 24 hours except in tests.
     pub lifecycle_day: Duration,
-    /// How old the lines of a bucket's log become before they are delivered.
+    /// The age at which buffered access log lines are delivered.
     pub bucket_log_delivery: Duration,
-    /// The targets that notification rules may name, each `NAME:kind`.
+    /// The targets that notification rules may refer to, each as `NAME:kind`.
     pub notification_targets: Vec<String>,
-    /// Most versions that may fail in a pass of a pair which ends. Only simulations lower it.
+    /// The maximum number of versions that may fail in a completed pass of a two-way replication. Only simulations
+    /// lower it.
     pub pair_failures_max: usize,
-    /// Limits of time and size.
+    /// Timeouts and size limits.
     pub limits: Limits,
 }
 
@@ -56,41 +57,42 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The region that clients must sign for and create buckets in; `None` is any.
+    /// Returns the region that clients must sign for and create buckets in. `None` allows any region.
     pub(crate) fn own_region(&self) -> Option<&str> {
         (!self.any_region).then_some(self.region.as_str())
     }
 }
 
-/// Which requests may be signed by version 2, whose signatures cover less than those of version 4.
+/// The requests for which Signature Version 2 is accepted. It covers less of a request than Version 4.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version2 {
-    /// None.
+    /// No requests.
     Refused,
-    /// GET and HEAD of one object, of which they cover everything: older clients sign links so.
+    /// Only GET and HEAD of one object, which the signature covers completely. Older clients presign URLs this way.
     Reads,
-    /// All.
+    /// All requests.
     Accepted,
 }
 
-/// How much time and space clients get.
+/// Timeouts and resource limits for clients.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Most connections at once; more wait in the kernel's queue.
+    /// The maximum number of concurrent connections. Further ones wait in the kernel's listen queue.
     pub connections_max: usize,
-    /// For the head of a request, and between two requests on one connection.
+    /// The timeout for a request head, and the idle timeout between two requests on a connection.
     pub header_patience: Duration,
-    /// For the next few kilobytes of a body, and for taking the next bytes of a response when too many others pause.
+    /// The timeout for receiving the next few kilobytes of a request body. It also applies to sending the next bytes of
+    /// a response if `pauses_max` is reached.
     pub body_patience: Duration,
-    /// Clients that may take nothing of a response for as long as they like.
+    /// The number of clients that may stop reading a response indefinitely.
     pub pauses_max: usize,
-    /// For requests in progress when the server shuts down.
+    /// The time that a shutdown waits for requests in progress.
     pub shutdown_patience: Duration,
-    /// Bytes of XML bodies held in memory at once, over all requests.
+    /// The memory budget for the buffered XML bodies of all requests, in bytes.
     pub xml_bytes_max: usize,
-    /// Bytes that the queries of S3 Select hold at once.
+    /// The memory budget for all S3 Select queries, in bytes.
     pub query_bytes_max: usize,
-    /// Bytes of lines for the logs of buckets held in memory at once; the oldest are dropped beyond.
+    /// The memory budget for undelivered access log lines, in bytes. Beyond it, the oldest lines are dropped.
     pub bucket_log_bytes_max: usize,
 }
 

@@ -1,4 +1,4 @@
-//! A connection that neither stalls for ever nor loses its last answer.
+//! Connection handling: a timeout for stalled writes, and a lingering close that preserves the last response.
 
 use std::future::Future;
 use std::io;
@@ -17,9 +17,10 @@ use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-/// A stream whose writes wait for a peer that takes nothing: a player, a job that works through what it has. So many
-/// may pause at once, for as long as they like; whoever would be one more is cut off after a while. A peer that has
-/// vanished is noticed by the system.
+/// A stream that tolerates a peer that stops reading, such as a media player or a job that is processing its input.
+///
+/// A limited number of connections may pause indefinitely. Beyond that number, a stalled write times out. TCP keepalive
+/// detects peers that have disappeared.
 pub(crate) struct StallGuard {
     stream: TcpStream,
     clock: Arc<dyn Clock>,
@@ -28,23 +29,23 @@ pub(crate) struct StallGuard {
     waiting: Waiting,
 }
 
-/// How long a write has been waiting.
+/// The state of a blocked write.
 enum Waiting {
-    /// It has not.
+    /// No write is blocked.
     Not,
-    /// Not for long.
+    /// A write is blocked, and its timeout is running.
     Briefly(Pin<Box<dyn Future<Output = ()> + Send>>),
-    /// For longer than anybody but a paused reader takes.
+    /// The timeout has expired, and the connection holds a permit to pause indefinitely.
     Paused { _until_it_goes_on: OwnedSemaphorePermit },
 }
 
 impl StallGuard {
-    /// Gives the peer `patience` for taking the next bytes, and any time while there is one of `pauses` for it.
+    /// Wraps `stream`. A write times out after `patience` unless a permit of `pauses` is available.
     pub(crate) fn new(stream: TcpStream, clock: Arc<dyn Clock>, patience: Duration, pauses: Arc<Semaphore>) -> Self {
         Self { stream, clock, patience, pauses, waiting: Waiting::Not }
     }
 
-    /// Passes on what a write came to, unless it has been waiting for too long.
+    /// Returns the result of a write, or a timeout error if it has been blocked for too long.
     fn guard<T>(&mut self, context: &mut Context<'_>, outcome: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if outcome.is_ready() {
             self.waiting = Waiting::Not;
@@ -103,14 +104,14 @@ impl AsyncWrite for StallGuard {
     }
 }
 
-/// The body of a request, which notes whether it has been read to its end.
+/// A request body that records whether it has been read completely.
 pub(crate) struct TrackedBody {
     body: Incoming,
     unread: Arc<AtomicBool>,
 }
 
 impl TrackedBody {
-    /// Notes in `unread` whether something of `body` remains to be read.
+    /// Wraps `body`. `unread` is true while part of it remains unread.
     pub(crate) fn new(body: Incoming, unread: Arc<AtomicBool>) -> Self {
         unread.store(!body.is_end_stream(), Ordering::Relaxed);
         Self { body, unread }
@@ -150,8 +151,8 @@ const LINGER_IDLE_MAX: Duration = Duration::from_secs(5);
 /// Most bytes of a refused body that are read.
 const LINGER_SIZE_MAX: usize = 64 * 1024 * 1024;
 
-/// Ends a connection so that the peer gets the last answer: closing a socket with unread bytes would reset it and take
-/// the answer away from a client that is still sending its body.
+/// Closes a connection after draining the rest of the request body (a lingering close). Closing a socket with unread
+/// data would reset it, and a client that is still sending would lose the response.
 pub(crate) async fn linger(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     clock: &dyn Clock,

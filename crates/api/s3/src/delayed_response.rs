@@ -1,9 +1,8 @@
-//! Answers to what takes longer than clients wait for one.
+//! Early responses for operations that can outlast a client's timeout.
 //!
-//! Copying a large object takes minutes. A client that hears nothing meanwhile gives up, and begins the same anew. So
-//! the head of the answer goes out early, as on AWS: 200, then a space now and then, which XML allows before the root
-//! of a document, then the outcome, be it an error. What was begun is finished, whether or not the client is still
-//! there.
+//! Copying a large object takes minutes. A client that receives nothing in that time gives up and retries. The response
+//! headers are therefore sent early with status 200, as on AWS. Spaces follow periodically, which XML allows before the
+//! root element, and then the result or an error. The operation runs to completion even if the client disconnects.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,22 +22,22 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::{Frontend, hide_missing};
 use crate::response::{self, Response};
 
-/// How long a client hears nothing at most.
+/// The maximum interval during which the client receives nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
-/// How the work ends whose answer has begun: an extension of the response, until it gets its body.
+/// A response extension that holds the pending result of an early response, until it is turned into the body.
 #[derive(Clone)]
 pub(crate) struct DelayedResponse(Arc<Mutex<Option<Outcome>>>);
 
 type Outcome = oneshot::Receiver<Result<Response>>;
 
 impl Frontend {
-    /// Does `work` to its end, even if the client goes away, and begins the answer early if it takes long. `may_list`
-    /// says whether the client may know which keys there are.
+    /// Runs `work` to completion even if the client disconnects, and starts the response early if it is slow.
+    /// `may_list` is whether the caller may list the bucket.
     ///
     /// # Errors
     ///
-    /// What `work` fails with, if it does so early.
+    /// The error of `work`, if it fails before the response has started.
     pub(crate) async fn run_detached(
         &self,
         may_list: bool,
@@ -47,10 +46,10 @@ impl Frontend {
         let (sender, mut outcome) = oneshot::channel();
         let task = async move {
             let answer = work.await.map_err(|error| hide_missing(error, may_list));
-            // The client may have gone away.
+            // The client may have disconnected.
             drop(sender.send(answer));
         };
-        // Nobody waits for it at the end of the server: what is not committed by then has never happened.
+        // Shutdown does not wait for this task. Work that is not committed by then has no effect.
         drop(self.env.spawn.task("long request", Box::pin(task.in_current_span())));
         tokio::select! {
             answer = &mut outcome => ended(answer),
@@ -65,7 +64,7 @@ impl Frontend {
 }
 
 impl DelayedResponse {
-    /// The body that ends with the outcome; `refuse` makes an answer of an error.
+    /// Returns a body that sends spaces and then the result. `refuse` converts an error into a response.
     pub(crate) fn into_body(
         self,
         clock: Arc<dyn Clock>,
@@ -88,12 +87,12 @@ impl DelayedResponse {
     }
 }
 
-/// What the work came to; one that panicked has told nothing.
+/// Returns the result of the work, or `InternalError` if its task ended without one, as after a panic.
 fn ended(answer: Result<Result<Response>, oneshot::error::RecvError>) -> Result<Response> {
     answer.unwrap_or_else(|_| Err(ErrorCode::InternalError.into()))
 }
 
-/// The document of an answer without its declaration, which is out already.
+/// Returns the body of a response without its XML declaration, which was already sent.
 async fn undeclared(answer: Response) -> Result<Bytes, axum::Error> {
     let document = axum::body::to_bytes(answer.into_body(), usize::MAX).await?;
     let start = if document.starts_with(DECLARATION.as_bytes()) { DECLARATION.len() } else { 0 };

@@ -1,4 +1,4 @@
-//! [`Error`]: why a request fails, and what each error of the crates below becomes.
+//! [`Error`]: the S3 error of a request, and the conversions from the errors of lower crates.
 
 use std::borrow::Cow;
 
@@ -12,10 +12,10 @@ use store::{BodyError, DeleteMarker};
 
 use crate::response::{DELETE_MARKER, VERSION_ID};
 
-/// Result of decoding and answering a request.
+/// The result of decoding and handling a request.
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why a request fails, as its answer tells it.
+/// An S3 error, with the document and headers of its response.
 #[derive(Debug, thiserror::Error)]
 #[error("{document}")]
 pub struct Error {
@@ -24,17 +24,17 @@ pub struct Error {
 }
 
 impl Error {
-    /// The error `code` with its usual message.
+    /// Creates the error `code` with its default message.
     pub(crate) fn new(code: ErrorCode) -> Self {
         s3_wire::Error::new(code).into()
     }
 
-    /// The error `code` with a message of its own.
+    /// Creates the error `code` with a custom message.
     pub(crate) fn with_message(code: ErrorCode, message: impl Into<Cow<'static, str>>) -> Self {
         s3_wire::Error::with_message(code, message).into()
     }
 
-    /// `InvalidArgument` that names the argument and the value it had.
+    /// Creates an `InvalidArgument` error that includes the argument's name and value.
     pub(crate) fn invalid_argument(
         message: impl Into<Cow<'static, str>>,
         name: &'static str,
@@ -43,7 +43,7 @@ impl Error {
         s3_wire::Error::invalid_argument(message, name, value).into()
     }
 
-    /// `NotImplemented` for a header whose meaning this server does not act on, so that it is never kept and ignored.
+    /// Creates a `NotImplemented` error for an unsupported header, which must not be silently ignored.
     pub(crate) fn header_not_implemented(name: impl Into<String>) -> Self {
         Self::with_message(
             ErrorCode::NotImplemented,
@@ -52,7 +52,7 @@ impl Error {
         .detail("Header", name)
     }
 
-    /// `NotImplemented` for what needs a level of the data that an upgrade has yet to raise it to.
+    /// Creates a `NotImplemented` error for a feature that needs a higher feature level.
     fn upgrade_unfinished() -> Self {
         Self::with_message(ErrorCode::NotImplemented, store::Error::UpgradeUnfinished.to_string())
     }
@@ -69,32 +69,32 @@ impl Error {
         self
     }
 
-    /// The code, which clients decide by.
+    /// Returns the error code.
     pub fn code(&self) -> ErrorCode {
         self.document.code()
     }
 
-    /// The sentence for people.
+    /// Returns the human-readable message.
     pub fn message(&self) -> &str {
         self.document.message()
     }
 
-    /// Elements that only some errors have.
+    /// Returns the additional XML elements of this error.
     pub(crate) fn details(&self) -> &[(&'static str, String)] {
         self.document.details()
     }
 
-    /// Headers that only some errors have.
+    /// Returns the additional response headers of this error.
     pub(crate) fn headers(&self) -> &[(HeaderName, String)] {
         &self.headers
     }
 
-    /// The document alone.
+    /// Returns the error document, without the headers.
     pub(crate) fn into_document(self) -> s3_wire::Error {
         self.document
     }
 
-    /// Adds what is told of a delete marker that was met.
+    /// Adds the headers that describe a delete marker.
     fn delete_marker(self, marker: &DeleteMarker) -> Self {
         self.header(DELETE_MARKER, "true").header(VERSION_ID, marker.version.to_string())
     }
@@ -240,7 +240,7 @@ impl From<replication_wire::message::Malformed> for Error {
 }
 
 impl From<identity::Error> for Error {
-    /// Of look-ups: S3's operations change no identities.
+    /// Converts the error of a lookup. S3 operations do not modify identities.
     fn from(error: identity::Error) -> Self {
         match error {
             identity::Error::Meta(meta::Error::UpgradeUnfinished) => Self::upgrade_unfinished(),
@@ -301,5 +301,5 @@ impl From<BodyError> for Error {
     }
 }
 
-/// Smallest part of a multipart upload that is not the last, as S3 documents it.
+/// The minimum size of every part except the last, as S3 documents it.
 const MULTIPART_PART_SIZE_MIN: u64 = 5 * 1024 * 1024;

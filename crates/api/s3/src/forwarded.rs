@@ -1,4 +1,4 @@
-//! [`Forwarded`]: what proxies say of the client behind them, by `X-Forwarded-For`, `-Proto` and `-Host` or by
+//! [`Forwarded`]: the client information that proxies report in `X-Forwarded-For`, `-Proto` and `-Host`, or in
 //! `Forwarded` (RFC 7239).
 
 use std::net::IpAddr;
@@ -7,33 +7,33 @@ use http::HeaderMap;
 
 use crate::error::{Error, ErrorCode, Result};
 
-/// Who has come to a proxy.
+/// The client of a proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Client {
-    /// Somebody with this address.
+    /// A client with this address.
     At(IpAddr),
-    /// Somebody whom the proxy does not know, or does not name.
+    /// A client whose address the proxy does not know or does not disclose.
     Hidden,
 }
 
-/// What is said of a request. Any of it may be missing.
+/// The request properties that proxies report. Each may be missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Forwarded {
     pub(crate) client: Option<Client>,
-    /// Whether it came by TLS.
+    /// Whether the client used TLS.
     pub(crate) is_secure: Option<bool>,
-    /// The `Host` that it had.
+    /// The original `Host` header.
     pub(crate) host: Option<String>,
 }
 
 impl Forwarded {
-    /// Reads what trusted proxies have written into `headers`. Of a chain of proxies that is what the outermost one
-    /// says that `is_trusted`: whoever is before it may have written the rest.
+    /// Parses the proxy headers. In a chain of proxies, the entry of the outermost one that `is_trusted` is used,
+    /// because earlier entries may be forged.
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` when headers contradict each other: one of them may be the client's own. Also for a `Forwarded`
-    /// that cannot be read.
+    /// `InvalidRequest` if the headers contradict each other, because one of them may come from the client. The same
+    /// error for a malformed `Forwarded` header.
     pub(crate) fn read(headers: &HeaderMap, is_trusted: impl Fn(IpAddr) -> bool) -> Result<Self> {
         let standard = outermost(hops(headers)?, &is_trusted);
         let clients = values(headers, "x-forwarded-for").into_iter().map(node);
@@ -49,11 +49,11 @@ impl Forwarded {
     }
 }
 
-/// What the first of the trusted proxies says. Each one has added who came to it at the end of `hops`.
+/// Returns the entry of the outermost trusted proxy. Each proxy appends its own client to `hops`.
 fn outermost(hops: Vec<Forwarded>, is_trusted: &impl Fn(IpAddr) -> bool) -> Forwarded {
     let mut said = Forwarded::default();
     for hop in hops.into_iter().rev() {
-        // A proxy that names nobody hides who came to it, and one that names no host has passed it on.
+        // An entry without a client hides the client. An entry without a host passed the host on unchanged.
         let hidden = said.client.map(|_| Client::Hidden);
         said = Forwarded { client: hop.client.or(hidden), is_secure: hop.is_secure, host: hop.host.or(said.host) };
         if !matches!(said.client, Some(Client::At(address)) if is_trusted(address)) {
@@ -63,7 +63,7 @@ fn outermost(hops: Vec<Forwarded>, is_trusted: &impl Fn(IpAddr) -> bool) -> Forw
     said
 }
 
-/// The one value that all of `said` stand for, two of which `join` makes one if they agree.
+/// Reduces the values in `said` to one, or fails if they disagree. `join` merges two values if they agree.
 fn agree<T>(
     said: impl Iterator<Item = T>,
     join: impl Fn(T, T) -> Option<T>,
@@ -88,7 +88,7 @@ fn same<T: PartialEq>(one: T, other: T) -> Option<T> {
     (one == other).then_some(one)
 }
 
-/// The more exact of two names for one host: some proxies leave out the port.
+/// Returns the more specific of two names if they denote the same host. Some proxies omit the port.
 pub(crate) fn same_host(one: String, other: String) -> Option<String> {
     let (length, is_longer) = (one.len().min(other.len()), one.len() < other.len());
     let (longer, shorter) = if is_longer { (other, one) } else { (one, other) };
@@ -105,13 +105,13 @@ fn is_https(scheme: &str) -> bool {
     scheme.eq_ignore_ascii_case("https")
 }
 
-/// The values of a header that is a list, whether in one line or in several.
+/// Returns the values of a list header, which may span several lines.
 fn values<'a>(headers: &'a HeaderMap, name: &str) -> Vec<&'a str> {
     let lines = headers.get_all(name).iter().map(|line| line.to_str().unwrap_or("?"));
     lines.flat_map(|line| line.split(',')).map(str::trim).filter(|value| !value.is_empty()).collect()
 }
 
-/// Who is meant by an address that may have a port, or by a name that stands for one (RFC 7239 §6).
+/// Parses a node identifier: an address with an optional port, or an obfuscated name (RFC 7239 §6).
 fn node(text: &str) -> Client {
     let plain = || text.parse().ok();
     let bracketed = || text.strip_prefix('[')?.split_once(']')?.0.parse().ok();
@@ -120,7 +120,7 @@ fn node(text: &str) -> Client {
     address.map_or(Client::Hidden, |address| Client::At(address.to_canonical()))
 }
 
-/// What each proxy has added to `Forwarded`.
+/// Parses the `Forwarded` headers into one entry per proxy.
 fn hops(headers: &HeaderMap) -> Result<Vec<Forwarded>> {
     let lines = headers.get_all(http::header::FORWARDED).iter().map(|line| parse(line.to_str().ok()?));
     let hops: Option<Vec<Vec<Forwarded>>> = lines.collect();
@@ -128,8 +128,8 @@ fn hops(headers: &HeaderMap) -> Result<Vec<Forwarded>> {
     Ok(hops.ok_or_else(unreadable)?.concat())
 }
 
-/// Reads a line of `Forwarded` (RFC 7239 §4), also where spaces surround a parameter, or a port has no quotes. `None`
-/// if it is no such line.
+/// Parses one `Forwarded` line (RFC 7239 §4), or returns `None` if it is malformed. Spaces around parameters and
+/// unquoted ports are tolerated.
 fn parse(line: &str) -> Option<Vec<Forwarded>> {
     let elements = split(line, ',')?.into_iter().filter(|element| !element.is_empty());
     elements.map(parse_element).collect()
@@ -153,7 +153,7 @@ fn parse_element(element: &str) -> Option<Forwarded> {
     Some(said)
 }
 
-/// The parts of `text` between separators that are in no quotes, without the spaces around them.
+/// Splits `text` at separators outside of quotes, and trims the parts.
 fn split(text: &str, separator: char) -> Option<Vec<&str>> {
     let (mut parts, mut begin) = (Vec::new(), 0);
     let (mut is_quoted, mut is_escaped) = (false, false);
@@ -173,7 +173,7 @@ fn split(text: &str, separator: char) -> Option<Vec<&str>> {
     (!is_quoted).then_some(parts)
 }
 
-/// A value without the quotes that it may be in (RFC 9110 §5.6.4).
+/// Unquotes a value if it is a quoted string (RFC 9110 §5.6.4).
 fn unquote(value: &str) -> Option<String> {
     let Some(quoted) = value.strip_prefix('"') else { return (!value.contains('"')).then(|| value.to_owned()) };
     let (mut text, mut characters) = (String::new(), quoted.chars());
@@ -260,7 +260,7 @@ mod tests {
         assert_eq!(read(&[]).unwrap(), Forwarded::default());
     }
 
-    /// A value as proxies may write it.
+    /// Quotes a value as a proxy might.
     fn quoted(value: &str, is_escaped: bool) -> String {
         let escaped = value.chars().map(|character| format!("{}{character}", if is_escaped { "\\" } else { "" }));
         format!("\"{}\"", escaped.collect::<String>())

@@ -1,4 +1,4 @@
-//! [`Frontend`]: one request from its head to its answer.
+//! [`Frontend`]: handles one request, from its head to its response.
 
 use std::sync::Arc;
 
@@ -44,8 +44,8 @@ use crate::storage_full::Insight;
 use crate::target::{Target, is_accelerated, name_of_host};
 use crate::trace::RequestTrace;
 
-/// Most bytes in the names and values of the headers and in the request target. Behind a larger limit of the
-/// connection, so that the client gets an S3 error.
+/// The maximum total size of the headers and the request target. The connection has a larger limit, so that a client
+/// that exceeds this one gets an S3 error.
 const HEADER_SECTION_SIZE_MAX: usize = 16 * 1024;
 
 /// The S3 API over one [`Store`].
@@ -56,26 +56,26 @@ pub struct Frontend {
     pub(crate) settings: SettingsCache,
     pub(crate) directory: Arc<Directory>,
     pub(crate) iam_api: IamApi,
-    /// Where buckets are replicated to. Whoever serves requests also runs it.
+    /// The replication service. The code that serves requests must also run it.
     pub sites: Arc<Sites>,
     pub(crate) authenticator: Authenticator,
-    /// What the logs of buckets are to get.
+    /// The buffer of server access log lines.
     pub(crate) logs: Arc<BucketLogs>,
     trace: Arc<RequestTrace>,
     pub(crate) observers: Vec<Arc<dyn Observer>>,
-    /// The memory for bodies that are read whole.
+    /// The memory budget for buffered bodies.
     pub(crate) buffered_bodies: BufferedBodies,
     pub(crate) queries: Queries,
-    /// Held by who changes the tags of a bucket by what they are: of those on this node each waits for the one before.
+    /// Serializes read-modify-write updates of bucket tags on this node.
     pub(crate) tag_changes: tokio::sync::Mutex<()>,
-    /// The same for inventory configurations.
+    /// Serializes updates of inventory configurations on this node.
     pub(crate) inventory_changes: tokio::sync::Mutex<()>,
-    /// Names this server in `x-amz-id-2`.
+    /// The ID of this server in `x-amz-id-2`.
     pub(crate) host_id: String,
 }
 
 impl Frontend {
-    /// Serves `store` to whoever holds a key of `directory`.
+    /// Creates a frontend that serves `store` and authenticates requests against `directory`.
     pub fn new(env: Env, store: Store, directory: Arc<Directory>, config: Config) -> Self {
         let host_id = new_host_id(&env);
         let logs = Arc::new(BucketLogs::new(env.clock.clone(), &host_id, config.limits.bucket_log_bytes_max));
@@ -111,38 +111,38 @@ impl Frontend {
         }
     }
 
-    /// The same, which tells `observers` of every request.
+    /// Sets the observers that are notified of every request.
     #[must_use]
     pub fn observed_by(self, observers: Vec<Arc<dyn Observer>>) -> Self {
         Self { observers, ..self }
     }
 
-    /// The same, which gives sessions to the users of `logins`, too.
+    /// Also issues sessions to the users of `logins`.
     #[must_use]
     pub fn with_logins(self, logins: iam_api::Logins) -> Self {
         Self { iam_api: self.iam_api.with_logins(logins), ..self }
     }
 
-    /// Who has sent the request with this head, which gets back the `Host` that a trusted proxy was asked for.
+    /// Returns the client of a request. Restores the original `Host` in `head` if a trusted proxy reports it.
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` when the headers of proxies contradict each other.
+    /// `InvalidRequest` if the proxy headers contradict each other.
     pub fn remote(&self, head: &mut Parts) -> Result<Remote> {
         Remote::find(head.extensions.get().copied(), head, &self.config.trusted_proxies)
     }
 
-    /// What GetBucketPolicyStatus says of a bucket, if that can be read.
+    /// Returns whether a bucket is public, as GetBucketPolicyStatus reports it, or `None` if it cannot be read.
     pub async fn is_public(&self, bucket: &str) -> Option<bool> {
         Some(self.bucket_access(bucket).await.ok()?.settings.is_public())
     }
 
-    /// The last requests, for operators who watch them.
+    /// Returns the trace of recent requests, which operators can watch.
     pub fn trace(&self) -> Arc<RequestTrace> {
         self.trace.clone()
     }
 
-    /// Answers one request. Always answers: what goes wrong becomes an S3 error.
+    /// Handles one request. Every failure is converted into an S3 error response.
     pub async fn handle(&self, peer: Option<Peer>, request: http::Request<Body>) -> Response {
         let (mut head, body) = request.into_parts();
         let found = Remote::find(peer, &mut head, &self.config.trusted_proxies);
@@ -238,7 +238,7 @@ impl Frontend {
         self.perform(request, Some(log)).await
     }
 
-    /// Answers an upload by a form as the PutObject that it stands for.
+    /// Handles a form upload as the equivalent PutObject.
     async fn post_form(
         &self,
         bucket: &str,
@@ -268,7 +268,7 @@ impl Frontend {
         sent.answer(self.perform(Request { headers: put.headers, ..request }, Some(log)).await)
     }
 
-    /// Decides about `request`, and does what it asks for. Events tell what `log` knows of it.
+    /// Authorizes `request` and runs its operation. `log` supplies the request details for event notifications.
     pub(crate) async fn perform(&self, mut request: Request, log: Option<&AccessLog>) -> Result<Response> {
         let operation = request.operation;
         request.context.operation(operation);
@@ -288,8 +288,8 @@ impl Frontend {
         Ok(answer)
     }
 
-    /// Finds out who sent the request with this head, and whether they signed all of it; with the index of the state
-    /// that was read for it, if one was. `target` is what it is about, where that is a part of S3.
+    /// Authenticates a request. Also returns the log index of the metadata state that was read for this, if any.
+    /// `target` is the addressed S3 resource, if any.
     async fn authenticate(
         &self,
         head: &Parts,
@@ -306,7 +306,7 @@ impl Frontend {
         Ok((authenticated, found_at))
     }
 
-    /// Whose access key it is.
+    /// Looks up the identity that owns an access key.
     ///
     /// # Errors
     ///
@@ -318,7 +318,7 @@ impl Frontend {
         })
     }
 
-    /// Notes that a lasting key was used; the one that the server was started with is always in use.
+    /// Records the use of a long-term access key. The root key that the server was started with is not tracked.
     pub(crate) fn note_use(&self, known: &Known, service: Service, region: &str) {
         let access_key = known.credential.access_key.as_str();
         if !known.is_temporary() && access_key != self.directory.root_key().as_str() {
@@ -326,11 +326,11 @@ impl Frontend {
         }
     }
 
-    /// The account with this canonical id, if it is one of this server's.
+    /// Returns the account with this canonical ID, if it exists.
     ///
     /// # Errors
     ///
-    /// `ServiceUnavailable` when the metadata does not answer.
+    /// `ServiceUnavailable` if the metadata is unavailable.
     pub(crate) async fn known_account(&self, canonical_id: &str) -> Result<Option<Account>> {
         let root = self.directory.root();
         let root = &root.credential.account;
@@ -340,22 +340,21 @@ impl Frontend {
         Ok(self.directory.accounts().find(canonical_id).await?)
     }
 
-    /// The account with this canonical id.
+    /// Returns the account with this canonical ID, or a nameless placeholder if it does not exist.
     ///
     /// # Errors
     ///
-    /// `ServiceUnavailable` when the metadata does not answer.
+    /// `ServiceUnavailable` if the metadata is unavailable.
     pub(crate) async fn account(&self, canonical_id: &str) -> Result<Account> {
         let known = self.known_account(canonical_id).await?;
         Ok(known.unwrap_or_else(|| Account::nameless(canonical_id)))
     }
 
-    /// Checks that the request with this head is signed by the root user of the cluster's own account. Returns how its
-    /// body is protected.
+    /// Checks that the root user of the root account signed the request. Returns the protection of its body.
     ///
     /// # Errors
     ///
-    /// As the signature fails; `AccessDenied` for anybody else.
+    /// The errors of signature verification; `AccessDenied` for any other caller.
     pub(crate) async fn check_signature(&self, head: &Parts) -> Result<Payload> {
         check_head(head)?;
         let mut head = head.clone();
@@ -370,11 +369,11 @@ impl Frontend {
         if by_operator { Ok(payload) } else { Err(ErrorCode::AccessDenied.into()) }
     }
 
-    /// The body of a request with these headers, whose bytes `received` counts.
+    /// Wraps the body of a request for decoding and verification. `received` counts its bytes.
     ///
     /// # Errors
     ///
-    /// What is wrong with what the headers say about it.
+    /// Fails if the headers that describe the body are invalid.
     pub(crate) fn body(
         &self,
         body: Body,
@@ -396,21 +395,21 @@ impl Frontend {
     }
 }
 
-/// Sixteen hexadecimal digits, as AWS forms them.
+/// Generates a request ID of 16 hexadecimal digits, as on AWS.
 pub(crate) fn new_request_id(env: &Env) -> String {
     let mut bytes = [0; 8];
     env.entropy.fill(&mut bytes);
     format!("{:016X}", u64::from_le_bytes(bytes))
 }
 
-/// Names a server in `x-amz-id-2`.
+/// Generates a server ID for `x-amz-id-2`.
 pub(crate) fn new_host_id(env: &Env) -> String {
     let mut bytes = [0; 24];
     env.entropy.fill(&mut bytes);
     STANDARD.encode(bytes)
 }
 
-/// Who may not list must not learn by asking which keys there are.
+/// Maps `NoSuchKey` to `AccessDenied` for callers without `s3:ListBucket`, so that they cannot probe for keys.
 pub(crate) fn hide_missing(error: Error, may_list: bool) -> Error {
     match error.code() {
         ErrorCode::NoSuchKey if !may_list => ErrorCode::AccessDenied.into(),
@@ -418,7 +417,7 @@ pub(crate) fn hide_missing(error: Error, may_list: bool) -> Error {
     }
 }
 
-/// Tells the browser whose page of another origin has sent a request what that page may see of the answer.
+/// Adds the CORS headers to the response if a rule of the bucket allows the cross-origin request.
 fn allow_cors(sent: &HeaderMap, method: &Method, settings: Option<&Settings>, answer: &mut HeaderMap) {
     let cors = settings.and_then(|settings| settings.cors.as_ref());
     let allowed = cors.zip(CorsRequest::of(sent, method)).and_then(|(cors, request)| cors.allow(&request));
@@ -427,7 +426,7 @@ fn allow_cors(sent: &HeaderMap, method: &Method, settings: Option<&Settings>, an
     }
 }
 
-/// Checks what HTTP leaves open.
+/// Checks the size of the request head, and rejects multiple `Host` headers.
 pub(crate) fn check_head(head: &Parts) -> Result<()> {
     let headers: usize = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum();
     let target = head.uri.path_and_query().map_or(0, |target| target.as_str().len());
@@ -441,18 +440,19 @@ pub(crate) fn check_head(head: &Parts) -> Result<()> {
     Ok(())
 }
 
-/// The declared size of the body on the wire.
+/// Parses `Content-Length`.
 pub(crate) fn content_length(headers: &http::HeaderMap) -> Result<Option<u64>> {
     let Some(value) = headers.get(CONTENT_LENGTH) else { return Ok(None) };
     let size = value.to_str().ok().and_then(|text| text.parse().ok());
     size.map(Some).ok_or_else(|| Error::invalid_argument("Content-Length is not a number", "Content-Length", ""))
 }
 
-/// SDKs put the `x-amz-*` headers of a presigned request into its query, where the signature covers them as well. The
-/// JavaScript SDK adds the checksum of the body that it has when it signs a link for an upload, which is none.
+/// Copies the `x-amz-*` query parameters of a presigned URL into the headers. SDKs move such headers into the query,
+/// where the signature also covers them. The checksum of an empty body is skipped, because the JavaScript SDK adds it
+/// to every presigned upload.
 fn hoist(query: &Query, headers: &mut http::HeaderMap) {
     for (name, value) in query.pairs() {
-        // The parameters of the signature itself are written `X-Amz-...`.
+        // The parameters of the signature itself are spelled `X-Amz-...`, so they do not match.
         let meant = name.starts_with("x-amz-") && !checksum::is_of_nothing(name, value);
         if !meant || headers.contains_key(name.as_str()) {
             continue;

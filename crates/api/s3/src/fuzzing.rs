@@ -1,7 +1,7 @@
-//! What must hold for any bytes that clients send, as functions of those bytes that panic where it does not.
+//! Fuzz targets: functions that take arbitrary client input and panic if an invariant is violated.
 //!
-//! Each stands beside the code that it is about. `fuzz/` has libFuzzer look for bytes that break them; what it has kept
-//! is tried again by the test below.
+//! Each target is defined next to the code that it tests. `fuzz/` runs them with libFuzzer. The test below replays the
+//! saved corpus.
 
 pub use crate::auth::fuzzing::signature;
 pub use crate::body::fuzzing::chunks;

@@ -1,4 +1,4 @@
-//! Requests that come before the node can serve them.
+//! Holds requests that arrive while the node is starting.
 
 use std::time::Duration;
 
@@ -15,10 +15,11 @@ use crate::error::Error;
 use crate::frontend::{new_host_id, new_request_id};
 use crate::response::{self, ErrorContext};
 
-/// How long a request waits for the node. Clients that retry go on with another one.
+/// The time that a request waits for the node to start. After that, clients that retry can use another node.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Has `early` answer at once; all other requests wait for the router that `later` will have.
+/// Returns a router that serves the routes of `early` immediately. All other requests wait until `later` provides a
+/// router.
 pub fn hold(env: &Env, early: Router, later: watch::Receiver<Option<Router>>) -> Router {
     let env = env.clone();
     early.fallback(move |request: Request<Body>| {

@@ -1,5 +1,5 @@
-//! Calls of IAM and STS on their way in: forms, sent to `/`, that are signed for these services. `iam-api` answers
-//! them.
+//! The entry point for IAM and STS requests, which are forms sent to `/` and signed for those services. `iam-api`
+//! handles them.
 
 use std::sync::Arc;
 
@@ -24,10 +24,10 @@ use crate::remote::Remote;
 use crate::response::{self, Response};
 use crate::target::Target;
 
-/// Most bytes in the form of a call.
+/// The maximum size of the form, in bytes.
 const FORM_SIZE_MAX: usize = 256 * 1024;
 
-/// Whether a request about the service is a call of this protocol.
+/// Returns whether a request to the service root is an IAM or STS request.
 pub(crate) fn is_call(head: &Parts) -> bool {
     let kind = head.headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let is_form = kind.trim_start().to_ascii_lowercase().starts_with("application/x-www-form-urlencoded");
@@ -39,7 +39,7 @@ pub(crate) fn is_call(head: &Parts) -> bool {
     }
 }
 
-/// Answers calls of IAM and STS, and nothing of S3.
+/// Returns a router that serves only IAM and STS requests.
 pub fn iam_router(frontend: Arc<Frontend>) -> Router {
     let answer = async move |request: http::Request<Body>| {
         let (head, body) = request.into_parts();
@@ -52,14 +52,14 @@ pub fn iam_router(frontend: Arc<Frontend>) -> Router {
 }
 
 impl From<Error> for CallError {
-    /// Of what is checked as for all requests.
+    /// Converts an error from the checks that are shared with S3 requests.
     fn from(error: Error) -> Self {
         error.into_document().into()
     }
 }
 
 impl Frontend {
-    /// Answers a call. Always answers: what goes wrong becomes an error of this protocol.
+    /// Handles an IAM or STS request. Every failure is converted into an error response of that protocol.
     pub(crate) async fn answer_call(&self, head: Parts, body: Body, remote: Remote, log: &mut AccessLog) -> Response {
         let request_id = log.request_id().to_owned();
         match self.perform_call(head, body, remote, log).await {
@@ -80,7 +80,7 @@ impl Frontend {
     async fn perform_call(&self, head: Parts, body: Body, remote: Remote, log: &mut AccessLog) -> Result<String> {
         check_head(&head)?;
         let query = Query::parse(head.uri.query().unwrap_or_default())?;
-        // Nothing is read for a key that is not there.
+        // Look up the access key first, so that no body is read for an unknown key.
         let claimed = self.claim_call(&head, &query).await?;
         let mut body = self.body(body, Payload::Unsigned, &head.headers, log.received())?;
         let body = body.read_whole(&self.buffered_bodies, FORM_SIZE_MAX).await?;
@@ -94,7 +94,7 @@ impl Frontend {
         drop(body);
         let caller = Caller::of(signature.as_ref());
         log.set_operation(iam_api::known_name(parameters.action()?).unwrap_or("UnknownAction"), &caller);
-        // That of a proxy says nothing of who is behind it.
+        // Behind a proxy, the certificate identifies the proxy and not the client.
         let client_certificate = remote.tls.and_then(|_| head.extensions.get().cloned());
         let request = iam_api::Request {
             parameters,
@@ -108,7 +108,7 @@ impl Frontend {
         self.iam_api.answer(request).await
     }
 
-    /// Whose key a call names; `None` for a call without signature.
+    /// Parses the unverified signature and looks up its access key. Returns `None` for an unsigned request.
     async fn claim_call<'a>(&self, head: &'a Parts, query: &'a Query) -> Result<Option<(Claim<'a>, Arc<Known>)>> {
         let services = [Service::Iam, Service::Sts];
         let Some(claim) = self.authenticator.claim(head, query, &services, None)? else { return Ok(None) };
@@ -116,7 +116,7 @@ impl Frontend {
         Ok(Some((claim, known)))
     }
 
-    /// Checks that who is claimed to have sent a call signed all of it.
+    /// Verifies the signature of an IAM or STS request, which also covers the body.
     fn verify_call(
         &self,
         (claim, known): (Claim<'_>, Arc<Known>),

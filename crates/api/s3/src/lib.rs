@@ -1,16 +1,24 @@
-//! The S3 front door: HTTP in, calls on the [`store::Store`], HTTP out.
+//! The S3 frontend: translates HTTP requests into calls on the [`store::Store`], and their results into responses.
 //!
-//! [`serve()`] accepts connections and hands each request to [`Frontend::handle`]. There `auth` verifies the signature,
-//! `target` and `operation` find out what is asked, `access` asks `iam` whether that may happen by what is configured
-//! for the bucket (`settings`), the operation's own file decodes the request, calls the store and encodes the answer,
-//! `error` turns what went wrong into an S3 error, and `access_log` writes one event, and lines for `bucket_logs` where
-//! a bucket's requests are logged. Calls of IAM and STS come in by the same way (`iam_call`), and `iam-api` answers
-//! them.
+//! [`serve()`] accepts connections and passes each request to [`Frontend::handle`], which runs these steps:
 //!
-//! Invariants: nothing about a bucket is looked up before the sender is known, or known to be nobody; no operation runs
-//! before its action is permitted; the bytes of a body pass the checks of its signature on their way and are never held
-//! as a whole, but for the few bounded XML documents; a header whose meaning is not acted upon is refused. This crate
-//! knows nothing of shards or consensus.
+//! 1. `auth` verifies the signature.
+//! 2. `target` and `operation` determine the resource and the operation.
+//! 3. `access` authorizes the request with `iam` and the bucket's configuration (`settings`).
+//! 4. The operation's own file decodes the request, calls the store and encodes the response.
+//! 5. `error` converts any failure into an S3 error.
+//! 6. `access_log` writes one event, and lines for `bucket_logs` if the bucket has access logging enabled.
+//!
+//! IAM and STS requests use the same entry point (`iam_call`) and are handled by `iam-api`.
+//!
+//! Invariants:
+//!
+//! * No bucket is looked up before authentication has finished.
+//! * No operation runs before its action is authorized.
+//! * A body is verified against its signature while it streams. Only a few XML documents of bounded size are buffered.
+//! * A header that requests an unsupported feature is rejected.
+//!
+//! This crate knows nothing about shards or consensus.
 
 mod access;
 mod access_log;

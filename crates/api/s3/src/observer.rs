@@ -1,7 +1,7 @@
-//! [`Observer`]: who is told of every request, without its secrets.
+//! [`Observer`]: receives every finished request, with its secrets redacted.
 //!
-//! Values of headers and parameters are kept only if their names are known to be harmless. A list of secret ones would
-//! miss those that proxies and later protocols add.
+//! The values of headers and parameters are kept only if their names are on an allowlist. A denylist would miss the
+//! secrets that proxies and future protocols add.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -13,76 +13,76 @@ use s3_wire::uri::Query;
 
 use crate::trace::TracedRequest;
 
-/// Stands for a value that may be a secret.
+/// The placeholder for a value that may be a secret.
 const REDACTED: &str = "*REDACTED*";
 
-/// Bounds on what a client can have recorded: names, and bytes in one name or value.
+/// Limits on the data that a client can get recorded: the number of names, and the size of one name or value.
 const NAMES_MAX: usize = 64;
 const TEXT_SIZE_MAX: usize = 4096;
 
-/// Not `referer`: it may be a signed link.
+/// The headers whose values are kept. `referer` is excluded, because it may be a presigned URL.
 const HEADERS: &str = "content-encoding content-length content-type host if-match if-modified-since if-none-match \
     if-unmodified-since origin range traceparent tracestate user-agent x-amz-acl x-amz-bypass-governance-retention \
     x-amz-copy-source x-amz-copy-source-range x-amz-date x-amz-decoded-content-length x-amz-object-lock-legal-hold \
     x-amz-object-lock-mode x-amz-object-lock-retain-until-date x-amz-rename-source x-amz-server-side-encryption \
     x-amz-server-side-encryption-customer-algorithm x-amz-storage-class x-forwarded-for";
 
-/// Of S3, then of IAM and STS.
+/// The parameters whose values are kept: first those of S3, then those of IAM and STS.
 const PARAMETERS: &str = "delimiter encoding-type key-marker list-type marker max-keys partNumber prefix start-after \
     uploadId versionId x-id X-Amz-Algorithm X-Amz-Date X-Amz-Expires \
     AccessKeyId Action DurationSeconds GroupName NewGroupName NewUserName OpenIDConnectProviderArn PolicyArn PolicyName \
     RoleArn RoleName RoleSessionName Status UserName Version VersionId";
 
-/// Is told of every request once it is over.
+/// Receives every finished request.
 pub trait Observer: Send + Sync {
-    /// Called on the thread that has served the request: must not wait.
+    /// Called on the thread that served the request, so it must not block.
     fn observe(&self, request: &ObservedRequest);
 }
 
-/// A request that is over.
+/// A finished request.
 #[derive(Clone, Debug)]
 pub struct ObservedRequest {
-    /// What it did, and how it ended.
+    /// The operation and its result.
     pub summary: TracedRequest,
-    /// What its head said.
+    /// The redacted request head.
     pub head: RedactedHead,
-    /// When its head arrived.
+    /// The time at which the request head arrived.
     pub began: UnixMillis,
-    /// From then until the last byte of its body, if it had one.
+    /// The time from `began` to the last byte of the request body, if there was one.
     pub received_after: Option<Duration>,
-    /// From then until the head of the response, if there was one.
+    /// The time from `began` to the response headers, if there was a response.
     pub answered_after: Option<Duration>,
-    /// Where the client is.
+    /// The client's address.
     pub address: Option<IpAddr>,
     /// `http` or `https`, as the client sees it.
     pub scheme: &'static str,
     /// The caller's ARN, or the canonical id of an account's root user.
     pub requester: Option<String>,
-    /// The version that it was about.
+    /// The version ID that was requested or returned.
     pub version: Option<String>,
     /// The objects of DeleteObjects.
     pub deletions: Vec<LoggedObject>,
 }
 
-/// One object that a request was about besides the one in its address.
+/// An object that a request involved in addition to the one in its URL.
 #[derive(Clone, Debug)]
 pub struct LoggedObject {
-    /// Its key.
+    /// The object's key.
     pub key: String,
-    /// The version that was named.
+    /// The requested version ID.
     pub version: Option<String>,
-    /// Status and code, unless it succeeded.
+    /// The HTTP status and error code, if the operation on this object failed.
     pub failure: Option<(u16, &'static str)>,
 }
 
 /// The head of a request without signatures, tokens and keys.
 #[derive(Clone, Debug)]
 pub struct RedactedHead {
-    /// The path, escaped as it came.
+    /// The path, escaped as it was sent.
     pub path: String,
-    /// Those of the query, and of the form of a call of IAM or STS.
+    /// The query parameters, and the form parameters of an IAM or STS request.
     pub parameters: BTreeMap<String, String>,
-    /// By their names in lower case.
+    /// The headers, by lower-case name.
     pub headers: BTreeMap<String, String>,
 }
 
@@ -101,13 +101,14 @@ impl RedactedHead {
 
     pub(crate) fn add_parameters(&mut self, query: &Query) {
         for (name, value) in query.pairs() {
-            // A query that was escaped twice is one long name, with its signature in it.
+            // A query that was escaped twice parses as one long name that contains the signature, so truncate the name.
             keep(&mut self.parameters, PARAMETERS, name.split(['=', '%']).next().unwrap_or_default(), value);
         }
     }
 }
 
-/// Known names are always kept, so that a caller cannot crowd them out.
+/// Records a header or parameter, redacted unless its name is in `harmless`. Allowlisted names are exempt from the
+/// count limit, so that a caller cannot crowd them out.
 fn keep(kept: &mut BTreeMap<String, String>, harmless: &str, name: &str, value: &str) {
     let is_harmless = harmless.split(' ').any(|known| known == name);
     if is_harmless || kept.len() < NAMES_MAX {

@@ -1,4 +1,4 @@
-//! Who is at the other end of a connection, and who is behind that: a proxy that is trusted says so.
+//! The peer of a connection, and the actual client if the peer is a trusted proxy.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -15,13 +15,13 @@ use crate::forwarded::{Client, Forwarded, same_host};
 /// The other end of a connection.
 #[derive(Clone, Copy, Debug)]
 pub struct Peer {
-    /// Where it is.
+    /// The peer's address.
     pub address: SocketAddr,
-    /// How it speaks TLS, if it does.
+    /// The TLS parameters, if the connection uses TLS.
     pub tls: Option<TlsSession>,
 }
 
-/// What both ends of a connection have agreed on.
+/// The negotiated TLS version and cipher suite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TlsSession {
     version: ProtocolVersion,
@@ -29,13 +29,13 @@ pub struct TlsSession {
 }
 
 impl TlsSession {
-    /// `None` before the end of the handshake.
+    /// Returns the parameters of `connection`, or `None` if the handshake is incomplete.
     pub(crate) fn of(connection: &ServerConnection) -> Option<Self> {
         let suite = connection.negotiated_cipher_suite()?.suite();
         Some(Self { version: connection.protocol_version()?, suite })
     }
 
-    /// As the logs of AWS write it.
+    /// Returns the TLS version as it appears in AWS access logs.
     pub(crate) fn version(self) -> Option<&'static str> {
         match self.version {
             ProtocolVersion::TLSv1_2 => Some("TLSv1.2"),
@@ -44,7 +44,7 @@ impl TlsSession {
         }
     }
 
-    /// The name that OpenSSL has for it, and the logs of AWS.
+    /// Returns the OpenSSL name of the cipher suite, which AWS access logs use.
     pub(crate) fn suite(self) -> Option<String> {
         let name = self.suite.as_str()?;
         if let Some(rest) = name.strip_prefix("TLS13_") {
@@ -55,35 +55,35 @@ impl TlsSession {
     }
 }
 
-/// Who asks, as policies and logs see it. A request that this process makes on behalf of a client carries that
+/// The client of a request, for policies and logs. A request that this process makes on behalf of a client carries that
 /// client as an extension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Remote {
     /// The client's address, if it is known.
     pub(crate) address: Option<IpAddr>,
-    /// Its port, where no proxy is between.
+    /// The client's port, for a direct connection.
     port: Option<u16>,
-    /// Whether the client speaks TLS.
+    /// Whether the client uses TLS.
     pub is_secure: bool,
-    /// How, where no proxy is between.
+    /// The TLS parameters, for a direct connection.
     pub(crate) tls: Option<TlsSession>,
 }
 
 impl Remote {
-    /// Who is at the other end itself.
+    /// Returns the peer itself as the client.
     pub(crate) fn direct(peer: Option<Peer>) -> Self {
         let tls = peer.and_then(|peer| peer.tls);
-        // IPv4 clients of a socket that takes both kinds.
+        // Convert the IPv4-mapped addresses of a dual-stack socket.
         let address = peer.map(|peer| peer.address.ip().to_canonical());
         Self { address, port: peer.map(|peer| peer.address.port()), is_secure: tls.is_some(), tls }
     }
 
-    /// Finds out who asks through `peer`. What the headers say counts only if `proxies` has the peer; `head` gets back
-    /// the `Host` that the client sent and signed then.
+    /// Determines the client behind `peer`. Proxy headers apply only if the peer is in `proxies`. In that case, the
+    /// `Host` that the client sent and signed is restored in `head`.
     ///
     /// # Errors
     ///
-    /// `InvalidRequest` when the headers contradict each other.
+    /// `InvalidRequest` if the headers contradict each other.
     pub(crate) fn find(peer: Option<Peer>, head: &mut Parts, proxies: &[Network]) -> Result<Self> {
         if let Some(known) = head.extensions.get() {
             return Ok(*known);
@@ -105,7 +105,7 @@ impl Remote {
         Ok(Self { address, port: None, is_secure: said.is_secure == Some(true), tls: None })
     }
 
-    /// How addresses begin that the client can use.
+    /// Returns the URL scheme that the client uses.
     pub(crate) fn scheme(self) -> &'static str {
         if self.is_secure { "https" } else { "http" }
     }
@@ -121,13 +121,13 @@ impl fmt::Display for Remote {
     }
 }
 
-/// Makes `host` the one that is asked. A `Host` that says the same stays as it was signed.
+/// Sets the request's host to `host`. An equivalent `Host` header is kept in the form in which it was signed.
 fn restore_host(head: &mut Parts, host: String) -> Result<()> {
     let sent = head.headers.get(HOST).and_then(|sent| sent.to_str().ok()).unwrap_or_default().to_owned();
     let host = same_host(sent, host.clone()).unwrap_or(host);
     let invalid = || Error::with_message(ErrorCode::InvalidRequest, "the host that a proxy names is none");
     head.headers.insert(HOST, HeaderValue::try_from(host).map_err(|_| invalid())?);
-    // The one in an absolute request target would count before it.
+    // The host of an absolute request target would take precedence over the header.
     let path = head.uri.path_and_query().cloned();
     head.uri = path.map_or(Uri::from_static("/"), Uri::from);
     Ok(())

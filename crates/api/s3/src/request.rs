@@ -1,4 +1,4 @@
-//! A request whose sender is known.
+//! An authenticated request, and accessors for its parameters.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,53 +18,55 @@ use crate::remote::Remote;
 use crate::settings::Settings;
 use crate::target::Target;
 
-/// How a request came in.
+/// The transport-level context of a request.
 #[derive(Clone)]
 pub(crate) struct Origin {
-    /// Who sent it.
+    /// The client's network identity.
     pub(crate) remote: Remote,
-    /// Whether its host asks for accelerated transfers.
+    /// Whether the host is a Transfer Acceleration endpoint.
     pub(crate) is_accelerated: bool,
-    /// What its log lines tell.
+    /// The details for the request's log lines.
     pub(crate) context: Arc<RequestContext>,
-    /// Index of a state that was read since it came in, if one was: it need see none that is newer.
+    /// The log index of a metadata state that was read after the request arrived, if any. Later reads need no newer
+    /// state.
     pub(crate) seen_at: Option<u64>,
 }
 
-/// A request whose sender is known, as operations receive it.
+/// An authenticated or anonymous request, as operations receive it.
 pub(crate) struct Request {
-    /// What it is about.
+    /// The addressed resource.
     pub(crate) target: Target,
-    /// Its query.
+    /// The query parameters.
     pub(crate) query: Query,
-    /// Its headers.
+    /// The request headers.
     pub(crate) headers: HeaderMap,
-    /// Its body. Only reading it to its end proves that it is what the sender signed.
+    /// The body. It is verified against the signature only once it has been read completely.
     pub(crate) body: RequestBody,
-    /// Whose request it is.
+    /// The caller's identity.
     pub(crate) caller: Caller,
-    /// Who sent it.
+    /// The client's network identity.
     pub(crate) remote: Remote,
-    /// What it asks for.
+    /// The requested operation.
     pub(crate) operation: Operation,
-    /// The tags that it gives to a bucket, once its body is read.
+    /// The bucket tags that the request sets. Available after the body is read.
     pub(crate) bucket_tags: Option<BTreeMap<String, String>>,
-    /// The optional columns that it asks of an inventory, once its body is read.
+    /// The optional inventory fields that the request configures. Available after the body is read.
     pub(crate) inventory_fields: Vec<bucket_config::inventory::Field>,
-    /// Whether its host asks for accelerated transfers.
+    /// Whether the host is a Transfer Acceleration endpoint.
     pub(crate) is_accelerated: bool,
-    /// What its log lines tell.
+    /// The details for the request's log lines.
     pub(crate) context: Arc<RequestContext>,
-    /// Index of a state that was read since it came in, if one was: it need see none that is newer.
+    /// The log index of a metadata state that was read after the request arrived, if any. Later reads need no newer
+    /// state.
     pub(crate) seen_at: Option<u64>,
-    /// Whether its sender may know which keys there are.
+    /// Whether the caller may list the bucket, and so may learn that a key does not exist.
     pub(crate) may_list: bool,
-    /// The bucket it is about, once [`Frontend::authorize`](crate::frontend::Frontend::authorize) has found it.
+    /// The addressed bucket, which [`Frontend::authorize`](crate::frontend::Frontend::authorize) sets.
     pub(crate) access: Option<BucketAccess>,
 }
 
 impl Request {
-    /// A request with neither query nor headers.
+    /// Creates a request without query parameters or headers.
     pub(crate) fn new(operation: Operation, target: Target, body: RequestBody, caller: Caller, origin: Origin) -> Self {
         let Origin { remote, is_accelerated, context, seen_at } = origin;
         let (query, headers) = (Query::default(), HeaderMap::new());
@@ -87,62 +89,62 @@ impl Request {
         }
     }
 
-    /// Name of the bucket it is about.
+    /// Returns the name of the addressed bucket.
     ///
     /// # Panics
     ///
-    /// Panics on a request about the service, which is never routed to operations that ask.
+    /// Panics for a service-level request. Such requests are never routed to operations that call this.
     pub(crate) fn bucket(&self) -> &str {
         self.target.bucket().expect("operations on buckets and objects have a bucket")
     }
 
-    /// The bucket it is about, with its settings.
+    /// Returns the addressed bucket with its settings.
     ///
     /// # Panics
     ///
-    /// Panics on a request about the service or on one that creates a bucket, whose operations do not ask.
+    /// Panics for a service-level request or a CreateBucket. Those operations do not call this.
     pub(crate) fn access(&self) -> &BucketAccess {
         self.access.as_ref().expect("requests are authorized before they run")
     }
 
-    /// The record of the bucket it is about: what is done, is done in this one. Panics as [`Request::access`] does.
+    /// Returns the record of the authorized bucket, on which the operation must act. Panics like [`Request::access`].
     pub(crate) fn found(&self) -> &Bucket {
         &self.access().bucket
     }
 
-    /// What is configured for the bucket it is about. Panics as [`Request::access`] does.
+    /// Returns the settings of the addressed bucket. Panics like [`Request::access`].
     pub(crate) fn settings(&self) -> &Settings {
         &self.access().settings
     }
 
-    /// The key it is about.
+    /// Returns the addressed key.
     ///
     /// # Panics
     ///
-    /// Panics on a request about a bucket, which is never routed to operations that ask.
+    /// Panics for a bucket-level request. Such requests are never routed to operations that call this.
     pub(crate) fn key(&self) -> &str {
         self.target.key().expect("operations on objects have a key")
     }
 
-    /// The body as the store takes it.
+    /// Converts the request into a body for the store.
     pub(crate) fn into_body(self) -> Box<dyn Body> {
         Box::new(self.body)
     }
 
-    /// Reads `versionId`; `None` is the current version.
+    /// Parses `versionId`. `None` means the current version.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for what no version was ever called.
+    /// `InvalidArgument` for a malformed version ID.
     pub(crate) fn version(&self) -> Result<Option<VersionName>> {
         self.query.get("versionId").map(parse_version).transpose()
     }
 
-    /// Reads a query parameter that is a number from 0 to `max`; larger ones count as `max`, a missing one too.
+    /// Parses a numeric query parameter. Returns `max` if it is missing or larger than `max`.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for what is no number, or negative, or beyond 2^31 as on AWS.
+    /// `InvalidArgument` for a value that is not a number, is negative, or is 2^31 or more, as on AWS.
     pub(crate) fn limit(&self, name: &'static str, max: u16) -> Result<u16> {
         let Some(text) = self.query.get_non_empty(name) else { return Ok(max) };
         match text.parse::<i64>() {
@@ -160,11 +162,11 @@ impl Request {
         }
     }
 
-    /// Reads a query parameter that is a part number to start behind; a missing one is 0.
+    /// Parses a part number marker, after which a listing starts. Returns 0 if it is missing.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for what is no number, or negative.
+    /// `InvalidArgument` for a value that is not a number or is negative.
     pub(crate) fn marker(&self, name: &'static str) -> Result<u16> {
         if self.query.get_non_empty(name).is_none() {
             return Ok(0);
@@ -172,7 +174,7 @@ impl Request {
         self.limit(name, u16::MAX)
     }
 
-    /// Reads a query parameter that must be there.
+    /// Returns a required query parameter.
     ///
     /// # Errors
     ///
@@ -183,7 +185,7 @@ impl Request {
             .ok_or_else(|| Error::invalid_argument(format!("The parameter {name} is missing"), name, ""))
     }
 
-    /// Refuses the parameters of one of our own operations that are not `known`, or are there twice: a misspelt
+    /// Rejects query parameters of an extension operation that are repeated or not in `known`. For example, a misspelt
     /// `prefix` must not restore a whole bucket.
     ///
     /// # Errors
@@ -198,11 +200,11 @@ impl Request {
         }
     }
 
-    /// Reads a query parameter that has no value.
+    /// Returns whether a query parameter without a value is present.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` if it has one.
+    /// `InvalidArgument` if it has a value.
     pub(crate) fn flag(&self, name: &'static str) -> Result<bool> {
         match self.query.get_non_empty(name) {
             Some(value) => Err(Error::invalid_argument(format!("The parameter {name} takes no value"), name, value)),
@@ -210,11 +212,11 @@ impl Request {
         }
     }
 
-    /// Whether listed keys are to be percent-encoded.
+    /// Returns whether listed keys must be percent-encoded.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for another encoding than `url`.
+    /// `InvalidArgument` for an encoding type other than `url`.
     pub(crate) fn encodes_keys(&self) -> Result<bool> {
         match self.query.get_non_empty("encoding-type") {
             None => Ok(false),
@@ -226,11 +228,11 @@ impl Request {
     }
 }
 
-/// Reads the name of a version.
+/// Parses a version ID.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` for what no version was ever called.
+/// `InvalidArgument` if it is malformed.
 pub(crate) fn parse_version(text: &str) -> Result<VersionName> {
     let message =
         if text.is_empty() { "Version id cannot be the empty string" } else { "Invalid version id specified" };

@@ -1,4 +1,4 @@
-//! Responses, and the errors among them.
+//! Helpers that build responses, including error responses.
 
 use std::fmt::Write;
 
@@ -13,13 +13,13 @@ use crate::error::{Error, ErrorCode};
 use crate::header::checksum;
 use crate::target::Target;
 
-/// What operations answer.
+/// The response of an operation.
 pub(crate) type Response = http::Response<Body>;
 
 /// The version that was read, written or deleted.
 pub(crate) const VERSION_ID: HeaderName = HeaderName::from_static("x-amz-version-id");
 
-/// Whether that is a delete marker.
+/// Whether that version is a delete marker.
 pub(crate) const DELETE_MARKER: HeaderName = HeaderName::from_static("x-amz-delete-marker");
 
 /// The version that a copy has read.
@@ -28,30 +28,30 @@ const COPY_SOURCE_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-copy-s
 /// A quoted multipart ETag has at most 40 bytes: 32 digits, `-10000` and two quotes.
 const QUOTED_ETAG_BYTES: usize = 40;
 
-/// The size of the object that a request has written, for the logs of buckets: an extension of the response.
+/// A response extension with the size of the written object, for the access log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ObjectSize(pub(crate) u64);
 
-/// A response without a body.
+/// Builds a response without a body.
 pub(crate) fn empty(status: StatusCode) -> Response {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = status;
     response
 }
 
-/// A response with an XML document.
+/// Builds a response with an XML document.
 pub(crate) fn xml(document: Writer) -> Response {
     xml_text(document.finish())
 }
 
-/// A response with an XML document that is written already.
+/// Builds a response with a serialized XML document.
 pub(crate) fn xml_text(document: String) -> Response {
     let mut response = Response::new(Body::from(document));
     set(response.headers_mut(), CONTENT_TYPE, "application/xml");
     response
 }
 
-/// A response with a JSON document.
+/// Builds a response with a JSON document.
 pub(crate) fn json(document: &impl serde::Serialize) -> Response {
     let document = serde_json::to_vec(document).expect("answers are plain values, which always encode");
     let mut response = Response::new(Body::from(document));
@@ -59,7 +59,7 @@ pub(crate) fn json(document: &impl serde::Serialize) -> Response {
     response
 }
 
-/// Sets a header whose value the caller knows to be one.
+/// Sets a header. Panics if `value` is not a valid header value.
 pub(crate) fn set(headers: &mut HeaderMap, name: HeaderName, value: &str) {
     let value = HeaderValue::try_from(value).expect("values made by this server are visible ASCII");
     headers.insert(name, value);
@@ -70,7 +70,7 @@ pub(crate) fn set_etag(headers: &mut HeaderMap, etag: &Etag) {
     set(headers, ETAG, &quoted(etag));
 }
 
-/// An entity tag as headers and XML bodies write it.
+/// Formats an ETag with quotes, for headers and XML bodies.
 pub(crate) fn quoted(etag: &Etag) -> String {
     // `format!` would grow the string three times for each entry of a listing.
     let mut text = String::with_capacity(QUOTED_ETAG_BYTES);
@@ -78,7 +78,7 @@ pub(crate) fn quoted(etag: &Etag) -> String {
     text
 }
 
-/// The number of parts of a multipart object, which its entity tag tells.
+/// Returns the number of parts that a multipart ETag encodes.
 pub(crate) fn part_count(etag: &Etag) -> Option<u16> {
     match etag {
         Etag::Multipart { part_count, .. } => Some(*part_count),
@@ -92,21 +92,21 @@ pub(crate) fn set_validators(headers: &mut HeaderMap, object: &Object) {
     set(headers, LAST_MODIFIED, &timestamp::http_date(object.modified));
 }
 
-/// Tells which version was read or deleted, if there are any.
+/// Sets `x-amz-version-id` to the version that was read or deleted, if there is one.
 pub(crate) fn set_version(headers: &mut HeaderMap, version: Option<VersionName>) {
     if let Some(version) = version {
         set(headers, VERSION_ID, &version.to_string());
     }
 }
 
-/// Tells which version was written, if S3 tells it, and the logs of buckets how large it is.
+/// Sets the version ID of a written object, and records its size for the access log.
 pub(crate) fn set_written(response: &mut Response, result: &PutResult) {
-    // Of the null version S3 does not tell it.
+    // S3 omits the header for the null version.
     set_version(response.headers_mut(), result.version.filter(|version| *version != VersionName::Null));
     response.extensions_mut().insert(ObjectSize(result.size));
 }
 
-/// Tells which version a copy has read.
+/// Sets `x-amz-copy-source-version-id`.
 pub(crate) fn set_source_version(headers: &mut HeaderMap, version: Option<VersionName>) {
     if let Some(version) = version {
         set(headers, COPY_SOURCE_VERSION_ID, &version.to_string());
@@ -121,12 +121,12 @@ pub(crate) fn set_checksum(headers: &mut HeaderMap, checksum: Option<&Checksum>,
     set_checksum_kind(headers, checksum.kind());
 }
 
-/// Sets what a checksum covers.
+/// Sets `x-amz-checksum-type`.
 pub(crate) fn set_checksum_kind(headers: &mut HeaderMap, kind: ChecksumKind) {
     set(headers, HeaderName::from_static("x-amz-checksum-type"), checksum::kind_name(kind));
 }
 
-/// Writes the elements of a checksum, its value and its type.
+/// Writes the XML elements for the value and the type of a checksum.
 pub(crate) fn write_checksum(document: &mut Writer, result: &PutResult) {
     let Some(checksum) = &result.checksum else { return };
     let value = checksum::encode_value(checksum, part_count(&result.etag));
@@ -134,21 +134,21 @@ pub(crate) fn write_checksum(document: &mut Writer, result: &PutResult) {
     document.text("ChecksumType", checksum::kind_name(checksum.kind()));
 }
 
-/// Which request an error answers.
+/// The request that an error response belongs to.
 pub(crate) struct ErrorContext<'a> {
-    /// Its method: a HEAD gets no body.
+    /// The method. The response to a HEAD has no body.
     pub(crate) method: &'a Method,
-    /// Its path as it was sent.
+    /// The path as it was sent.
     pub(crate) path: &'a str,
-    /// What it is about, when that could be read.
+    /// The addressed resource, if it could be parsed.
     pub(crate) target: Option<&'a Target>,
-    /// Its id.
+    /// The request ID.
     pub(crate) request_id: &'a str,
-    /// The id of this server.
+    /// The ID of this server.
     pub(crate) host_id: &'a str,
 }
 
-/// The response that reports `error`.
+/// Builds the response for `error`.
 pub(crate) fn error(error: &Error, context: &ErrorContext<'_>) -> Response {
     let code = error.code();
     let has_body = *context.method != Method::HEAD && code.status() != StatusCode::NOT_MODIFIED;

@@ -1,4 +1,4 @@
-//! Connections: accepted up to a limit, cut off when they stall, ended gently.
+//! The HTTP server: accepts connections up to a limit, applies timeouts, and shuts down gracefully.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -35,17 +35,19 @@ use crate::remote::{Peer, TlsSession};
 use crate::response::Response;
 use crate::tls::{self, Wire};
 
-/// Bytes that a connection buffers at most. Headers have a limit of their own below it; bodies are read in pieces of
-/// this size.
+/// The maximum buffer size of a connection. Headers have their own, lower limit. Bodies are read in pieces of this
+/// size.
 const BUFFER_SIZE_MAX: usize = 64 * 1024;
 
-/// Longest head of a request. From half of this on the front door answers with an S3 error, here with a bare 431.
+/// The maximum size of a request head, beyond which hyper returns a bare 431. Above half of this size, the frontend
+/// returns an S3 error.
 const HEADER_SECTION_SIZE_HARD_MAX: usize = 32 * 1024;
 
-/// Most header fields in a request.
+/// The maximum number of header fields in a request.
 const HEADERS_MAX: usize = 128;
 
-/// The S3 API as a router that answers every path. Routes of other services may be merged into it; they win.
+/// Returns a router that serves the S3 API on every path. Routes of other services may be merged into it, and take
+/// precedence.
 pub fn router(frontend: Arc<Frontend>) -> Router {
     async fn handle(State(frontend): State<Arc<Frontend>>, request: Request<Body>) -> Response {
         let peer = request.extensions().get::<Peer>().copied();
@@ -54,12 +56,12 @@ pub fn router(frontend: Arc<Frontend>) -> Router {
     Router::new().fallback(handle).with_state(frontend)
 }
 
-/// Serves `router` on `listener`, with TLS if there is an `acceptor` for it, until `shutdown` is cancelled; then lets
-/// the requests in progress end.
+/// Serves `router` on `listener` until `shutdown` is cancelled, and then waits for requests in progress. Uses TLS if
+/// there is an `acceptor`.
 ///
 /// # Errors
 ///
-/// Only when the listener itself fails for good.
+/// None at present: failures to accept a connection are logged and retried.
 pub fn serve(
     env: &Env,
     listener: TcpListener,
@@ -68,7 +70,7 @@ pub fn serve(
     limits: Limits,
     shutdown: CancellationToken,
 ) -> BoxFuture<'_, io::Result<()>> {
-    // The box makes this crate compile the connections, at its own optimisation level (decision 0034).
+    // Boxing makes the connection code compile in this crate, at its own optimisation level (decision 0034).
     Box::pin(accept(env, listener, acceptor, router, limits, shutdown))
 }
 
@@ -85,7 +87,7 @@ async fn accept(
     let pauses = Arc::new(Semaphore::new(limits.pauses_max));
     let server = Arc::new(Server { env: env.clone(), acceptor, router, limits, pauses, shutdown: shutdown.clone() });
     loop {
-        // Beyond the limit nobody is accepted, and the kernel's queue fills up.
+        // At the limit, new connections wait in the kernel's listen queue.
         let permit = tokio::select! {
             permit = connections.clone().acquire_owned() => permit.expect("the semaphore is never closed"),
             () = shutdown.cancelled() => break,
@@ -98,7 +100,7 @@ async fn accept(
             accepted = listener.accept() => match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    // A client that is gone already, or no file descriptor left: neither ends the server.
+                    // The client has disconnected, or file descriptors are exhausted. Neither stops the server.
                     tracing::warn!(%error, "cannot accept a connection");
                     env.clock.sleep(ACCEPT_PAUSE).await;
                     continue;
@@ -124,32 +126,33 @@ async fn accept(
     Ok(())
 }
 
-/// Whether the client waits for a `100 Continue` that hyper does not send, since there is no body. The aws CLI, which
-/// asks so for each empty file, keeps the status line of the answer for the next one on the connection, whose own it
-/// then reads as a header: it must not get another one there.
+/// Returns whether the client expects a `100 Continue` that hyper does not send because the body is empty.
+///
+/// The AWS CLI sends such a request for each empty file. It then reuses the status line of this response for the next
+/// response on the connection, and parses the real one as a header. The connection must therefore be closed.
 fn gets_no_continue(request: &Request<Incoming>) -> bool {
     let expects =
         request.headers().get(EXPECT).is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"));
     expects && request.body().is_end_stream()
 }
 
-/// How long to wait when accepting fails, so that a lasting failure does not spin.
+/// The delay after a failed accept, so that a persistent failure does not cause a busy loop.
 const ACCEPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
 
-/// What every connection needs.
+/// The state that all connections share.
 struct Server {
     env: Env,
     /// `None` without TLS.
     acceptor: Option<TlsAcceptor>,
     router: Router,
     limits: Limits,
-    /// One for each client that may take nothing for as long as it likes.
+    /// One permit for each client that may stop reading indefinitely.
     pauses: Arc<Semaphore>,
     shutdown: CancellationToken,
 }
 
 impl Server {
-    /// Gets a new connection ready for requests.
+    /// Prepares a new connection for requests, including the TLS handshake if TLS is enabled.
     async fn greet(&self, stream: TcpStream) -> io::Result<Wire> {
         let guard =
             |stream| StallGuard::new(stream, self.env.clock.clone(), self.limits.body_patience, self.pauses.clone());
@@ -160,9 +163,9 @@ impl Server {
         }
     }
 
-    /// Answers the requests of one connection until it ends.
+    /// Serves the requests of one connection until it closes.
     async fn run(&self, stream: TcpStream, remote: SocketAddr) {
-        // Small answers leave at once, and who has vanished does not keep a connection.
+        // `TCP_NODELAY` sends small responses immediately. Keepalive frees the connections of vanished clients.
         if let Err(error) = stream.set_nodelay(true).and_then(|()| env::keep_alive(&stream)) {
             tracing::debug!(%error, %remote, "cannot set the options of a connection");
         }
@@ -187,8 +190,8 @@ impl Server {
             let (answer, unread) = (router.clone().oneshot(request), noted.clone());
             Box::pin(async move {
                 let mut response = answer.await?;
-                // A client that waited for `100 Continue` sends no body after a refusal, others do: nobody can tell
-                // where the next request begins (RFC 9110 §10.1.1).
+                // After a rejection, a client that waited for `100 Continue` sends no body, but other clients do. The
+                // start of the next request is therefore unknown (RFC 9110 §10.1.1).
                 if unread.load(Ordering::Relaxed) || gets_no_continue {
                     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
                 }
@@ -216,7 +219,8 @@ impl Server {
         match connection.into_parts().io.into_inner() {
             io if unread.load(Ordering::Relaxed) => linger(io, &*self.env.clock, &self.shutdown).await,
             Either::Left(_) => {}
-            // Without a word at its end the client may take what it got for cut short. It may be gone.
+            // Without a TLS `close_notify`, the client may treat the response as truncated. It may already have
+            // disconnected.
             Either::Right(mut stream) => drop(stream.shutdown().await),
         }
     }

@@ -1,4 +1,4 @@
-//! Other services' routes behind the front door's signatures.
+//! Middleware that protects the routes of other services with the frontend's signature verification.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -20,11 +20,11 @@ use crate::observer::{ObservedRequest, RedactedHead};
 use crate::remote::Remote;
 use crate::trace::TracedRequest;
 
-/// Most bytes in the body of a request whose signature covers it.
+/// The maximum size of a signed body, in bytes.
 const BODY_SIZE_MAX: usize = 16 * 1024;
 
-/// `routes` for those who sign as S3 requests are signed (SigV4, service `s3`). The signature covers the head, not the
-/// body.
+/// Requires requests to `routes` to be signed by the root user, like S3 requests (SigV4, service `s3`). Only the
+/// request head is verified, not the body.
 pub fn signed(frontend: Arc<Frontend>, routes: Router) -> Router {
     async fn check(State(frontend): State<Arc<Frontend>>, request: Request<Body>, next: Next) -> Response {
         let (head, body) = request.into_parts();
@@ -36,8 +36,8 @@ pub fn signed(frontend: Arc<Frontend>, routes: Router) -> Router {
     routes.route_layer(from_fn_with_state(frontend, check))
 }
 
-/// `routes` for those who sign as for [`signed`], and the body as well. It is read before anything is done; `refuse`
-/// answers whom there is something wrong with.
+/// Like [`signed`], but the signature must also cover the body, which is read before the route runs. `refuse` builds
+/// the response to a rejected request.
 pub fn signed_whole(frontend: Arc<Frontend>, routes: Router, refuse: fn(&Error) -> Response) -> Router {
     let check = move |request: Request<Body>, next: Next| {
         let frontend = frontend.clone();
@@ -52,7 +52,7 @@ pub fn signed_whole(frontend: Arc<Frontend>, routes: Router, refuse: fn(&Error) 
     routes.route_layer(from_fn(check))
 }
 
-/// The body of the request with this head, once the signature is known to cover both.
+/// Reads the body of a request and verifies that the signature covers both head and body.
 async fn read_signed(frontend: &Frontend, head: &Parts, body: Body) -> Result<Bytes> {
     let payload = frontend.check_signature(head).await?;
     if !matches!(payload, Payload::Sha256(_)) {
@@ -64,7 +64,7 @@ async fn read_signed(frontend: &Frontend, head: &Parts, body: Body) -> Result<By
     Ok(Bytes::copy_from_slice(&whole))
 }
 
-/// Signed `routes` whose requests the observers of `frontend` are told of, as the operation `Admin`.
+/// Reports the requests to the signed `routes` to the observers of `frontend`, as the operation `Admin`.
 pub fn observed(frontend: Arc<Frontend>, routes: Router) -> Router {
     async fn observe(State(frontend): State<Arc<Frontend>>, request: Request<Body>, next: Next) -> Response {
         let (mut head, body) = request.into_parts();
@@ -79,7 +79,7 @@ pub fn observed(frontend: Arc<Frontend>, routes: Router) -> Router {
     if frontend.observers.is_empty() { routes } else { routes.route_layer(from_fn_with_state(frontend, observe)) }
 }
 
-/// Where the check of a signature notes whose it is.
+/// A request extension in which signature verification records the access key.
 #[derive(Clone, Default)]
 pub(crate) struct Signer(Arc<OnceLock<String>>);
 
@@ -89,7 +89,7 @@ impl Signer {
     }
 }
 
-/// Tells the observers when it is dropped, so also of an order whose sender has gone away.
+/// Notifies the observers on drop, so that a request is also reported if its client disconnects.
 struct AdminRecord {
     frontend: Arc<Frontend>,
     head: Parts,

@@ -1,4 +1,4 @@
-//! Telling a client whose write finds no space which snapshots hold some.
+//! Builds a `StorageFull` error that lists the snapshots that occupy space.
 
 use store::snapshot::Held;
 
@@ -6,20 +6,20 @@ use crate::error::{Error, ErrorCode};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// Snapshots that the message names.
+/// The maximum number of snapshots in the message.
 const NAMED_MAX: usize = 5;
 
-/// Whose snapshots the sender of a request may be told of.
+/// The snapshots that may be disclosed to the caller.
 pub(crate) enum Insight {
-    /// Those of the account with this canonical id.
+    /// The snapshots of the account with this canonical ID.
     Account(String),
-    /// Those of one bucket.
+    /// The snapshots of one bucket.
     Bucket(store::bucket::BucketId),
     Nothing,
 }
 
 impl Insight {
-    /// Of a request that has been let in.
+    /// Determines the visible snapshots for an authorized request.
     pub(crate) fn of(request: &Request) -> Self {
         let account = request.caller.account.canonical_id();
         match &request.access {
@@ -41,7 +41,7 @@ impl Insight {
         }
     }
 
-    /// The error of a write for which there is no space.
+    /// Returns the error for a write that failed for lack of space.
     pub(crate) async fn storage_full(self, frontend: &Frontend) -> Error {
         let (plain, held) = (Error::new(ErrorCode::StorageFull), frontend.store.past().held_cached().await);
         let name = |held: &Held| format!("{} (up to {} MiB)", held.snapshot.bucket.name, held.bytes.div_ceil(1 << 20));

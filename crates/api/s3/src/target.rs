@@ -1,4 +1,4 @@
-//! What a request is about: the server, a bucket or an object.
+//! The resource that a request addresses: the service, a bucket or an object.
 
 use http::header::HOST;
 use http::request::Parts;
@@ -7,43 +7,42 @@ use store::bucket::{SNAPSHOT_SEPARATOR, deleted};
 
 use crate::error::{Error, ErrorCode, Result};
 
-/// Where S3 Control has everything, and the tags of what an ARN names; and the header that tells its requests from
-/// others.
+/// The path prefixes of S3 Control and of its tag operations, and the header that identifies its requests.
 const CONTROL: &str = "v20180820/";
 const CONTROL_TAGS: &str = "tags/";
 const CONTROL_ACCOUNT: &str = "x-amz-account-id";
 
-/// What stands between a bucket and a domain where transfers are accelerated.
+/// The host name labels between the bucket and the domain in a Transfer Acceleration endpoint.
 const ACCELERATED: [&str; 2] = ["s3-accelerate", "s3-accelerate.dualstack"];
 
-/// Longest key, in bytes of UTF-8.
+/// The maximum length of a key, in bytes of UTF-8.
 pub(crate) const KEY_SIZE_MAX: usize = 1024;
 
-/// What a request is about.
+/// The resource that a request addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Target {
     /// All buckets.
     Service,
     /// The bucket of this name.
     Bucket(String),
-    /// The tags of the bucket of this name, as S3 Control speaks of them.
+    /// The tags of the bucket of this name, addressed through S3 Control.
     Tags(String),
     /// An object.
     Object {
-        /// Name of its bucket.
+        /// The name of the bucket.
         bucket: String,
-        /// Its key: any text, never a path.
+        /// The key. It is arbitrary text and is never interpreted as a path.
         key: String,
     },
 }
 
 impl Target {
-    /// Reads the target of a request from its host, when that is a bucket below one of `domains`, and its path.
+    /// Parses the target from the path, and from the host if it is a bucket under one of `domains`.
     ///
     /// # Errors
     ///
     /// `InvalidURI` for a path that cannot be decoded, `InvalidBucketName`, `KeyTooLongError`; `NotImplemented` for
-    /// what else S3 Control has.
+    /// other S3 Control resources.
     pub(crate) fn parse(head: &Parts, domains: &[String]) -> Result<Self> {
         let path = head.uri.path().strip_prefix('/').ok_or_else(|| Error::new(ErrorCode::InvalidUri))?;
         if let Some(path) = path.strip_prefix(CONTROL).filter(|_| head.headers.contains_key(CONTROL_ACCOUNT)) {
@@ -71,7 +70,7 @@ impl Target {
         Ok(Self::Object { bucket, key })
     }
 
-    /// The name of the bucket.
+    /// Returns the name of the bucket.
     pub(crate) fn bucket(&self) -> Option<&str> {
         match self {
             Self::Service => None,
@@ -79,7 +78,7 @@ impl Target {
         }
     }
 
-    /// The key of the object.
+    /// Returns the key of the object.
     pub(crate) fn key(&self) -> Option<&str> {
         match self {
             Self::Service | Self::Bucket(_) | Self::Tags(_) => None,
@@ -88,21 +87,21 @@ impl Target {
     }
 }
 
-/// Whether a bucket can have this name, or one that is deleted.
+/// Returns whether `name` is a valid name for a bucket or a deleted bucket.
 fn names_bucket(name: &str) -> bool {
     is_valid_bucket_name(deleted::former_name(name).unwrap_or(name))
 }
 
-/// Most letters of the name that a snapshot has among those of its bucket.
+/// The maximum length of a snapshot's own name, without the bucket's name.
 const SNAPSHOT_NAME_SIZE_MAX: usize = 40;
 
-/// The bucket, and the name among its snapshots, in the name of a snapshot; `None` of any other name. Such names may be
-/// longer than those of buckets.
+/// Splits the full name of a snapshot into the bucket's name and the snapshot's own name. Returns `None` for any other
+/// name. Full snapshot names may be longer than bucket names.
 pub(crate) fn snapshot_name(name: &str) -> Option<(&str, &str)> {
     let (bucket, name) = name.rsplit_once(SNAPSHOT_SEPARATOR)?;
     let has_length = (1..=SNAPSHOT_NAME_SIZE_MAX).contains(&name.len());
     let has_letters = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-    // SDKs take some names with two dashes in a row for those of other kinds of buckets.
+    // SDKs treat some names with two consecutive dashes as special kinds of buckets.
     let has_dashes_within = !name.starts_with('-') && !name.ends_with('-') && !name.contains("--");
     (names_bucket(bucket) && has_length && has_letters && has_dashes_within).then_some((bucket, name))
 }
@@ -116,7 +115,7 @@ pub(crate) fn check_key(key: &str) -> Result<()> {
     check_key_size(key.len())
 }
 
-/// Checks how long a key is to be, in bytes, before it is put together.
+/// Checks the length of a key, in bytes, before the key is built.
 ///
 /// # Errors
 ///
@@ -134,25 +133,25 @@ fn invalid_name(bucket: &str) -> Error {
     Error::new(ErrorCode::InvalidBucketName).detail("BucketName", bucket)
 }
 
-/// The tags of the bucket with this ARN, the only things whose tags S3 Control has here.
+/// Returns the S3 Control tag target for a bucket ARN. No other resource types are supported.
 fn tags_of(arn: &str) -> Result<Target> {
     let bucket = arn.strip_prefix("arn:aws:s3:::").ok_or(ErrorCode::NotImplemented)?;
     if is_valid_bucket_name(bucket) { Ok(Target::Tags(bucket.to_owned())) } else { Err(invalid_name(bucket)) }
 }
 
-/// The bucket of a virtual-hosted request: what stands before one of our domains in `Host`, if a bucket can be called
-/// so.
+/// Returns the bucket of a virtual-hosted-style request: the part of `Host` before one of `domains`, if it is a valid
+/// bucket name.
 pub(crate) fn bucket_of_host(head: &Parts, domains: &[String]) -> Option<String> {
     let name = name_of_host(head, domains)?;
     let name = unaccelerated(&name).unwrap_or(&name);
     is_valid_bucket_name(name).then(|| name.to_owned())
 }
 
-/// Whether `Host` asks for a bucket with its transfers accelerated.
+/// Returns whether `Host` is the Transfer Acceleration endpoint of a bucket.
 ///
 /// # Errors
 ///
-/// `InvalidRequest` for an accelerated host that names no bucket.
+/// `InvalidRequest` for an accelerated host without a bucket.
 pub(crate) fn is_accelerated(head: &Parts, domains: &[String]) -> Result<bool> {
     let Some(name) = name_of_host(head, domains) else { return Ok(false) };
     if ACCELERATED.contains(&name.as_str()) {
@@ -166,7 +165,7 @@ fn unaccelerated(name: &str) -> Option<&str> {
     ACCELERATED.iter().find_map(|accelerated| name.strip_suffix(accelerated)?.strip_suffix('.'))
 }
 
-/// What stands before the longest of `domains` that `Host` is below; `None` for a domain itself.
+/// Returns the part of `Host` before the longest matching domain. Returns `None` if the host is a domain itself.
 pub(crate) fn name_of_host(head: &Parts, domains: &[String]) -> Option<String> {
     let host = match head.uri.host() {
         Some(host) => host,

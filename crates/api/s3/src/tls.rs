@@ -1,4 +1,4 @@
-//! The begin of a connection with TLS.
+//! The TLS handshake of incoming connections.
 
 use std::io;
 
@@ -13,17 +13,17 @@ use tokio_util::sync::CancellationToken;
 
 use crate::connection::{StallGuard, linger};
 
-/// What requests come over, without TLS or with it.
+/// A client connection, with or without TLS.
 pub(crate) type Wire = Either<StallGuard, TlsStream<StallGuard>>;
 
-/// The first byte of a client that speaks TLS (RFC 8446 §5.1). No request begins with it.
+/// The first byte of a TLS handshake (RFC 8446 §5.1). No HTTP request starts with it.
 const HANDSHAKE: u8 = 22;
 
-/// What a client is told that does not. SDKs show the message.
+/// The response body for a client that uses plain HTTP. SDKs display the message.
 const HTTPS_ONLY: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>InvalidRequest</Code>\
     <Message>This server speaks HTTPS only: begin its address with https://</Message></Error>";
 
-/// Who the client has proved to be, if it has.
+/// Returns the client's TLS certificate, if it presented one.
 pub(crate) fn client_certificate(wire: &Wire) -> Option<ClientCertificate> {
     match wire {
         Either::Left(_) => None,
@@ -31,11 +31,11 @@ pub(crate) fn client_certificate(wire: &Wire) -> Option<ClientCertificate> {
     }
 }
 
-/// Does the handshake with a client that has just connected. `guard` watches over the connection below.
+/// Performs the TLS handshake with a new client. `guard` wraps the underlying TCP stream.
 ///
 /// # Errors
 ///
-/// When the client goes away, speaks plain HTTP, or agrees to none of the server's certificates and ciphers.
+/// Fails if the client disconnects, uses plain HTTP, or accepts none of the server's certificates and ciphers.
 pub(crate) async fn greet(
     acceptor: &TlsAcceptor,
     stream: TcpStream,
@@ -49,7 +49,7 @@ pub(crate) async fn greet(
         (_, [HANDSHAKE]) => {
             let mut stream = acceptor.accept(guard(stream)).await?;
             if stream.get_ref().1.alpn_protocol() == Some(b"acme-tls/1") {
-                // It has seen the certificate, and asks nothing (RFC 8737 §3).
+                // An ACME validator only inspects the certificate and sends no request (RFC 8737 §3).
                 stream.shutdown().await?;
                 return Err(io::Error::other("an ACME server has looked at the certificate"));
             }

@@ -1,4 +1,4 @@
-//! [`RequestTrace`]: the last requests, while somebody watches them.
+//! [`RequestTrace`]: a buffer of recent requests, which is filled only while a client is watching it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,72 +8,72 @@ use std::time::Duration;
 use env::{Clock, UnixMillis};
 use parking_lot::Mutex;
 
-/// Requests that are remembered: those of a second under full load.
+/// The capacity of the buffer. It holds one second of requests under full load.
 const REQUESTS_MAX: usize = 10_000;
 
-/// Requests in one answer.
+/// The maximum number of requests in one page.
 const PAGE_SIZE: usize = 1000;
 
-/// How long requests are noted after somebody has asked for them.
+/// The time for which requests are recorded after each read of the trace.
 const WATCH: Duration = Duration::from_secs(30);
 
-/// How long a question waits for the first request that is wanted, and how often it looks.
+/// The timeout of a read that waits for the first matching request, and its polling interval.
 const PATIENCE: Duration = Duration::from_secs(5);
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// A request that is over.
+/// A finished request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TracedRequest {
-    /// Its id, as the log and the client have it.
+    /// The request ID, as it appears in the log and in the response.
     pub id: String,
-    /// When it ended.
+    /// The time at which the request ended.
     pub ended: UnixMillis,
-    /// What it did.
+    /// The name of the operation.
     pub operation: &'static str,
-    /// Its method.
+    /// The HTTP method.
     pub method: String,
-    /// The bucket that it named.
+    /// The addressed bucket.
     pub bucket: Option<String>,
-    /// The key that it named.
+    /// The addressed key.
     pub key: Option<String>,
-    /// `None` if there was no response.
+    /// The HTTP status. `None` if there was no response.
     pub status: Option<u16>,
-    /// Why it failed.
+    /// The error code, if the request failed.
     pub error_code: Option<&'static str>,
-    /// Bytes of its body.
+    /// The number of bytes received in the request body.
     pub received: u64,
-    /// Bytes of the body of its response.
+    /// The number of bytes sent in the response body.
     pub sent: u64,
-    /// From its first byte to the last one of its response.
+    /// The time from the first byte of the request to the last byte of the response.
     pub elapsed: Duration,
-    /// Who has sent it.
+    /// The client's address.
     pub remote: Option<String>,
-    /// The access key that it was signed with.
+    /// The access key that signed the request.
     pub access_key: Option<String>,
 }
 
-/// Some requests of a trace, in the order in which they ended.
+/// A page of traced requests, in the order in which they ended.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TracePage {
-    /// Where the next question goes on.
+    /// The sequence number at which the next read continues.
     pub next: u64,
-    /// Requests that were over before they could be told.
+    /// The number of requests that were evicted before they could be read.
     pub missed: u64,
-    /// The requests that were wanted.
+    /// The matching requests.
     pub requests: Vec<Arc<TracedRequest>>,
 }
 
 #[derive(Default)]
 struct Remembered {
-    /// The number of the first one.
+    /// The sequence number of the first buffered request.
     first: u64,
     requests: VecDeque<Arc<TracedRequest>>,
 }
 
-/// The last requests. Costs one comparison a request while nobody watches.
+/// A buffer of recent requests. While no client is watching, it costs one comparison per request.
 pub struct RequestTrace {
     clock: Arc<dyn Clock>,
-    /// In microseconds on the monotonic clock.
+    /// The time at which recording stops, in microseconds on the monotonic clock.
     watched_until: AtomicU64,
     remembered: Mutex<Remembered>,
 }
@@ -83,7 +83,7 @@ impl RequestTrace {
         Self { clock, watched_until: AtomicU64::new(0), remembered: Mutex::default() }
     }
 
-    /// Notes a request, if somebody watches.
+    /// Records a request if a client is watching.
     pub(crate) fn add(&self, request: impl FnOnce() -> TracedRequest) {
         if micros(self.clock.monotonic()) < self.watched_until.load(Ordering::Relaxed) {
             let request = Arc::new(request());
@@ -96,8 +96,8 @@ impl RequestTrace {
         }
     }
 
-    /// The requests from number `next` on that are `wanted`; waits a while for the first one. Without a number nothing
-    /// is told but where to go on.
+    /// Returns the requests from sequence number `next` on that match `wanted`, waiting briefly for the first one.
+    /// Without `next`, returns only the current position.
     pub async fn read(&self, next: Option<u64>, wanted: impl Fn(&TracedRequest) -> bool + Send) -> TracePage {
         let begun = self.clock.monotonic();
         self.watched_until.store(micros(begun + WATCH), Ordering::Relaxed);
@@ -118,9 +118,9 @@ impl Remembered {
         self.first + self.requests.len() as u64
     }
 
-    /// Adds to `page` what follows it.
+    /// Appends the matching requests from `page.next` on to `page`, and advances its position.
     fn tell(&self, page: &mut TracePage, wanted: &impl Fn(&TracedRequest) -> bool) {
-        // One from before the last start of the server goes on with what there is.
+        // A position from before a server restart may be out of range, so it is clamped.
         let from = page.next.clamp(self.first, self.end());
         page.missed += self.first.saturating_sub(page.next);
         page.next = from;

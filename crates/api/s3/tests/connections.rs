@@ -1,4 +1,4 @@
-//! What badly behaved, or merely slow, clients get on the wire.
+//! Connection-level tests with misbehaving and slow clients.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -60,7 +60,7 @@ async fn read_to_end(stream: &mut TcpStream) -> String {
     String::from_utf8(bytes).unwrap()
 }
 
-/// Answers with the number of bytes of the body.
+/// Returns a router that responds with the size of the request body.
 fn counting() -> Router {
     async fn count(request: Request) -> (StatusCode, String) {
         match to_bytes(request.into_body(), usize::MAX).await {
@@ -71,7 +71,7 @@ fn counting() -> Router {
     Router::new().fallback(any(count))
 }
 
-/// The real machine with a clock whose timers are over at once.
+/// Returns the real environment with a clock whose timers expire immediately.
 fn impatient_env() -> Env {
     Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..Env::real() }
 }
@@ -172,7 +172,7 @@ async fn a_client_that_is_refused_while_it_sends_gets_the_answer() {
     server.stop().await;
 }
 
-/// Answers with so many bytes.
+/// Returns a router that responds with `size` bytes.
 fn large(size: usize) -> Router {
     let answer = move || async move {
         let chunk = Bytes::from(vec![0; 1 << 16]);
@@ -196,7 +196,7 @@ async fn a_client_may_pause_and_gets_the_rest() {
         stream.read_exact(&mut [0; 100]).await.unwrap();
         paused.push(stream);
     }
-    // Its timers being over at once, the server has long taken both for paused when this one is answered.
+    // Timers expire immediately, so the server treats both clients as paused by the time this request completes.
     assert!(server.exchange(b"GET /none HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").await.contains("404"));
     for mut stream in paused {
         let mut rest = Vec::new();
@@ -258,7 +258,7 @@ async fn shutting_down_waits_for_requests_and_not_for_idle_connections() {
 async fn a_server_that_shuts_down_leaves_queued_connections_to_its_successor() {
     let (env, shutdown) = (Env::real(), CancellationToken::new());
     shutdown.cancel();
-    // A server that chooses at random between the connection and the shutdown takes one connection in four.
+    // A server that chose randomly between the connection and the shutdown would accept one connection in four.
     for _ in 0..64 {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap().into_std().unwrap();
         let first = TcpListener::from_std(listener.try_clone().unwrap()).unwrap();

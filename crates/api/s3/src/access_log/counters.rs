@@ -1,30 +1,30 @@
-//! Requests as metrics. What names a bucket is shown to those only who may know it (`admin/src/metrics`).
+//! Request metrics. Metrics with a bucket label are shown only to authorized callers (`admin/src/metrics`).
 
 use std::time::Duration;
 
 use http::StatusCode;
 
-/// What is measured of a request once it is over.
+/// The measurements of a finished request.
 pub(super) struct Measured<'a> {
     pub(super) operation: &'static str,
     /// `None` if there was no response.
     pub(super) status: Option<StatusCode>,
-    /// Its bucket, if there is such a one: anybody can ask for any name.
+    /// The bucket, only if it exists. Otherwise anyone could create labels by requesting arbitrary names.
     pub(super) bucket: Option<&'a str>,
     pub(super) received: u64,
     pub(super) sent: u64,
-    /// From its first byte to the last one of its response.
+    /// The time from the first byte of the request to the last byte of the response.
     pub(super) elapsed: Duration,
-    /// From its last byte to the first one of its response.
+    /// The time from the last byte of the request to the first byte of the response.
     pub(super) turn_around: Option<Duration>,
 }
 
-/// Notes that a request has come.
+/// Records the start of a request.
 pub(super) fn begin() {
     metrics::gauge!("stonecrop_s3_requests_in_progress").increment(1.0);
 }
 
-/// Counts a request that is over.
+/// Records a finished request.
 pub(super) fn end(measured: &Measured<'_>) {
     let Measured { operation, status, bucket, received, sent, elapsed, turn_around } = *measured;
     let status = status.map_or_else(|| "none".to_owned(), |status| status.as_u16().to_string());

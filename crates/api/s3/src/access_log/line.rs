@@ -1,4 +1,4 @@
-//! Lines of a bucket's log (S3 user guide, "Amazon S3 server access log format").
+//! Formatting of server access log lines (S3 user guide, "Amazon S3 server access log format").
 
 use std::borrow::Cow;
 use std::fmt::{Display, Write};
@@ -15,18 +15,18 @@ use crate::operation::Operation;
 use crate::remote::TlsSession;
 use crate::target::Target;
 
-/// What one line tells that another one of the same request may not.
+/// The fields that can differ between the log lines of one request.
 pub(super) struct LogEntry<'a> {
     operation: Cow<'static, str>,
     key: Option<&'a str>,
     version: Option<&'a str>,
     status: Option<u16>,
     error_code: Option<&'a str>,
-    /// What only the line of the request itself tells.
+    /// The totals, which appear only in the request's main line.
     totals: Option<RequestTotals>,
 }
 
-/// What a request as a whole came to.
+/// The sizes and durations of a whole request.
 struct RequestTotals {
     sent: u64,
     object_size: Option<u64>,
@@ -35,7 +35,7 @@ struct RequestTotals {
 }
 
 impl<'a> LogEntry<'a> {
-    /// The request itself.
+    /// Returns the entry for the request itself.
     pub(super) fn request(log: &'a AccessLog, operation: Option<Operation>) -> Self {
         Self {
             operation: operation_name(log, operation),
@@ -52,7 +52,7 @@ impl<'a> LogEntry<'a> {
         }
     }
 
-    /// What the request copies.
+    /// Returns the entry for the source of a copy.
     pub(super) fn source(log: &'a AccessLog, operation: Option<Operation>, source: &'a LoggedObject) -> Self {
         let is_part = operation == Some(Operation::UploadPartCopy);
         Self {
@@ -65,7 +65,7 @@ impl<'a> LogEntry<'a> {
         }
     }
 
-    /// One of the objects that the request deletes.
+    /// Returns the entry for one object of a DeleteObjects request.
     pub(super) fn deletion(deleted: &'a LoggedObject) -> Self {
         Self {
             operation: Cow::Borrowed("BATCH.DELETE.OBJECT"),
@@ -78,7 +78,7 @@ impl<'a> LogEntry<'a> {
     }
 }
 
-/// `REST.GET.OBJECT` and the like.
+/// Returns the operation field, such as `REST.GET.OBJECT`.
 fn operation_name(log: &AccessLog, operation: Option<Operation>) -> Cow<'static, str> {
     let by_target = match log.target {
         Some(Target::Object { .. }) => "OBJECT",
@@ -97,7 +97,7 @@ fn operation_name(log: &AccessLog, operation: Option<Operation>) -> Cow<'static,
     }
 }
 
-/// What AWS calls the thing that the operation is about, where that is neither a bucket nor an object as a whole.
+/// Returns AWS's name for the operation's resource type, or `None` if it addresses a whole bucket or object.
 fn resource(operation: Operation) -> Option<&'static str> {
     use Operation as O;
     Some(match operation {
@@ -166,12 +166,12 @@ fn resource(operation: Operation) -> Option<&'static str> {
             return None;
         }
         O::GetObject | O::HeadObject | O::PutObject | O::RenameObject | O::DeleteObject => return None,
-        // They are named above.
+        // `operation_name` handles these.
         O::CopyObject | O::UploadPartCopy => return None,
     })
 }
 
-/// The line about `entry` for the log of `bucket`, without its end.
+/// Formats `entry` as a line for the access log of `bucket`, without the newline.
 pub(super) fn write(
     log: &AccessLog,
     bucket: &LoggedBucket,
@@ -205,12 +205,12 @@ pub(super) fn write(
     line.text(Some(host_id));
     let signature = log.head.signature;
     line.text(signature.map(|(version, _)| version));
-    // Behind a proxy nobody knows how the client speaks to it.
+    // Behind a proxy, the client's TLS parameters are unknown.
     line.text(remote.tls.and_then(TlsSession::suite).as_deref());
     line.text(signature.map(|(_, place)| place));
     line.text(log.head.header("host").and_then(|host| host.to_str().ok()));
     line.text(remote.tls.and_then(TlsSession::version));
-    // There are no access points, and where a request comes from is not known beyond its address.
+    // The access point ARN and the source region are always empty.
     line.text(None);
     line.text(by_acl.then_some("Yes"));
     line.text(None);
@@ -233,7 +233,7 @@ fn without_signature(url: &str) -> String {
     format!("{path}?{}", query.split('&').map(mask).collect::<Vec<_>>().join("&"))
 }
 
-/// Fields with spaces between them.
+/// A log line of space-separated fields.
 struct Fields(String);
 
 impl Fields {
@@ -243,7 +243,7 @@ impl Fields {
         write!(self.0, "{space}{field}").expect("writing to a string cannot fail");
     }
 
-    /// The same, or that it is not known.
+    /// Adds a field that needs no escaping, or `-` if it is unknown.
     fn value(&mut self, field: Option<impl Display>) {
         match field {
             Some(field) => self.add(field),
@@ -251,13 +251,13 @@ impl Fields {
         }
     }
 
-    /// Adds a word; nothing in it ends the field.
+    /// Adds an unquoted field, escaping every character that could end it.
     fn text(&mut self, field: Option<&str>) {
         let field = field.filter(|field| !field.is_empty());
         self.value(field.map(|field| escaped(field.as_bytes(), |byte| byte.is_ascii_graphic() && byte != b'"')));
     }
 
-    /// Adds what a client has sent, between quotes; nothing in it ends them.
+    /// Adds a quoted, client-supplied field, escaping every character that could end it.
     fn quoted(&mut self, field: Option<&[u8]>) {
         let field = field.filter(|field| !field.is_empty()).unwrap_or(b"-");
         let keeps = |byte: u8| (byte.is_ascii_graphic() || byte == b' ') && byte != b'"' && byte != b'\\';
@@ -265,7 +265,7 @@ impl Fields {
     }
 }
 
-/// `bytes` with those that `keeps` does not want percent-encoded.
+/// Percent-encodes the bytes for which `keeps` returns `false`.
 fn escaped(bytes: &[u8], keeps: impl Fn(u8) -> bool) -> String {
     let mut text = String::with_capacity(bytes.len());
     for &byte in bytes {

@@ -1,5 +1,5 @@
-//! What is known about a request: one structured event (the canonical log line), the counters beside it, and the lines
-//! that the logs of buckets get ([`BucketLogs`]).
+//! Request logging: one structured event per request (the canonical log line), metrics, and the lines for server access
+//! logs ([`BucketLogs`]).
 
 mod counters;
 mod line;
@@ -38,19 +38,19 @@ use request_context::RequestDetails;
 
 pub(crate) use request_context::{LoggedBucket, RequestContext};
 
-/// What is known about a request so far. Written when it is dropped: when the last byte of the response is out, or when
-/// the client went away before.
+/// The log record of a request in progress. It is written on drop, which happens after the last byte of the response or
+/// when the client disconnects.
 pub(crate) struct AccessLog {
     clock: Arc<dyn Clock>,
     logs: Arc<BucketLogs>,
     trace: Arc<RequestTrace>,
-    /// `None` unless somebody observes requests.
+    /// The observers and the redacted request head. `None` if there are no observers.
     observed: Option<(Vec<Arc<dyn Observer>>, RedactedHead)>,
     started: Duration,
     head: RequestHead,
     target: Option<Target>,
     access_key: Option<String>,
-    /// Who asks, as the logs of buckets name them.
+    /// The requester, as it appears in server access logs.
     requester: Option<String>,
     operation: &'static str,
     is_website: bool,
@@ -63,11 +63,11 @@ pub(crate) struct AccessLog {
     turn_around: Option<Duration>,
     received: Arc<Received>,
     sent: u64,
-    /// Whether the response ended as its headers promised.
+    /// Whether the whole response body was sent.
     complete: bool,
 }
 
-/// The head of a request, as far as logs repeat it.
+/// The parts of a request head that are logged.
 struct RequestHead {
     id: String,
     received_at: UnixMillis,
@@ -76,7 +76,7 @@ struct RequestHead {
     uri: http::Uri,
     version: http::Version,
     headers: HeaderMap,
-    /// What the sender claims to have signed with, and where.
+    /// The claimed signature version and its location.
     signature: Option<(&'static str, &'static str)>,
 }
 
@@ -100,7 +100,7 @@ impl RequestHead {
     }
 }
 
-/// What the head claims to be signed with, and where. Whether it is true is for others to find out.
+/// Returns the claimed signature version and its location, without verifying the signature.
 fn signature(head: &Parts) -> Option<(&'static str, &'static str)> {
     if let Some(header) = head.headers.get(AUTHORIZATION) {
         let version = if header.as_bytes().starts_with(b"AWS4-") { "SigV4" } else { "SigV2" };
@@ -145,12 +145,12 @@ impl AccessLog {
         }
     }
 
-    /// Notes what the request is about.
+    /// Records the addressed resource.
     pub(crate) fn set_target(&mut self, target: Option<&Target>) {
         self.target = target.cloned();
     }
 
-    /// Notes what the request does, and for whom.
+    /// Records the operation and the caller.
     pub(crate) fn set_operation(&mut self, operation: &'static str, caller: &Caller) {
         self.operation = operation;
         self.access_key = caller.access_key.as_ref().map(AccessKey::to_string);
@@ -159,21 +159,21 @@ impl AccessLog {
         self.requester = arn.or(principal.canonical_id()).map(str::to_owned);
     }
 
-    /// Notes the parameters in the body of a call of IAM or STS.
+    /// Records the form parameters of an IAM or STS request.
     pub(crate) fn set_form(&mut self, form: &Query) {
         if let Some((_, head)) = &mut self.observed {
             head.add_parameters(form);
         }
     }
 
-    /// Notes that a browser visits the website `target` is on.
+    /// Records a website request for `target`.
     pub(crate) fn set_website(&mut self, target: Target) {
         self.set_operation("Website", &Caller::of(None));
         self.target = Some(target);
         self.is_website = true;
     }
 
-    /// What events tell of the request.
+    /// Returns the request details for event notifications.
     pub(crate) fn cause(&self, operation: Operation) -> Cause {
         let transfer = match operation {
             Operation::CopyObject | Operation::UploadPartCopy => Transfer::Copy,
@@ -185,32 +185,32 @@ impl AccessLog {
         Cause { requester: Requester { principal, address, request_id: self.head.id.clone() }, transfer }
     }
 
-    /// The id of the request.
+    /// Returns the request ID.
     pub(crate) fn request_id(&self) -> &str {
         &self.head.id
     }
 
-    /// Where those who answer note what the logs of buckets tell.
+    /// Returns the context in which handlers record details for the logs.
     pub(crate) fn context(&self) -> Arc<RequestContext> {
         self.context.clone()
     }
 
-    /// Notes why a call failed.
+    /// Records the error code of an IAM or STS request.
     pub(crate) fn set_error_code(&mut self, code: &'static str) {
         self.error_code = Some(code);
     }
 
-    /// Notes why the request failed.
+    /// Records the error code of a failed request.
     pub(crate) fn set_error(&mut self, error: &Error) {
         self.error_code = Some(error.code().as_str());
     }
 
-    /// The counter of bytes received.
+    /// Returns the counter of received bytes.
     pub(crate) fn received(&self) -> Arc<Received> {
         self.received.clone()
     }
 
-    /// Ties the record to the body of the response, whose end writes it.
+    /// Attaches the record to the response body, so that it is written when the body is dropped.
     pub(crate) fn attach(mut self, response: Response) -> Response {
         self.status = Some(response.status());
         let (head, body) = response.into_parts();
@@ -224,7 +224,7 @@ impl AccessLog {
         http::Response::from_parts(head, Body::new(LoggedBody { body, promised, log: self }))
     }
 
-    /// The size of the object that an answer is from.
+    /// Returns the size of the object that a successful read returns, taken from the response headers.
     fn size_read(&self, head: &http::response::Parts) -> Option<u64> {
         let is_object = matches!(self.target, Some(Target::Object { .. })) && head.status.is_success();
         let read = is_object && matches!(self.operation, "GetObject" | "HeadObject" | "Website");
@@ -310,7 +310,7 @@ impl AccessLog {
         observers.iter().for_each(|observer| observer.observe(&request));
     }
 
-    /// Adds lines to the logs of the buckets that the request was about.
+    /// Adds lines to the access logs of the buckets that the request involved.
     fn write_lines(&self) {
         let RequestDetails { operation, bucket, source, deletions, is_granted_by_acl, .. } = self.context.take();
         if let Some(bucket) = bucket {
@@ -330,7 +330,7 @@ impl AccessLog {
     }
 }
 
-/// The version that a request names.
+/// Returns the `versionId` query parameter.
 fn requested_version(uri: &http::Uri) -> Option<&str> {
     let version = uri.query()?.split('&').find_map(|pair| pair.strip_prefix("versionId="));
     version.filter(|version| !version.is_empty())
@@ -345,10 +345,10 @@ impl Drop for AccessLog {
     }
 }
 
-/// The body of a response, and the record that is dropped, and so written, with it.
+/// A response body that owns the log record, which is written when the body is dropped.
 struct LoggedBody {
     body: Body,
-    /// Its `Content-Length`. After so many bytes hyper drops it without asking for its end.
+    /// The `Content-Length`. After this many bytes, hyper drops the body without polling for its end.
     promised: Option<u64>,
     log: AccessLog,
 }
@@ -366,7 +366,7 @@ impl http_body::Body for LoggedBody {
         match &frame {
             Poll::Ready(Some(Ok(frame))) => this.log.sent += frame.data_ref().map_or(0, Bytes::len) as u64,
             Poll::Ready(Some(Err(error))) => {
-                // The head is out already: the client learns it by the connection's end.
+                // The headers are already sent, so the client sees the error only as a closed connection.
                 tracing::warn!(request_id = this.log.head.id, %error, "an answer broke off");
                 this.log.error_code = Some(ErrorCode::InternalError.as_str());
             }

@@ -1,5 +1,5 @@
-//! [`RequestContext`]: what is found out about a request while it is answered, and told in logs, or once it is
-//! answered.
+//! [`RequestContext`]: details that handlers record while processing a request, for logging and for finishing the
+//! response.
 
 use std::sync::Arc;
 
@@ -13,14 +13,14 @@ use crate::observer::LoggedObject;
 use crate::operation::Operation;
 use crate::settings::Settings;
 
-/// A bucket whose requests are logged, as it was when one of them came.
+/// A bucket with access logging enabled, as of the start of a request.
 #[derive(Clone, Debug)]
 pub(crate) struct LoggedBucket {
     pub(crate) id: BucketId,
     pub(crate) name: String,
-    /// Canonical id of its owner.
+    /// The canonical ID of the owner.
     pub(crate) owner: String,
-    /// Where its lines go.
+    /// The logging configuration, which includes the target bucket.
     pub(crate) logging: Arc<Logging>,
 }
 
@@ -35,45 +35,45 @@ impl LoggedBucket {
 /// The details of a request.
 #[derive(Debug, Default)]
 pub(super) struct RequestDetails {
-    /// What it does, once that is about to be decided.
+    /// The operation. It is set just before authorization.
     pub(super) operation: Option<Operation>,
-    /// What is configured for its bucket, if that was found.
+    /// The settings of the addressed bucket, if it was found.
     pub(super) settings: Option<Arc<Settings>>,
-    /// That bucket, if its requests are logged.
+    /// The addressed bucket, if it has access logging enabled.
     pub(super) bucket: Option<LoggedBucket>,
-    /// What it copies, from a bucket whose requests are logged.
+    /// The source of a copy, if its bucket has access logging enabled.
     pub(super) source: Option<(LoggedBucket, LoggedObject)>,
-    /// What it deletes one by one.
+    /// The entries of a DeleteObjects request.
     pub(super) deletions: Vec<LoggedObject>,
-    /// Whether they are wanted even if its bucket is not logged.
+    /// Whether observers exist, so that deletions are recorded even without access logging.
     pub(super) is_observed: bool,
-    /// Whether an ACL let it in.
+    /// Whether an ACL was required to authorize the request.
     pub(super) is_granted_by_acl: bool,
-    /// Why it failed, if that was found out once the head of the answer was out.
+    /// The error code, if the request failed after the response headers were sent.
     pub(super) failure: Option<&'static str>,
 }
 
-/// Where those who answer a request note what its log lines tell.
+/// The shared record in which request handlers store details for the logs.
 #[derive(Debug, Default)]
 pub(crate) struct RequestContext(Mutex<RequestDetails>);
 
 impl RequestContext {
-    /// Of a request that observers are told of.
+    /// Creates the context of a request that is reported to observers.
     pub(super) fn observed() -> Self {
         Self(Mutex::new(RequestDetails { is_observed: true, ..RequestDetails::default() }))
     }
 
-    /// What it has deleted one by one.
+    /// Returns the recorded entries of a DeleteObjects request.
     pub(super) fn deletions(&self) -> Vec<LoggedObject> {
         self.0.lock().deletions.clone()
     }
 
-    /// Notes what the request does.
+    /// Records the operation.
     pub(crate) fn operation(&self, operation: Operation) {
         self.0.lock().operation = Some(operation);
     }
 
-    /// Notes the bucket that it is about.
+    /// Records the addressed bucket.
     pub(crate) fn bucket(&self, access: &BucketAccess) {
         let bucket = LoggedBucket::of(access);
         let mut details = self.0.lock();
@@ -81,18 +81,18 @@ impl RequestContext {
         details.bucket = bucket;
     }
 
-    /// What is configured for the bucket that it is about, if that was found.
+    /// Returns the settings of the addressed bucket, if it was found.
     pub(crate) fn settings(&self) -> Option<Arc<Settings>> {
         self.0.lock().settings.clone()
     }
 
-    /// Notes what it copies.
+    /// Records the source of a copy.
     pub(crate) fn source(&self, access: &BucketAccess, key: &str, version: Option<String>) {
         let Some(bucket) = LoggedBucket::of(access) else { return };
         self.0.lock().source = Some((bucket, LoggedObject { key: key.to_owned(), version, failure: None }));
     }
 
-    /// Notes what became of one of several objects that it deletes.
+    /// Records the result for one object of a DeleteObjects request.
     pub(crate) fn deletion(&self, key: &str, version: Option<&str>, failure: Option<&Error>) {
         let mut details = self.0.lock();
         if details.bucket.is_some() || details.is_observed {
@@ -101,28 +101,28 @@ impl RequestContext {
         }
     }
 
-    /// Notes that an ACL let it in.
+    /// Records that an ACL was required to authorize the request.
     pub(crate) fn acl(&self) {
         self.0.lock().is_granted_by_acl = true;
     }
 
-    /// Notes why it failed, now that the head of the answer is out.
+    /// Records an error that occurred after the response headers were sent.
     pub(crate) fn failure(&self, error: &Error) {
         self.0.lock().failure = Some(error.code().as_str());
     }
 
-    /// Why it failed, if that was noted.
+    /// Returns the code of an error that occurred after the response headers were sent.
     pub(super) fn late_failure(&self) -> Option<&'static str> {
         self.0.lock().failure
     }
 
-    /// Whether it was refused before its bucket was looked up.
+    /// Returns whether the request was rejected before its bucket was looked up.
     pub(crate) fn lack_bucket(&self) -> bool {
         let details = self.0.lock();
         details.operation.is_none() && details.settings.is_none()
     }
 
-    /// Everything that was noted.
+    /// Takes all recorded details.
     pub(super) fn take(&self) -> RequestDetails {
         std::mem::take(&mut self.0.lock())
     }

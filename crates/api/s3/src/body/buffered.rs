@@ -1,9 +1,8 @@
-//! Bodies that are read whole, XML documents and forms, and the memory that all of them share.
+//! Buffering of whole request bodies (XML documents and forms) within a shared memory budget.
 //!
-//! A body takes memory for what has arrived of it, not for what may come, and the first few kilobytes of each cost
-//! nothing: small requests never wait for large ones. When the memory is used up, those that send slowly are refused,
-//! and one body at a time may be finished beyond the limit, so that bodies which each hold a part never wait for each
-//! other.
+//! A body is charged for the bytes that have arrived, not for its declared size. Its first few kilobytes are free, so
+//! small requests never wait for large ones. When the budget is exhausted, slow senders are rejected. One body at a
+//! time may exceed the budget, which prevents a deadlock between partially received bodies.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -15,23 +14,23 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{ErrorCode, Result};
 
-/// What every body may hold without asking. The number of connections bounds it.
+/// The number of bytes that each body may buffer without a reservation. The connection limit bounds the total.
 const FREE_SIZE: usize = 16 * 1024;
 
-/// A body that arrives more slowly than this, in bytes a second, is refused once others wait for its memory.
+/// The minimum rate in bytes per second. A slower body is rejected if other requests are waiting for memory.
 const PACE_MIN: u64 = 64 * 1024;
 
-/// The memory that bodies read whole may use together.
+/// The memory budget that all buffered bodies share.
 pub(crate) struct BufferedBodies {
     free: Arc<Semaphore>,
-    /// Whoever has it needs no memory any more.
+    /// A single permit whose holder may exceed the budget.
     beyond: Arc<Semaphore>,
     waiting: AtomicUsize,
     patience: Duration,
     clock: Arc<dyn Clock>,
 }
 
-/// A body that was read whole, or as far as it has arrived. Gives its memory back on drop.
+/// A fully or partially buffered body. It releases its memory on drop.
 pub(crate) struct BufferedBody<'a> {
     bytes: Vec<u8>,
     home: &'a BufferedBodies,
@@ -41,18 +40,18 @@ pub(crate) struct BufferedBody<'a> {
 }
 
 impl BufferedBodies {
-    /// Allows `size_max` bytes in all. Who finds no memory for `patience` is refused.
+    /// Creates a budget of `size_max` bytes. `patience` is the timeout for a reservation.
     pub(crate) fn new(size_max: usize, patience: Duration, clock: Arc<dyn Clock>) -> Self {
         let free = Arc::new(Semaphore::new(size_max.min(Semaphore::MAX_PERMITS)));
         Self { free, beyond: Arc::new(Semaphore::new(1)), waiting: AtomicUsize::new(0), patience, clock }
     }
 
-    /// A body of which nothing has arrived.
+    /// Creates an empty body.
     pub(super) fn begin(&self) -> BufferedBody<'_> {
         BufferedBody { bytes: Vec::new(), home: self, begun: self.clock.monotonic(), memory: None, beyond: None }
     }
 
-    /// Waits for `size` bytes, or for the turn to need none.
+    /// Waits for `size` bytes of the budget, or for the permit to exceed it.
     async fn reserve(&self, size: usize) -> Result<Reserved> {
         let size = u32::try_from(size).unwrap_or(u32::MAX);
         if let Ok(memory) = self.free.clone().try_acquire_many_owned(size) {
@@ -73,7 +72,7 @@ enum Reserved {
     Beyond(OwnedSemaphorePermit),
 }
 
-/// Counts whoever waits, until they do no more.
+/// A guard that counts a waiting request until it is dropped.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl<'a> Waiting<'a> {
@@ -90,11 +89,11 @@ impl Drop for Waiting<'_> {
 }
 
 impl BufferedBody<'_> {
-    /// Adds what has arrived.
+    /// Appends a received chunk.
     ///
     /// # Errors
     ///
-    /// `SlowDown` when there is no memory for it in time, or others need that of a slow client.
+    /// `SlowDown` if the reservation times out, or if the client is slow while other requests wait for memory.
     pub(super) async fn push(&mut self, chunk: &[u8]) -> Result<()> {
         let needed = self.bytes.len() + chunk.len();
         if self.bytes.capacity() < needed {

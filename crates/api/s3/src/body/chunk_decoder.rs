@@ -1,8 +1,8 @@
-//! The `aws-chunked` encoding: `<hex size>[;chunk-signature=<hex>]\r\n<bytes>\r\n` and so on to a chunk of size zero,
-//! then trailers, then an empty line.
+//! Decoder for the `aws-chunked` encoding. Each chunk is `<hex size>[;chunk-signature=<hex>]\r\n<bytes>\r\n`. A chunk
+//! of size zero ends the data, followed by trailers and an empty line.
 //!
-//! A pure state machine. Data leaves it as it arrives; a chunk whose signature turns out wrong is reported at its end,
-//! so whoever consumes the data must not make it visible before the decoder says that the body is complete.
+//! The decoder is a pure state machine that returns data as it arrives. An invalid chunk signature is reported only at
+//! the end of the chunk, so the consumer must not make the data visible until the body is complete.
 
 use bytes::{Buf, Bytes};
 use ring::digest::{Context, SHA256};
@@ -11,16 +11,16 @@ use store::BodyError;
 
 use crate::auth::ChunkSigner;
 
-/// Longest line between chunks, and longest trailer. AWS writes 85 bytes before a chunk.
+/// The maximum length of a chunk header or trailer line. AWS writes 85 bytes before a chunk.
 const LINE_SIZE_MAX: usize = 1024;
 
-/// Most trailers; AWS knows a checksum and a signature.
+/// The maximum number of trailers. AWS uses only a checksum and a signature.
 const TRAILERS_MAX: usize = 8;
 
 /// Name of the trailer that signs the others.
 const TRAILER_SIGNATURE: &str = "x-amz-trailer-signature";
 
-/// Names, in lower case, and values.
+/// Trailers as pairs of a lower-case name and a value.
 pub(crate) type Trailers = Vec<(String, String)>;
 
 /// Decodes one body.
@@ -28,27 +28,27 @@ pub(crate) struct ChunkDecoder {
     state: State,
     signer: Option<ChunkSigner>,
     trailers_allowed: bool,
-    /// Bytes that all chunks together must still bring.
+    /// The number of declared data bytes that no chunk header has accounted for yet.
     remaining_size: u64,
     /// The unfinished line.
     line: Vec<u8>,
     trailers: Trailers,
-    /// Bytes of line ends that may still follow the complete body.
+    /// The number of CR or LF bytes that may still follow the complete body.
     spare_size: u8,
 }
 
 enum State {
-    /// In the line before a chunk.
+    /// Reading a chunk header.
     Header,
-    /// In the bytes of a chunk.
+    /// Reading the data of a chunk.
     Data { remaining_size: u64, signed: Option<SignedChunk> },
-    /// In the line end behind the bytes of a chunk.
+    /// Reading the line ending after the data of a chunk.
     DataEnd { signed: Option<SignedChunk> },
-    /// In the lines behind the last chunk.
+    /// Reading the trailers after the last chunk.
     Trailers,
-    /// Behind an empty line that precedes the signature of the trailers, as minio-go sends it.
+    /// After an empty line that precedes the trailer signature, as minio-go sends it.
     TrailerSignature,
-    /// Behind everything.
+    /// After the end of the body.
     Complete,
 }
 
@@ -59,7 +59,7 @@ struct SignedChunk {
 }
 
 impl ChunkDecoder {
-    /// A decoder for a body of `decoded_size` bytes.
+    /// Creates a decoder for a body of `decoded_size` bytes.
     pub(crate) fn new(signer: Option<ChunkSigner>, trailers_allowed: bool, decoded_size: u64) -> Self {
         Self {
             state: State::Header,
@@ -72,7 +72,8 @@ impl ChunkDecoder {
         }
     }
 
-    /// Consumes `input` up to the next piece of data and returns it; `None` when the input is used up.
+    /// Consumes `input` up to the next piece of data and returns that piece. Returns `None` when the input is
+    /// exhausted.
     pub(crate) fn decode(&mut self, input: &mut Bytes) -> Result<Option<Bytes>, BodyError> {
         while !input.is_empty() {
             match &mut self.state {
@@ -131,7 +132,7 @@ impl ChunkDecoder {
         if complete { Ok(std::mem::take(&mut self.trailers)) } else { Err(BodyError::Incomplete) }
     }
 
-    /// Appends to the unfinished line; returns it without its end once that is there.
+    /// Appends `input` to the unfinished line. Returns the line, without its ending, once it is complete.
     fn take_line(&mut self, input: &mut Bytes) -> Result<Option<String>, BodyError> {
         let end = input.iter().position(|byte| *byte == b'\n');
         let size = end.unwrap_or(input.len());
@@ -205,7 +206,8 @@ impl ChunkDecoder {
         Ok(())
     }
 
-    /// Signed chunks ask for signed trailers, even where there are none to sign.
+    /// Verifies the trailer signature. A signed body that declares trailers needs one, even if it has no other
+    /// trailers.
     fn check_trailers(&mut self) -> Result<(), BodyError> {
         let Some(signer) = self.signer.as_mut().filter(|_| self.trailers_allowed) else { return Ok(()) };
         let position = self.trailers.iter().position(|(name, _)| name == TRAILER_SIGNATURE);
@@ -216,7 +218,7 @@ impl ChunkDecoder {
     }
 }
 
-/// Up to sixteen hexadecimal digits and nothing else.
+/// Parses a chunk size of 1 to 16 hexadecimal digits.
 fn parse_size(text: &str) -> Option<u64> {
     let valid = (1..=16).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     if valid { u64::from_str_radix(text, 16).ok() } else { None }

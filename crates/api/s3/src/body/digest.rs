@@ -1,4 +1,4 @@
-//! Checks a body that is held in memory against the digests its headers, or its trailers, declare.
+//! Verification of a buffered body against the digests in its headers or trailers.
 
 use http::HeaderMap;
 use md5::{Digest, Md5};
@@ -9,11 +9,11 @@ use crate::body::RequestBody;
 use crate::error::{Error, ErrorCode, Result};
 use crate::header::checksum;
 
-/// Checks `content`, which `body` brought, against every digest declared for it, of which there must be one.
+/// Checks `content`, which was read from `body`, against all declared digests. At least one is required.
 ///
 /// # Errors
 ///
-/// `InvalidRequest` when there is none, `InvalidDigest` or `BadDigest` when one is wrong.
+/// `InvalidRequest` if there is none; `InvalidDigest` or `BadDigest` if one is wrong.
 pub(crate) fn check_required(headers: &HeaderMap, body: &mut RequestBody, content: &[u8]) -> Result<()> {
     let md5 = checksum::content_md5(headers)?;
     let declared = checksum::header_value(headers)?.or_else(|| body.trailer());
@@ -24,11 +24,11 @@ pub(crate) fn check_required(headers: &HeaderMap, body: &mut RequestBody, conten
     check_declared(headers, body, content)
 }
 
-/// Checks `content`, which `body` brought, against every digest declared for it, if any is.
+/// Checks `content`, which was read from `body`, against all declared digests, if there are any.
 ///
 /// # Errors
 ///
-/// `InvalidDigest` or `BadDigest` when one is wrong.
+/// `InvalidDigest` or `BadDigest` if one is wrong.
 pub(crate) fn check_declared(headers: &HeaderMap, body: &mut RequestBody, content: &[u8]) -> Result<()> {
     check_md5(headers, content)?;
     match checksum::header_value(headers)?.or_else(|| body.trailer()) {
@@ -39,7 +39,7 @@ pub(crate) fn check_declared(headers: &HeaderMap, body: &mut RequestBody, conten
     }
 }
 
-/// Checks `content` against `Content-MD5`, if that is there.
+/// Checks `content` against `Content-MD5`, if present.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Any body in chunks, however it is cut up on its way, against a decoder that has the whole of it.
+//! Differential fuzzing of the streaming `aws-chunked` decoder against a reference decoder that reads the whole body.
 
 use bytes::Bytes;
 use store::BodyError;
@@ -6,7 +6,7 @@ use store::BodyError;
 use super::chunk_decoder::{ChunkDecoder, Trailers};
 use crate::auth::fuzzing::{SCOPE, SIGNED_AT, chunk_signer, sha256, sign};
 
-/// What the head of the request was signed with.
+/// The seed signature, which is that of the request head.
 const SEED: &str = "4f232c4386841ef735655705268965c44a0e4690baa4adea153f7db9fa80a0a9";
 
 #[derive(Clone, Copy, PartialEq)]
@@ -16,11 +16,11 @@ enum Mode {
     SignedTrailer,
 }
 
-/// A line with a mode and the declared size, then a body. Where it has signatures they are replaced by right ones, as
-/// nobody guesses those.
+/// Fuzzes the chunk decoder. `input` is a line with a mode and the declared size, followed by a body. Signatures in the
+/// body are replaced by valid ones, because a fuzzer cannot guess them.
 ///
-/// The decoder gives the same in pieces of any size, and what the documentation says; no more than was declared; and no
-/// other bytes when some of a signed body were changed.
+/// The result must match the reference and must not depend on how the input is split. The decoder must not return more
+/// than the declared size. Modifying a signed body must not yield different data.
 pub fn chunks(input: &[u8]) {
     let Some((mode, size, wire)) = parse(input) else { return };
     let wire = if mode == Mode::Unsigned { wire.to_vec() } else { signed(wire, mode) };
@@ -78,7 +78,7 @@ fn trailer_signature(previous: &str, trailers: &Trailers) -> String {
     sign(&format!("AWS4-HMAC-SHA256-TRAILER\n{SIGNED_AT}\n{SCOPE}\n{previous}\n{}", sha256(lines.as_bytes())))
 }
 
-/// `wire` up to the first `end`, and what follows that.
+/// Splits `wire` at the first occurrence of `end`.
 fn split<'a>(wire: &'a [u8], end: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
     let at = wire.windows(end.len()).position(|window| window == end)?;
     Some((&wire[..at], &wire[at + end.len()..]))
@@ -96,7 +96,7 @@ fn trailer(line: &[u8]) -> Option<(String, String)> {
     Some((trim(name).to_ascii_lowercase(), trim(value)))
 }
 
-/// Puts right signatures in the places of those in `wire`, as far as its chunks can be told apart.
+/// Replaces the signatures in `wire` by valid ones, as far as its chunks can be parsed.
 fn signed(wire: &[u8], mode: Mode) -> Vec<u8> {
     const MARK: &[u8] = b";chunk-signature=";
     let (mut signed, mut rest, mut previous) = (Vec::new(), wire, SEED.to_owned());
@@ -129,7 +129,7 @@ fn signed(wire: &[u8], mode: Mode) -> Vec<u8> {
     signed
 }
 
-/// What the body holds, if all of it is as it should be.
+/// Decodes a whole body, or returns `None` if it is invalid. This is the reference implementation.
 fn reference(mode: Mode, size: u64, wire: &[u8]) -> Option<(Vec<u8>, Trailers)> {
     const LINE_MAX: usize = 1024;
     let (mut content, mut rest, mut previous) = (Vec::new(), wire, SEED.to_owned());

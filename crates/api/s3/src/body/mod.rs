@@ -27,14 +27,14 @@ pub(crate) use buffered::{BufferedBodies, BufferedBody};
 use chunk_decoder::{ChunkDecoder, Trailers};
 use progress::ProgressBody;
 
-/// The bytes that a client means to send. Ends in an error, after which nothing may be stored, unless every check of
-/// its [`Payload`] holds.
+/// The decoded body of a request. The stream ends with an error unless all checks of its [`Payload`] pass. After an
+/// error, nothing may be stored.
 pub(crate) struct RequestBody {
     source: ProgressBody,
     decoding: Decoding,
-    /// Bytes of the wire not yet decoded.
+    /// Received bytes that are not yet decoded.
     pending: Bytes,
-    /// Bytes still to come, when the client told their number.
+    /// The number of decoded bytes still expected, if the client declared a size.
     remaining_size: Option<u64>,
     /// The trailer that carries the checksum, as `x-amz-trailer` announced it.
     checksum_trailer: Option<ChecksumAlgorithm>,
@@ -46,7 +46,7 @@ pub(crate) struct RequestBody {
 
 enum Decoding {
     Plain,
-    /// By `ring`, which has vector code for processors without the SHA extension; `sha2` has not.
+    /// Uses `ring`, which unlike `sha2` has SIMD code for processors without the SHA extension.
     Sha256 {
         hasher: Digest,
         expected: [u8; 32],
@@ -54,19 +54,19 @@ enum Decoding {
     Chunked(ChunkDecoder),
 }
 
-/// How the body of a request arrives.
+/// The framing and protection of a request body.
 pub(crate) struct BodyFraming {
-    /// How it is protected.
+    /// The protection that the signature declares.
     pub(crate) payload: Payload,
     /// `Content-Length`.
     pub(crate) content_length: Option<u64>,
     /// The algorithm that `x-amz-trailer` announces.
     pub(crate) checksum_trailer: Option<ChecksumAlgorithm>,
-    /// How long the client may take for the next few kilobytes.
+    /// The timeout for receiving the next few kilobytes.
     pub(crate) patience: Duration,
 }
 
-/// How many bytes of a request have come, and when the last of them.
+/// The number of received body bytes, and the arrival time of the last one.
 #[derive(Debug, Default)]
 pub(crate) struct Received {
     bytes: AtomicU64,
@@ -79,19 +79,19 @@ impl Received {
         self.last_at_micros.store(u64::try_from(now.as_micros()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
-    /// How many.
+    /// Returns the number of received bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// When the last of them came, on the monotonic clock; zero without any.
+    /// Returns the monotonic time at which the last byte arrived, or zero if none has.
     pub(crate) fn last_at(&self) -> Duration {
         Duration::from_micros(self.last_at_micros.load(Ordering::Relaxed))
     }
 }
 
 impl RequestBody {
-    /// Wraps the bytes of the connection; counts those of the wire in `received`.
+    /// Wraps the raw HTTP body. Its bytes are counted in `received` before decoding.
     pub(crate) fn new(
         body: axum::body::Body,
         framing: BodyFraming,
@@ -111,21 +111,22 @@ impl RequestBody {
         Self { source, decoding, pending, remaining_size, checksum_trailer, trailers, clock, received, ended: false }
     }
 
-    /// The bytes one after the other.
+    /// Converts the body into a stream of decoded bytes.
     pub(crate) fn into_stream(mut self) -> impl Stream<Item = Result<Bytes, BodyError>> + Send + 'static {
         stream::poll_fn(move |context| Pin::new(&mut self).poll_chunk(context))
     }
 
-    /// Number of bytes the client declared to send, after decoding.
+    /// Returns the declared size of the decoded body, less the bytes that were already read.
     pub(crate) fn declared_size(&self) -> Option<u64> {
         self.remaining_size
     }
 
-    /// Reads a body that must fit in memory.
+    /// Reads the whole body into memory.
     ///
     /// # Errors
     ///
-    /// `MaxMessageLengthExceeded` beyond `size_max`, `SlowDown` without memory, otherwise what is wrong with the body.
+    /// `MaxMessageLengthExceeded` beyond `size_max`, `SlowDown` if no memory is available, or an error for an invalid
+    /// body.
     pub(crate) async fn read_whole<'a>(
         &mut self,
         memory: &'a BufferedBodies,
@@ -146,7 +147,7 @@ impl RequestBody {
         Ok(whole)
     }
 
-    /// Decodes what has arrived; `None` when more is needed.
+    /// Decodes pending bytes. Returns `None` if more input is needed.
     fn decode_pending(&mut self) -> Result<Option<Bytes>, BodyError> {
         let data = match &mut self.decoding {
             Decoding::Plain => Some(std::mem::take(&mut self.pending)),
@@ -164,7 +165,7 @@ impl RequestBody {
         Ok(Some(data))
     }
 
-    /// Checks what can be checked at the end only.
+    /// Performs the checks that need the complete body.
     fn finish(&mut self) -> Result<(), BodyError> {
         if self.remaining_size.is_some_and(|remaining| remaining > 0) {
             return Err(BodyError::Incomplete);
@@ -179,7 +180,7 @@ impl RequestBody {
             }
             Decoding::Chunked(decoder) => self.trailers = decoder.finish()?,
         }
-        // A trailer that nobody announced is one that nobody would check.
+        // An unannounced trailer would never be verified.
         let announced = self.checksum_trailer.map(checksum::header_name);
         if self.trailers.iter().any(|(name, _)| Some(name.as_str()) != announced) {
             return Err(BodyError::Malformed("a trailer is not the one that x-amz-trailer announces"));

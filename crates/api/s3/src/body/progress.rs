@@ -1,4 +1,4 @@
-//! Cuts off a client that sends its body too slowly.
+//! A progress timeout for clients that send their body too slowly.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,29 +10,29 @@ use env::Clock;
 use http_body::Body as _;
 use store::BodyError;
 
-/// What a client must at least send in the time it is given. At 30 seconds this is slower than any modem; it is there
-/// so that a byte now and then does not hold a connection for ever.
+/// The minimum number of bytes that a client must send per timeout period. With 30 seconds, this is slower than any
+/// modem. It prevents a trickle of bytes from holding a connection indefinitely.
 const PROGRESS_SIZE_MIN: usize = 4096;
 
-/// The bytes of a request as they come off the connection, with a deadline for every few kilobytes.
+/// The raw body of a request, with a timeout for every few kilobytes.
 ///
-/// The time runs only while the server waits for the client, since nobody polls the body otherwise.
+/// The timer starts only when the server polls the body and has to wait for the client.
 pub(super) struct ProgressBody {
     body: axum::body::Body,
     clock: Arc<dyn Clock>,
     patience: Duration,
-    /// Runs since the client last made progress; `None` while data is there.
+    /// The running timeout. `None` until the server has to wait, and again after the client makes enough progress.
     timer: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
     received_since: usize,
 }
 
 impl ProgressBody {
-    /// Gives the client `patience` for every few kilobytes of `body`.
+    /// Wraps `body`. `patience` is the timeout for every few kilobytes.
     pub(super) fn new(body: axum::body::Body, clock: Arc<dyn Clock>, patience: Duration) -> Self {
         Self { body, clock, patience, timer: None, received_since: 0 }
     }
 
-    /// The next bytes, `None` after the last.
+    /// Polls for the next bytes. Returns `None` at the end of the body.
     pub(super) fn poll_bytes(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Bytes, BodyError>>> {
         loop {
             match Pin::new(&mut self.body).poll_frame(context) {

@@ -1,4 +1,4 @@
-//! Every way of protecting a body, with every way of signing its head, whole and damaged.
+//! Tests of every payload mode with every signature location, on intact and on corrupted bodies.
 
 use env::ManualClock;
 use futures_util::StreamExt;
@@ -94,7 +94,7 @@ fn sign(mode: Mode, presigned: bool, content: &[u8]) -> Signed {
     Signed { head, wire: encode(mode, &seed, content) }
 }
 
-/// The body on the wire, in chunks of 5 bytes where there are chunks.
+/// Encodes the body for transmission. Chunked modes use chunks of 5 bytes.
 fn encode(mode: Mode, seed: &str, content: &[u8]) -> Vec<u8> {
     if !mode.is_chunked() {
         return content.to_vec();
@@ -248,7 +248,7 @@ fn a_body_that_stalls_is_cut_off() {
         checksum_trailer: None,
         patience: Duration::from_secs(30),
     };
-    // The timers of this clock are over at once.
+    // The timers of this clock expire immediately.
     let clock = Arc::new(ManualClock::new(NOW));
     let received = Arc::new(Received::default());
     let mut body = RequestBody::new(axum::body::Body::from_stream(stalled), framing, clock, received.clone());

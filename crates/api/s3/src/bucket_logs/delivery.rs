@@ -1,4 +1,4 @@
-//! Delivery of logs, as objects that are put like any other.
+//! Delivery of server access logs as ordinary objects.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,17 +21,17 @@ use crate::error::{ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::settings::protection;
 
-/// How often at most, and at least, it is looked whether a log is due.
+/// The bounds of the interval between checks for logs that are due.
 const STEP_MIN: Duration = Duration::from_millis(100);
 const STEP_MAX: Duration = Duration::from_secs(10);
 
-/// How long a shutdown waits for the last deliveries.
+/// The timeout for the final deliveries at shutdown.
 const LAST_PATIENCE: Duration = Duration::from_secs(10);
 
 const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
 impl Frontend {
-    /// Delivers the logs of buckets as they become old or large, until the server shuts down.
+    /// Delivers access logs when they reach their age or size threshold, until the server shuts down.
     pub async fn deliver_logs(&self, shutdown: &CancellationToken) {
         let age = self.config.bucket_log_delivery;
         let step = (age / 10).clamp(STEP_MIN, STEP_MAX);
@@ -45,7 +45,7 @@ impl Frontend {
         }
     }
 
-    /// Delivers what waits, at a shutdown.
+    /// Delivers all buffered log lines, with a timeout. Called at shutdown.
     pub async fn flush_logs(&self) {
         tokio::select! {
             () = self.deliver_due(Due::Now) => {}
@@ -65,7 +65,7 @@ impl Frontend {
         }
     }
 
-    /// Delivers lines as one object. Returns them if it is worth trying again.
+    /// Delivers a batch as one object. Returns the batch if the failure is retryable.
     async fn deliver_part(&self, batch: Batch) -> Option<Batch> {
         let Batch { bucket, lines } = &batch;
         let outcome = self.deliver(bucket, lines).await;
@@ -102,7 +102,8 @@ impl Frontend {
         Ok(())
     }
 
-    /// Where lines go: behind the prefix whose they are and when they came, and something that no other key has.
+    /// Returns the key of a log object: the prefix, the source bucket (if partitioned), a timestamp and a random
+    /// suffix.
     fn log_key(&self, bucket: &LoggedBucket, lines: &[Line], now: UnixMillis) -> String {
         let mut unique = [0; 8];
         self.env.entropy.fill(&mut unique);
@@ -111,7 +112,7 @@ impl Frontend {
         let time = match key_format {
             KeyFormat::Simple => return format!("{prefix}{}-{unique}", timestamp::log_key(now)),
             KeyFormat::PartitionedByDelivery => now,
-            // Of events only the day counts, which all of these have in common.
+            // Partitioning by event time uses only the day, which all lines of this batch share.
             KeyFormat::PartitionedByEvent => {
                 UnixMillis(lines.first().map_or(now, |line| line.at).0 / DAY_MILLIS * DAY_MILLIS)
             }
@@ -123,7 +124,7 @@ impl Frontend {
     }
 }
 
-/// What goes into one object each: the events of one day where keys tell that day.
+/// Splits a batch into one batch per log object. With partitioning by event time, each day gets its own object.
 fn parts(batch: Batch) -> Vec<Batch> {
     if batch.bucket.logging.key_format != KeyFormat::PartitionedByEvent {
         return if batch.lines.is_empty() { Vec::new() } else { vec![batch] };
@@ -135,7 +136,7 @@ fn parts(batch: Batch) -> Vec<Batch> {
     days.into_values().map(|lines| Batch { bucket: batch.bucket.clone(), lines }).collect()
 }
 
-/// The list of a log object: it belongs to the owner of its bucket, and others get what the configuration grants them.
+/// Returns the ACL of a log object. The target bucket's owner owns the object, and the configured grants are added.
 fn list(logging: &Logging, target: &BucketAccess) -> Result<Option<String>> {
     let settings = &target.settings;
     if logging.grants.is_empty() || !settings.ownership().has_acls() {

@@ -1,9 +1,9 @@
-//! Logs of buckets: lines about the requests that this node has answered, kept in bounded memory until they are
-//! delivered as objects of the buckets that `PutBucketLogging` names.
+//! Server access logs. Each node buffers the lines for its own requests in bounded memory, and delivers them as objects
+//! to the target bucket that `PutBucketLogging` sets.
 //!
-//! A request adds its lines when it is over ([`BucketLogs::add`]) and waits for nothing. `delivery` takes them when
-//! they have become old or many. What does not fit pushes the oldest lines out of the fullest log, which a counter
-//! tells. A crash loses the lines that were not delivered yet.
+//! A finished request adds its lines without waiting ([`BucketLogs::add`]). `delivery` takes them when they reach an
+//! age or size threshold. If the buffer is full, the oldest lines of the largest log are dropped and counted in a
+//! metric. A crash loses all undelivered lines.
 
 mod delivery;
 mod permission;
@@ -21,26 +21,26 @@ use crate::access_log::LoggedBucket;
 
 pub(crate) use permission::{Deliverer, check_delivery, check_target};
 
-/// How large the lines of one log become before they are delivered, in bytes.
+/// The size at which a log is delivered regardless of its age, in bytes.
 const OBJECT_SIZE: usize = 4 * 1024 * 1024;
 
-/// Lines that wait to be delivered.
+/// The buffer of access log lines that await delivery.
 pub(crate) struct BucketLogs {
     clock: Arc<dyn Clock>,
     host_id: String,
     size_max: usize,
     waiting: Mutex<Waiting>,
-    /// Rung when a log has become large.
+    /// Notified when a log reaches the size threshold.
     large: Notify,
 }
 
-/// From which bucket to which bucket and prefix.
+/// The source bucket, the target bucket and the target prefix.
 type Route = (BucketId, String, String);
 
 #[derive(Default)]
 struct Waiting {
     logs: BTreeMap<Route, Log>,
-    /// Of all lines, those included that are being delivered.
+    /// The total size of all lines, including those being delivered.
     size: usize,
 }
 
@@ -49,9 +49,9 @@ struct Log {
     bucket: LoggedBucket,
     lines: VecDeque<Line>,
     size: usize,
-    /// When the oldest line was added, or delivering it has failed.
+    /// The time at which the oldest line was added, or at which the last delivery failed.
     since: Duration,
-    /// Whether it has failed, so that its size is no reason to try it again at once.
+    /// Whether a delivery has failed. If so, the size threshold does not trigger an immediate retry.
     has_failed: bool,
 }
 
@@ -63,7 +63,7 @@ struct Line {
 }
 
 impl Line {
-    /// With its end.
+    /// Returns the size in bytes, including the newline.
     fn size(&self) -> usize {
         self.text.len() + 1
     }
@@ -81,28 +81,28 @@ impl Batch {
     }
 }
 
-/// Which logs are to be delivered.
+/// Selects the logs to deliver.
 #[derive(Clone, Copy, Debug)]
 enum Due {
-    /// Those that are this old, or large.
+    /// Logs that have reached this age or the size threshold.
     Aged(Duration),
-    /// All.
+    /// All logs.
     Now,
 }
 
 impl BucketLogs {
-    /// Keeps up to `size_max` bytes; `host_id` names this server in them.
+    /// Creates a buffer of up to `size_max` bytes. `host_id` identifies this server in the lines.
     pub(crate) fn new(clock: Arc<dyn Clock>, host_id: &str, size_max: usize) -> Self {
         let (waiting, large) = (Mutex::default(), Notify::new());
         Self { clock, host_id: host_id.to_owned(), size_max, waiting, large }
     }
 
-    /// Names this server.
+    /// Returns the ID of this server.
     pub(crate) fn host_id(&self) -> &str {
         &self.host_id
     }
 
-    /// Adds a line about a request for `bucket` that came at `at`.
+    /// Adds a line for a request to `bucket` that arrived at `at`.
     pub(crate) fn add(&self, bucket: &LoggedBucket, at: UnixMillis, text: String) {
         let line = Line { at, text };
         let mut waiting = self.waiting.lock();
@@ -115,18 +115,18 @@ impl BucketLogs {
         }
     }
 
-    /// Takes the lines of a log that is due; they count as long as nobody settles for them.
+    /// Takes the lines of one log that is due. They count against the memory limit until `settle` is called.
     fn take(&self, due: Due) -> Option<Batch> {
         self.waiting.lock().take(due, self.clock.monotonic())
     }
 
-    /// Forgets `size` bytes of lines that were taken.
+    /// Releases `size` bytes of taken lines from the memory limit.
     fn settle(&self, size: usize) {
         let mut waiting = self.waiting.lock();
         waiting.size = waiting.size.checked_sub(size).expect("what is settled was taken");
     }
 
-    /// Puts lines back whose delivery has failed, for a later try.
+    /// Requeues lines whose delivery has failed.
     fn put_back(&self, batch: Batch) {
         let mut waiting = self.waiting.lock();
         waiting.put_back(batch, self.clock.monotonic());
@@ -149,12 +149,12 @@ impl Waiting {
         self.logs.entry(route).or_insert_with(new)
     }
 
-    /// Whether its log has just become large.
+    /// Adds a line. Returns whether its log has just reached the size threshold.
     fn add(&mut self, bucket: &LoggedBucket, line: Line, now: Duration) -> bool {
         let size = line.size();
         self.size += size;
         let log = self.log(bucket, now);
-        // The newest settings count for all lines: grants, and what keys look like.
+        // The newest grants and key format apply to all lines.
         log.bucket = bucket.clone();
         log.lines.push_back(line);
         let was_large = OBJECT_SIZE <= log.size;
@@ -162,13 +162,13 @@ impl Waiting {
         !was_large && OBJECT_SIZE <= log.size
     }
 
-    /// Drops the oldest lines of the fullest logs until there is some space again, and tells how many.
+    /// Drops the oldest lines of the largest logs if the size exceeds `size_max`. Returns the number of dropped lines.
     fn make_space(&mut self, size_max: usize) -> usize {
         if self.size <= size_max {
             return 0;
         }
         let mut dropped = 0;
-        // Somewhat more than is needed, so that not every request has to.
+        // Free more than necessary, so that not every request has to drop lines.
         let goal = size_max - size_max / 16;
         while goal < self.size
             && let Some(log) = self.logs.values_mut().max_by_key(|log| log.size)
@@ -274,7 +274,7 @@ mod tests {
         assert_eq!(loud.bucket.id, BucketId(1));
         assert_eq!(texts(&loud).last(), Some(&"line 0099"));
         assert_eq!(texts(&logs.take(Due::Now).unwrap()), ["quiet"]);
-        // What is being delivered counts as well.
+        // Lines that are being delivered also count against the limit.
         logs.add(&bucket(1), UnixMillis(0), "x".repeat(60));
         assert!(logs.take(Due::Now).is_none_or(|batch| batch.lines.is_empty()));
     }

@@ -1,4 +1,4 @@
-//! Whether a bucket takes the log, or the inventory, of another one.
+//! Authorization for delivering a bucket's access logs or inventory reports to another bucket.
 
 use env::UnixMillis;
 use http::HeaderMap;
@@ -8,29 +8,29 @@ use iam::{AccessRequest, Account, Action, Decision, IdentityPolicies, Principal,
 use crate::access::{BucketAccess, header_of};
 use crate::error::{Error, ErrorCode, Result};
 
-/// Who delivers, as policies name it.
+/// The service principal that delivers access logs.
 const SERVICE: &str = "logging.s3.amazonaws.com";
 
-/// A service of this server that puts objects.
+/// An internal service that writes objects.
 #[derive(Clone, Copy)]
 pub(crate) struct Deliverer<'a> {
     pub(crate) service: &'static str,
-    /// What policies see as the headers of its requests.
+    /// The request headers that policy conditions see for this service.
     pub(crate) headers: &'a HeaderMap,
 }
 
-/// Whether lines about the requests for the bucket `source`, a name and the canonical id of its owner, may be put into
-/// `target` under `key`: its policy lets the service, or its list the log delivery group.
+/// Checks that the access log of `source` may be written to `key` in `target`. `source` is a bucket name and its
+/// owner's canonical ID. The target's policy must allow the logging service, or its ACL the log delivery group.
 ///
 /// # Errors
 ///
-/// `AccessDenied`; `InvalidTargetBucketForLogging` for the bucket of another account, unless its policy asks whose
-/// requests these are: who lets the service in without asking cannot have meant strangers.
+/// `AccessDenied`. `InvalidTargetBucketForLogging` if the target belongs to another account and its policy has no
+/// condition on the source, because an unconditional grant is not meant for other accounts.
 pub(crate) fn check_target(source: (&str, &str), target: &BucketAccess, key: &str, now: UnixMillis) -> Result<()> {
     check_delivery(Deliverer { service: SERVICE, headers: &HeaderMap::new() }, source, target, key, now)
 }
 
-/// As [`check_target`], for any service.
+/// Like [`check_target`], but for any service.
 pub(crate) fn check_delivery(
     by: Deliverer<'_>,
     source: (&str, &str),
@@ -68,15 +68,15 @@ fn is_permitted(
     matches!(evaluate(&asked, &IdentityPolicies::default(), Some(&target.policies())), Decision::Allowed(_))
 }
 
-/// The bucket whose requests a log is about.
+/// The source bucket of a delivery.
 struct Source<'a> {
     arn: String,
     owner: &'a str,
 }
 
-/// A delivery as policies see it.
+/// The policy condition context of a delivery.
 struct Delivery<'a> {
-    /// `None` asks whether the target cares.
+    /// The source bucket. `None` tests whether the target's policy has a condition on the source.
     source: Option<&'a Source<'a>>,
     headers: &'a HeaderMap,
     target_owner: &'a str,
@@ -89,7 +89,7 @@ impl Context for Delivery<'_> {
         let text = |text: String| Value::Text(text.into());
         match key {
             Key::SourceArn => Values::of_text(self.source.map(|source| source.arn.as_str())),
-            // An account has two ids, and policies that were written elsewhere name it by either.
+            // Policies written for other stores may use either the account ID or the canonical ID.
             Key::SourceAccount => self.source.map_or(Values::Missing, |source| {
                 let digits = Account::account_id_of(source.owner);
                 Values::Many(digits.into_iter().chain([source.owner.to_owned()]).map(text).collect())
@@ -99,7 +99,7 @@ impl Context for Delivery<'_> {
             }
             Key::CurrentTime => Values::One(Value::Time(i64::try_from(self.now.0).unwrap_or(i64::MAX))),
             Key::EpochTime => Values::One(Value::Number(i64::try_from(self.now.0 / 1000).unwrap_or(i64::MAX))),
-            // Nothing of it leaves the cluster, whose nodes talk by TLS.
+            // A delivery is internal, and nodes communicate over TLS.
             Key::SecureTransport => Values::One(Value::Flag(true)),
             key => Values::of_text(header_of(key).and_then(|name| self.headers.get(name)?.to_str().ok())),
         }

@@ -1,4 +1,4 @@
-//! The fields of a form, up to the file.
+//! Parsing of the form fields that precede the file.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,16 +14,16 @@ use super::limited_body::{self, FileBegun, LimitedBody};
 use crate::error::{Error, ErrorCode, Result};
 use crate::target::{KEY_SIZE_MAX, check_key_size};
 
-/// Most bytes of names and values before the file, as on AWS.
+/// The maximum total size of the field names and values before the file, as on AWS.
 pub(super) const SIZE_MAX: usize = 20 * 1024;
 
-/// Most bytes that the name of the file may take in all fields together.
+/// The maximum number of bytes that `${filename}` substitution may add across all fields.
 const FILE_NAMES_SIZE_MAX: usize = KEY_SIZE_MAX;
 
-/// The field that holds the bytes of the object; what comes behind it is ignored.
+/// The field that contains the object's data. Later fields are ignored.
 const FILE: &str = "file";
 
-/// Fields that are headers of PutObject by the same name; `x-amz-*` are as well, but for those of the signature.
+/// Fields that map to PutObject headers of the same name. So do all `x-amz-*` fields except those of the signature.
 const HEADERS: [&str; 7] = [
     "cache-control",
     "content-disposition",
@@ -34,17 +34,17 @@ const HEADERS: [&str; 7] = [
     "expires",
 ];
 
-/// `x-amz-*` fields that are about the form and not about the object.
+/// The `x-amz-*` fields that belong to the signature rather than to the object.
 const OF_SIGNATURE: [&str; 5] =
     ["x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-security-token", "x-amz-signature"];
 
-/// A form of which nothing has been read.
+/// A form that has not been read yet.
 pub(super) struct Form {
     parts: Multipart<'static>,
     file_begun: FileBegun,
 }
 
-/// The fields before the file by name in lower case, and the bucket as one of them.
+/// The fields before the file, by lower-case name. The bucket is included as a field.
 #[derive(Debug)]
 pub(super) struct Fields(BTreeMap<String, String>);
 
@@ -76,7 +76,7 @@ impl Fields {
             }
             size += value.len();
             let value = String::from_utf8(value).map_err(|_| malformed("a field is not UTF-8"))?;
-            // The bucket is the address's, whatever the form says: a policy is about that.
+            // Ignore the form's `bucket` field. The policy is checked against the bucket in the URL.
             if name != "bucket" {
                 fields.insert(name, value);
             }
@@ -84,7 +84,7 @@ impl Fields {
         Err(Error::invalid_argument("POST requires exactly one file upload per request.", "file", "0"))
     }
 
-    /// `${filename}` stands for the name that the client's file has, in every field.
+    /// Replaces `${filename}` in every field with the name of the uploaded file.
     fn fill_in_file_name(&mut self, path: &str) -> Result<()> {
         const VARIABLE: &str = "${filename}";
         // Some browsers send the whole path.
@@ -107,12 +107,12 @@ impl Fields {
         Ok(())
     }
 
-    /// The value of the field of this name, which is in lower case.
+    /// Returns the value of a field. `name` must be in lower case.
     pub(super) fn get(&self, name: &str) -> Option<&String> {
         self.0.get(name)
     }
 
-    /// The field of this name, which must be there.
+    /// Returns the value of a required field.
     ///
     /// # Errors
     ///
@@ -127,16 +127,16 @@ impl Fields {
         })
     }
 
-    /// The names of all fields.
+    /// Returns the names of all fields.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
 
-    /// The headers that a PutObject with the same meaning has.
+    /// Converts the fields into the headers of an equivalent PutObject.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for a value that no header can have, and what is wrong with tags.
+    /// `InvalidArgument` for a value that is invalid in a header, and errors for invalid tags.
     pub(super) fn to_headers(&self) -> Result<HeaderMap> {
         let mut headers = HeaderMap::new();
         for (name, value) in &self.0 {
@@ -246,7 +246,7 @@ mod tests {
         refused.is_err_and(|error| error.code() == ErrorCode::MalformedPostRequest)
     }
 
-    /// A form that never comes to an end, and counts what is taken of it.
+    /// Returns a very long form body, and a counter of the bytes consumed from it.
     fn endless(
         start: &str,
     ) -> (impl Stream<Item = Result<Bytes, BodyError>> + Send + Unpin + 'static, Arc<AtomicUsize>) {

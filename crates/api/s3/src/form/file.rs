@@ -1,4 +1,4 @@
-//! The file of a form as a body.
+//! The file of a POST form as a request body.
 
 use std::ops::RangeInclusive;
 use std::pin::Pin;
@@ -13,11 +13,11 @@ use store::BodyError;
 
 use crate::error::{Error, ErrorCode};
 
-/// What ended a [`File`] before its time.
+/// The error that ended a [`File`] early.
 pub(super) type Fault = Arc<Mutex<Option<Error>>>;
 
-/// The bytes of a form's file. Ends in an error, after which nothing may be stored, when its size is not among those
-/// that the policy allows.
+/// The data of a form's file. The stream ends with an error if the size is outside the range that the policy allows.
+/// After an error, nothing may be stored.
 pub(super) struct File {
     field: Field<'static>,
     sizes: RangeInclusive<u64>,
@@ -26,7 +26,7 @@ pub(super) struct File {
 }
 
 impl File {
-    /// The file of `field`, whose size must be one of `sizes`. What ends it early is in the second value.
+    /// Wraps `field`, whose size must be within `sizes`. The second return value receives any error that ends it early.
     pub(super) fn new(field: Field<'static>, sizes: RangeInclusive<u64>) -> (Self, Fault) {
         let fault = Fault::default();
         (Self { field, sizes, size: 0, fault: fault.clone() }, fault)

@@ -1,5 +1,5 @@
-//! Any form, however it is cut up on its way, and any policy, against a reader of policies that knows no more than it
-//! must.
+//! Fuzzing of the form parser with arbitrarily split input, and of POST policies against a minimal reference
+//! implementation.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -30,10 +30,10 @@ const NOW: UnixMillis = UnixMillis(1_700_000_000_000);
 /// The fields, the headers that they become, and the bytes of the file.
 type Read = (BTreeMap<String, String>, Result<HeaderMap, ErrorCode>, Result<Vec<u8>, BodyError>);
 
-/// A line with a `Content-Type`, then a body.
+/// Fuzzes the form parser. `input` is a line with a `Content-Type`, followed by a body.
 ///
-/// The same is read in pieces of any size; nothing before the file is held that is larger than it may be, and of the
-/// file no more than a piece.
+/// The result must not depend on how the body is split. The data before the file must stay within its size limits, and
+/// at most one piece of the file may be buffered.
 pub fn form(input: &[u8]) {
     let Some(end) = input.iter().position(|byte| *byte == b'\n') else { return };
     let Ok(content_type) = std::str::from_utf8(&input[..end]) else { return };
@@ -81,7 +81,8 @@ async fn read_file(mut file: File) -> Result<Vec<u8>, BodyError> {
     Ok(content)
 }
 
-/// Runs what has all that it needs: it is put off by `LimitedBody`, a few times a piece, and never hangs.
+/// Polls `work` to completion, and panics if it hangs. All input is available, so only `LimitedBody` makes it yield, a
+/// few times per piece.
 fn run<T>(work: impl Future<Output = T>) -> T {
     let (mut work, mut context) = (pin!(work), Context::from_waker(Waker::noop()));
     for _ in 0..1_000_000 {
@@ -92,10 +93,11 @@ fn run<T>(work: impl Future<Output = T>) -> T {
     panic!("the form hangs");
 }
 
-/// A line with fields as a query has them, then a policy.
+/// Fuzzes POST policies. `input` is a line of fields in query syntax, followed by a policy.
 ///
-/// A form is accepted if and only if every condition holds and each field is named by one, however the policy is broken
-/// into lines; and no more once a field is added, or changed that a condition fixes.
+/// A form must be accepted if and only if every condition holds and each field appears in a condition, regardless of
+/// line breaks in the policy. It must be rejected after a field is added, or after a field with an exact-match
+/// condition is changed.
 pub fn form_policy(input: &[u8]) {
     let Some(end) = input.iter().position(|byte| *byte == b'\n') else { return };
     let Some(query) = std::str::from_utf8(&input[..end]).ok().and_then(|text| Query::parse(text).ok()) else { return };
@@ -122,7 +124,7 @@ pub fn form_policy(input: &[u8]) {
     }
 }
 
-/// `Some` if the policy lets the form with these fields in.
+/// Returns `Some` if the policy accepts a form with these fields. This is the reference implementation.
 fn reference(json: &[u8], fields: &BTreeMap<String, String>) -> Option<()> {
     let policy: Value = serde_json::from_slice(json).ok()?;
     let policy = policy.as_object().filter(|policy| policy.len() == 2)?;
@@ -161,7 +163,7 @@ fn reference(json: &[u8], fields: &BTreeMap<String, String>) -> Option<()> {
     until.filter(|_| covered).map(drop)
 }
 
-/// Fields that a condition fixes, and to what.
+/// Returns the fields that have an exact-match condition, with their values.
 fn fixed(json: &[u8]) -> Vec<(String, String)> {
     let policy: Value = serde_json::from_slice(json).expect("it was read before");
     let conditions = policy["conditions"].as_array().expect("it was read before");

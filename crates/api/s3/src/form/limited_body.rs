@@ -1,4 +1,4 @@
-//! The body of a form on its way to the parser, which would otherwise hold all that is there at once.
+//! Limits the input of the multipart parser, which would otherwise buffer all available data at once.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -9,21 +9,22 @@ use bytes::Bytes;
 use futures_util::Stream;
 use store::BodyError;
 
-/// Most bytes that the parser gets at once.
+/// The maximum number of bytes passed to the parser at once.
 const PIECE_SIZE_MAX: usize = 64 * 1024;
 
-/// Most bytes before the file, with all that is around the fields.
+/// The maximum number of bytes before the file, including multipart framing.
 pub(super) const HEAD_SIZE_MAX: usize = 2 * PIECE_SIZE_MAX;
 
-/// What ends a body that has more than that.
+/// The error for a body that exceeds this limit.
 pub(super) const TOO_MUCH: BodyError = BodyError::Malformed("too much comes before the file of a form");
 
-/// What the reader of a form tells its [`LimitedBody`]: that the file has begun, which may be as long as it likes.
+/// A flag by which the form reader signals to its [`LimitedBody`] that the file has started, which lifts the size
+/// limit.
 #[derive(Clone, Default)]
 pub(super) struct FileBegun(Arc<AtomicBool>);
 
 impl FileBegun {
-    /// Lets through whatever comes.
+    /// Lifts the size limit.
     pub(super) fn set(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -33,21 +34,21 @@ impl FileBegun {
     }
 }
 
-/// Lets one piece of `body` through each time that the parser is asked for something, and so many bytes before the
+/// A stream that yields one piece of `body` each time the parser is polled, and limits the number of bytes before the
 /// file.
 pub(super) struct LimitedBody<S> {
     body: S,
     file_begun: FileBegun,
-    /// What is here already and has not been let through.
+    /// Received bytes that have not been passed on yet.
     waiting: Bytes,
-    /// Bytes that may still come before the file.
+    /// The number of bytes still allowed before the file.
     remaining_size: usize,
-    /// Whether the parser has its piece; it asks again at once, and is put off once.
+    /// Whether a piece was just returned. The parser polls again immediately, and then gets `Pending` once.
     has_piece: bool,
 }
 
 impl<S: Stream<Item = Result<Bytes, BodyError>> + Unpin> LimitedBody<S> {
-    /// Limits what of `body` comes before `file_begun` is set.
+    /// Wraps `body`. The size limit applies until `file_begun` is set.
     pub(super) fn new(body: S, file_begun: FileBegun) -> Self {
         Self { body, file_begun, waiting: Bytes::new(), remaining_size: HEAD_SIZE_MAX, has_piece: false }
     }

@@ -1,7 +1,7 @@
-//! Uploads by HTML forms (Amazon S3 API reference, "POST Object"): a browser sends the fields that a page gave it and a
-//! file, and a policy that the page's owner has signed says what they may be.
+//! Browser uploads with HTML forms (Amazon S3 API reference, "POST Object"). A browser sends form fields and a file. A
+//! policy that the page's owner has signed restricts their values.
 //!
-//! The fields are turned into the headers of a PutObject, which then goes the way of all requests: both mean the same.
+//! The fields are converted into the headers of an equivalent PutObject, which is then handled like any other request.
 
 mod fields;
 mod file;
@@ -34,10 +34,10 @@ use crate::remote::Remote;
 use crate::response::{self, Response};
 use crate::target::{Target, check_key};
 
-/// What the access log calls an upload by a form.
+/// The operation name of a form upload in the access log.
 pub(crate) const OPERATION: &str = "PostObject";
 
-/// Whether a request about a bucket is a form that uploads into it.
+/// Returns whether a request to a bucket is a form upload.
 pub(crate) fn is_form(head: &Parts) -> bool {
     head.method == Method::POST
         && !head.headers.contains_key(AUTHORIZATION)
@@ -51,23 +51,23 @@ fn content_type(head: &Parts) -> &str {
 /// A form that has been read up to its file.
 pub(crate) struct Form {
     sent: Sent,
-    /// Sizes that the file may have.
+    /// The allowed range of file sizes.
     sizes: RangeInclusive<u64>,
     file: Field<'static>,
 }
 
-/// What the answer to a form depends on.
+/// The data that is needed to build the response to a form.
 pub(crate) struct Sent {
     bucket: String,
     key: String,
-    /// Where the object can be read.
+    /// The URL of the object.
     location: String,
     fields: Fields,
     headers: HeaderMap,
     fault: Fault,
 }
 
-/// The PutObject that a form stands for.
+/// The PutObject that is equivalent to a form.
 pub(crate) struct Put {
     pub(crate) target: Target,
     pub(crate) headers: HeaderMap,
@@ -75,11 +75,11 @@ pub(crate) struct Put {
 }
 
 impl Form {
-    /// Reads the fields of the form that `body` holds, for `bucket`.
+    /// Reads the fields of the form in `body`, which uploads to `bucket`.
     ///
     /// # Errors
     ///
-    /// What is wrong with the form.
+    /// Fails if the form is invalid.
     pub(crate) async fn read(bucket: &str, head: &Parts, remote: Remote, body: RequestBody) -> Result<Self> {
         let form = fields::form(content_type(head), body.into_stream())?;
         let (fields, file) = Fields::read(form, bucket).await?;
@@ -93,11 +93,11 @@ impl Form {
         Ok(Self { sent, sizes: 0..=u64::MAX, file })
     }
 
-    /// What the form says about who signed its policy; `None` for a form without policy or signature.
+    /// Returns the unverified signature of the policy, or `None` if the form has neither a policy nor a signature.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for a claim of which something is missing.
+    /// `InvalidArgument` if a signature field is missing.
     pub(crate) fn claim(&self) -> Result<Option<FormClaim<'_>>> {
         let fields = &self.sent.fields;
         let has = |name: &&str| fields.get(name).is_some();
@@ -119,16 +119,16 @@ impl Form {
         }))
     }
 
-    /// The token that comes with temporary credentials.
+    /// Returns the session token of temporary credentials.
     pub(crate) fn token(&self) -> Option<&str> {
         self.sent.fields.get("x-amz-security-token").map(String::as_str)
     }
 
-    /// Checks that the holder of `known` signed the form's policy, and holds the form to it.
+    /// Verifies that `known` signed the form's policy, and checks the form against that policy.
     ///
     /// # Errors
     ///
-    /// As the signature fails, and what the policy forbids.
+    /// Fails if the signature is invalid or the form violates the policy.
     pub(crate) fn verify(
         &mut self,
         authenticator: &Authenticator,
@@ -145,26 +145,25 @@ impl Form {
         Ok(Signature { known, presigned: false, proof })
     }
 
-    /// The PutObject that the form stands for, and what turns its answer into that of the form.
+    /// Returns the state for building the form's response, and the equivalent PutObject.
     pub(crate) fn open(self) -> (Sent, Put) {
         let Self { mut sent, sizes, file } = self;
         let (file, fault) = File::new(file, sizes);
         sent.fault = fault;
         let target = Target::Object { bucket: sent.bucket.clone(), key: sent.key.clone() };
         let mut headers = std::mem::take(&mut sent.headers);
-        // How long the file is shows at its end.
+        // The size of the file is unknown until its end.
         headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         (sent, Put { target, headers, body: Body::from_stream(file) })
     }
 }
 
 impl Sent {
-    /// Turns the answer of the PutObject into that of the form: with the status that it asks for, or the page that it
-    /// names.
+    /// Converts the PutObject response into the form's response, with the requested status or redirect.
     ///
     /// # Errors
     ///
-    /// What has failed; what ended the file early, if that was it.
+    /// The error that ended the file early, if there is one, and otherwise the error of the PutObject.
     pub(crate) fn answer(self, stored: Result<Response>) -> Result<Response> {
         let stored = stored.map_err(|error| self.fault.lock().take().unwrap_or(error))?;
         let etag = stored.headers().get(ETAG).and_then(|etag| etag.to_str().ok()).unwrap_or_default();
@@ -204,7 +203,7 @@ impl Sent {
     }
 }
 
-/// The address of the object, as the client wrote that of the bucket.
+/// Returns the URL of the object, based on the bucket URL that the client used.
 fn location(head: &Parts, remote: Remote, key: &str) -> String {
     let host = head.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let path = head.uri.path().trim_end_matches('/');

@@ -1,4 +1,4 @@
-//! The policy of a form: until when it holds, and what its fields may say (Amazon S3 API reference, "POST policy").
+//! POST policies: the expiration time and the conditions on a form's fields (Amazon S3 API reference, "POST policy").
 
 use std::ops::RangeInclusive;
 
@@ -11,22 +11,23 @@ use serde_json::{Map, Value};
 use super::fields::Fields;
 use crate::error::{Error, ErrorCode, Result};
 
-/// Fields that no condition has to name. What begins with [`IGNORED_PREFIX`] is for the page alone.
+/// Fields that need no condition. Fields that start with [`IGNORED_PREFIX`] are used only by the page and need none
+/// either.
 const EXEMPT: [&str; 5] = ["awsaccesskeyid", "file", "policy", "signature", "x-amz-signature"];
 const IGNORED_PREFIX: &str = "x-ignore-";
-/// Checksums say nothing but what the file is; SDKs add them to forms that were signed without.
+/// Checksum fields need no condition. They only describe the file, and SDKs add them after the policy is signed.
 const CHECKSUM_PREFIX: &str = "x-amz-checksum-";
 
-/// A policy, decoded.
+/// A decoded POST policy.
 #[derive(Debug)]
 pub(super) struct Policy {
     expiration: UnixMillis,
     conditions: Vec<Condition>,
-    /// Sizes that the file may have.
+    /// The allowed range of file sizes.
     sizes: Option<RangeInclusive<u64>>,
 }
 
-/// What one field must say. Names are in lower case.
+/// A condition on one field. Field names are in lower case.
 #[derive(Debug)]
 enum Condition {
     Equals { field: String, value: String },
@@ -34,13 +35,13 @@ enum Condition {
 }
 
 impl Policy {
-    /// Decodes what the form's `policy` field holds.
+    /// Decodes the form's `policy` field.
     ///
     /// # Errors
     ///
     /// `InvalidPolicyDocument`.
     pub(super) fn decode(encoded: &str) -> Result<Self> {
-        // Browsers and people break the lines of long values.
+        // Long values may contain line breaks that were added by browsers or by hand.
         let packed: String = encoded.chars().filter(|character| !character.is_ascii_whitespace()).collect();
         let text = STANDARD.decode(packed).map_err(|_| invalid("Invalid Base64 encoding."))?;
         let value: Value = serde_json::from_slice(&text).map_err(|error| invalid(format!("Invalid JSON: {error}")))?;
@@ -107,12 +108,12 @@ impl Policy {
         Ok(())
     }
 
-    /// Sizes that the file may have.
+    /// Returns the allowed range of file sizes.
     pub(super) fn sizes(&self) -> RangeInclusive<u64> {
         self.sizes.clone().unwrap_or(0..=u64::MAX)
     }
 
-    /// Checks that the form may be sent now, that every condition holds, and that each field is named by one.
+    /// Checks that the policy has not expired, that every condition holds, and that each field appears in a condition.
     ///
     /// # Errors
     ///
@@ -141,11 +142,11 @@ impl Condition {
     }
 
     fn holds(&self, fields: &Fields) -> bool {
-        // What is not there begins with nothing.
+        // A missing field is treated as empty for `starts-with`.
         let beginning = |field: &str| fields.get(field).map_or("", String::as_str);
         match self {
             Self::Equals { field, value } => fields.get(field) == Some(value),
-            // Every one of a list of types must begin so.
+            // Every type in a comma-separated list must have the prefix.
             Self::StartsWith { field, prefix } if field == "content-type" => {
                 beginning(field).split(',').all(|kind| kind.trim().starts_with(prefix))
             }
@@ -164,7 +165,7 @@ impl std::fmt::Display for Condition {
     }
 }
 
-/// Limits are written as numbers, or as texts of digits.
+/// Parses a size limit, which is a JSON number or a string of digits.
 fn whole_number(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_str()?.parse().ok())
 }

@@ -1,4 +1,4 @@
-//! Access control lists in headers: by name, or grant by grant.
+//! ACLs in headers: canned ACLs and explicit grants.
 
 use http::HeaderMap;
 use iam::acl::{Acl, CannedAcl, Grant, Grantee, Group, Permission};
@@ -6,7 +6,7 @@ use iam::acl::{Acl, CannedAcl, Grant, Grantee, Group, Permission};
 use crate::error::{Error, ErrorCode, Result};
 use crate::header::single;
 
-/// Headers that grant a permission, in the order in which ACLs have them.
+/// The grant headers, in the order in which their grants appear in an ACL.
 const GRANTS: [(&str, Permission); 5] = [
     ("x-amz-grant-read", Permission::Read),
     ("x-amz-grant-write", Permission::Write),
@@ -15,26 +15,26 @@ const GRANTS: [(&str, Permission); 5] = [
     ("x-amz-grant-full-control", Permission::FullControl),
 ];
 
-/// Whether some header says what the ACL is to be.
+/// Returns whether any header specifies an ACL.
 pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
     headers.contains_key("x-amz-acl") || GRANTS.iter().any(|(name, _)| headers.contains_key(*name))
 }
 
-/// The name of the ACL that is asked for.
+/// Parses the canned ACL in `x-amz-acl`.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` for one that does not exist.
+/// `InvalidArgument` for an unknown name.
 pub(crate) fn canned(headers: &HeaderMap) -> Result<Option<CannedAcl>> {
     let Some(name) = single(headers, "x-amz-acl")? else { return Ok(None) };
     CannedAcl::parse(name).map(Some).ok_or_else(|| Error::invalid_argument("", "x-amz-acl", name))
 }
 
-/// The ACL that the headers ask for, on something of `owner` in a bucket of `bucket_owner`; `None` when they do not.
+/// Returns the ACL that the headers specify, if any, for a resource of `owner` in a bucket of `bucket_owner`.
 ///
 /// # Errors
 ///
-/// `InvalidArgument`, and `InvalidRequest` for both ways at once.
+/// `InvalidArgument`; `InvalidRequest` for a canned ACL combined with grants.
 pub(crate) fn requested(headers: &HeaderMap, owner: &str, bucket_owner: &str) -> Result<Option<Acl>> {
     let canned = canned(headers)?;
     let mut grants = Vec::new();

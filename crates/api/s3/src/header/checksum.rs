@@ -1,4 +1,4 @@
-//! `Content-MD5`, `x-amz-checksum-*` and the headers around them.
+//! `Content-MD5`, `x-amz-checksum-*` and related headers.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +11,7 @@ use crate::header::single;
 /// Every algorithm.
 pub(crate) const ALGORITHMS: [ChecksumAlgorithm; 10] = ChecksumAlgorithm::ALL;
 
-/// The algorithm's name as `x-amz-checksum-algorithm` and XML bodies write it.
+/// Returns the algorithm's name in `x-amz-checksum-algorithm` and in XML bodies.
 pub(crate) fn name(algorithm: ChecksumAlgorithm) -> &'static str {
     match algorithm {
         ChecksumAlgorithm::Crc32 => "CRC32",
@@ -27,7 +27,7 @@ pub(crate) fn name(algorithm: ChecksumAlgorithm) -> &'static str {
     }
 }
 
-/// The header, or trailer, that carries the algorithm's value.
+/// Returns the name of the header or trailer for the algorithm's value.
 pub(crate) fn header_name(algorithm: ChecksumAlgorithm) -> &'static str {
     match algorithm {
         ChecksumAlgorithm::Crc32 => "x-amz-checksum-crc32",
@@ -43,7 +43,7 @@ pub(crate) fn header_name(algorithm: ChecksumAlgorithm) -> &'static str {
     }
 }
 
-/// The element of an XML body that carries the algorithm's value.
+/// Returns the name of the XML element for the algorithm's value.
 pub(crate) fn element_name(algorithm: ChecksumAlgorithm) -> &'static str {
     match algorithm {
         ChecksumAlgorithm::Crc32 => "ChecksumCRC32",
@@ -59,12 +59,13 @@ pub(crate) fn element_name(algorithm: ChecksumAlgorithm) -> &'static str {
     }
 }
 
-/// The algorithm called `text`, in any case.
+/// Parses the name of an algorithm, ignoring case.
 pub(crate) fn parse_name(text: &str) -> Option<ChecksumAlgorithm> {
     ALGORITHMS.into_iter().find(|algorithm| name(*algorithm).eq_ignore_ascii_case(text))
 }
 
-/// Reads a base64 value, with the `-<parts>` of a composite one; `None` when it is not of the algorithm's length.
+/// Parses a base64 checksum, with a `-<parts>` suffix if it is composite. Returns `None` if it is malformed or has the
+/// wrong length.
 pub(crate) fn parse_value(algorithm: ChecksumAlgorithm, text: &str) -> Option<Checksum> {
     let (value, kind) = match text.split_once('-') {
         Some((value, parts)) if parts.parse::<u16>().is_ok() => (value, ChecksumKind::Composite),
@@ -74,7 +75,7 @@ pub(crate) fn parse_value(algorithm: ChecksumAlgorithm, text: &str) -> Option<Ch
     Checksum::new(algorithm, kind, STANDARD.decode(value).ok()?.into())
 }
 
-/// Writes a value as headers and XML bodies carry it; `part_count` is that of the object it belongs to.
+/// Formats a checksum for headers and XML bodies. `part_count` is the number of parts of its object.
 pub(crate) fn encode_value(checksum: &Checksum, part_count: Option<u16>) -> String {
     let value = STANDARD.encode(checksum.value());
     match (checksum.kind(), part_count) {
@@ -83,7 +84,7 @@ pub(crate) fn encode_value(checksum: &Checksum, part_count: Option<u16>) -> Stri
     }
 }
 
-/// The kind's name as `x-amz-checksum-type` and XML bodies write it.
+/// Returns the name of a checksum type in `x-amz-checksum-type` and in XML bodies.
 pub(crate) fn kind_name(kind: ChecksumKind) -> &'static str {
     match kind {
         ChecksumKind::FullObject => "FULL_OBJECT",
@@ -102,11 +103,11 @@ pub(crate) fn content_md5(headers: &HeaderMap) -> Result<Option<[u8; 16]>> {
     digest.map(Some).ok_or_else(|| ErrorCode::InvalidDigest.into())
 }
 
-/// Reads the one `x-amz-checksum-<algorithm>` header, if there is one.
+/// Parses the `x-amz-checksum-<algorithm>` header, if there is one.
 ///
 /// # Errors
 ///
-/// `InvalidRequest` for two of them, `BadDigest` for a value that cannot be one of the algorithm.
+/// `InvalidRequest` for more than one, `BadDigest` for a value that is invalid for the algorithm.
 pub(crate) fn header_value(headers: &HeaderMap) -> Result<Option<Checksum>> {
     let mut found = None;
     for algorithm in ALGORITHMS {
@@ -122,20 +123,20 @@ pub(crate) fn header_value(headers: &HeaderMap) -> Result<Option<Checksum>> {
     Ok(found)
 }
 
-/// Whether `value` is the checksum of no bytes at all, and `name` that of its header.
+/// Returns whether `name` is a checksum header and `value` is the checksum of an empty body.
 pub(crate) fn is_of_nothing(name: &str, value: &str) -> bool {
     let algorithm = ALGORITHMS.into_iter().find(|algorithm| header_name(*algorithm) == name);
     let sum = algorithm.and_then(|algorithm| parse_value(algorithm, value));
     sum.is_some_and(|sum| sum.value() == checksum_of(sum.algorithm(), b"").value())
 }
 
-/// A value of the wrong form matches no body at all.
+/// Returns the error for a checksum mismatch. It is also used for a malformed value, which can match no body.
 pub(crate) fn unmatchable(algorithm: ChecksumAlgorithm) -> Error {
     let message = format!("The {} you specified did not match the calculated checksum.", name(algorithm));
     Error::with_message(ErrorCode::BadDigest, message)
 }
 
-/// The algorithm whose value `x-amz-trailer` announces.
+/// Returns the checksum algorithm that `x-amz-trailer` announces.
 ///
 /// # Errors
 ///
@@ -152,11 +153,11 @@ pub(crate) fn announced_trailer(headers: &HeaderMap) -> Result<Option<ChecksumAl
     algorithm.map(Some).ok_or_else(refused)
 }
 
-/// What the client wants of the checksum of a body.
+/// Determines which checksum the client wants verified or computed for the body.
 ///
 /// # Errors
 ///
-/// `InvalidRequest` when the headers contradict each other.
+/// `InvalidRequest` if the headers contradict each other.
 pub(crate) fn request(headers: &HeaderMap) -> Result<ChecksumRequest> {
     let value = header_value(headers)?;
     let trailer = announced_trailer(headers)?;

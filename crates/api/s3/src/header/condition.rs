@@ -7,12 +7,12 @@ use store::{Etag, EtagCondition, Object, Precondition, ReadConditions};
 use crate::error::{Error, Result};
 use crate::header::single;
 
-/// The conditions of a GET or HEAD, and on what a rename replaces.
+/// Parses the conditions of a GET or HEAD, or those on the destination of a rename.
 pub(crate) fn read_conditions(headers: &HeaderMap) -> Result<ReadConditions> {
     from_headers(headers, ["if-match", "if-none-match", "if-modified-since", "if-unmodified-since"])
 }
 
-/// The conditions on the source of a copy.
+/// Parses the conditions on the source of a copy.
 pub(crate) fn copy_source_conditions(headers: &HeaderMap) -> Result<ReadConditions> {
     let names = [
         "x-amz-copy-source-if-match",
@@ -23,7 +23,7 @@ pub(crate) fn copy_source_conditions(headers: &HeaderMap) -> Result<ReadConditio
     from_headers(headers, names)
 }
 
-/// The conditions on what is renamed.
+/// Parses the conditions on the source of a rename.
 pub(crate) fn rename_source_conditions(headers: &HeaderMap) -> Result<ReadConditions> {
     let names = [
         "x-amz-rename-source-if-match",
@@ -34,12 +34,13 @@ pub(crate) fn rename_source_conditions(headers: &HeaderMap) -> Result<ReadCondit
     from_headers(headers, names)
 }
 
-/// `If-Range`: what must be true of an object for a range of it to count (RFC 9110 §13.1.5).
+/// The `If-Range` condition, which must hold for `Range` to apply (RFC 9110 §13.1.5).
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum IfRange {
-    /// It has exactly this tag; `None` is a weak one, a list or a star, none of which proves that bytes are the same.
+    /// The object has exactly this ETag. `None` stands for a weak ETag, a list or `*`, none of which proves that the
+    /// bytes are the same.
     Etag(Option<Etag>),
-    /// It was last modified in exactly this second.
+    /// The object was last modified in exactly this second.
     ModifiedAt(u64),
 }
 
@@ -58,7 +59,7 @@ impl IfRange {
         Ok(Some(Self::Etag(Etag::parse(unquote_etag(text)).filter(|_| is_strong))))
     }
 
-    /// Whether it is true of `object`.
+    /// Returns whether `object` satisfies the condition.
     pub(crate) fn holds(&self, object: &Object) -> bool {
         match self {
             Self::Etag(etag) => etag.as_ref() == Some(&object.etag),
@@ -70,7 +71,7 @@ impl IfRange {
 fn from_headers(headers: &HeaderMap, names: [&'static str; 4]) -> Result<ReadConditions> {
     let [if_match, if_none_match, if_modified_since, if_unmodified_since] = names;
     let etags = |name| Ok::<_, Error>(single(headers, name)?.map(parse_etags));
-    // RFC 9110 §13.1.3: a date that is none is ignored.
+    // RFC 9110 §13.1.3: an invalid date is ignored.
     let date = |name| Ok::<_, Error>(single(headers, name)?.and_then(timestamp::parse_http_date));
     Ok(ReadConditions {
         if_match: etags(if_match)?,
@@ -80,18 +81,18 @@ fn from_headers(headers: &HeaderMap, names: [&'static str; 4]) -> Result<ReadCon
     })
 }
 
-/// The conditions of a write.
+/// Parses the conditions of a write.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` when one is repeated.
+/// `InvalidArgument` if a header is repeated.
 pub(crate) fn precondition(headers: &HeaderMap) -> Result<Precondition> {
     let if_match = single(headers, "if-match")?.map(parse_etags);
     let if_none_match = single(headers, "if-none-match")?.map(parse_etags);
     Ok(Precondition { if_match, if_none_match, ..Precondition::default() })
 }
 
-/// Reads a list of entity tags; clients leave out the quotes at times. What cannot be a tag matches nothing.
+/// Parses a list of ETags. Quotes are optional, because some clients omit them. An invalid ETag matches nothing.
 pub(crate) fn parse_etags(text: &str) -> EtagCondition {
     if text.trim() == "*" {
         return EtagCondition::Any;
@@ -99,7 +100,7 @@ pub(crate) fn parse_etags(text: &str) -> EtagCondition {
     EtagCondition::OneOf(text.split(',').filter_map(|etag| Etag::parse(unquote_etag(etag))).collect())
 }
 
-/// An entity tag without white space, `W/` and quotes.
+/// Strips whitespace, `W/` and quotes from an ETag.
 pub(crate) fn unquote_etag(text: &str) -> &str {
     let text = text.trim();
     let text = text.strip_prefix("W/").unwrap_or(text);

@@ -1,4 +1,4 @@
-//! Headers about encryption where objects are stored.
+//! Server-side encryption headers.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const KEY_ID: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 const CONTEXT: &str = "x-amz-server-side-encryption-context";
 const BUCKET_KEY: &str = "x-amz-server-side-encryption-bucket-key-enabled";
 
-/// The three headers with which clients send a key of their own.
+/// The names of the three headers that carry a customer-provided key (SSE-C).
 struct CustomerHeaders {
     algorithm: &'static str,
     key: &'static str,
@@ -30,17 +30,17 @@ const CUSTOMER: CustomerHeaders = CustomerHeaders {
     md5: "x-amz-server-side-encryption-customer-key-md5",
 };
 
-/// The same for the source of a copy.
+/// The SSE-C headers for the source of a copy.
 const CUSTOMER_OF_SOURCE: CustomerHeaders = CustomerHeaders {
     algorithm: "x-amz-copy-source-server-side-encryption-customer-algorithm",
     key: "x-amz-copy-source-server-side-encryption-customer-key",
     md5: "x-amz-copy-source-server-side-encryption-customer-key-md5",
 };
 
-/// What a request says about the encryption of what it stores.
+/// The server-side encryption that a request specifies.
 #[derive(Clone, Debug)]
 pub(crate) enum Requested {
-    /// Nothing: it is the bucket's to say.
+    /// None is specified, so the bucket's default applies.
     Default,
     /// SSE-S3.
     S3,
@@ -50,7 +50,7 @@ pub(crate) enum Requested {
     Customer(CustomerKey),
 }
 
-/// How a named key is to be used.
+/// The SSE-KMS or DSSE-KMS parameters of a request.
 #[derive(Clone, Debug)]
 pub(crate) struct KmsRequest {
     is_dual: bool,
@@ -59,16 +59,16 @@ pub(crate) struct KmsRequest {
     bucket_key: Option<bool>,
 }
 
-/// Whether a request says anything about the encryption of what it stores.
+/// Returns whether a request specifies server-side encryption.
 pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
     headers.contains_key(ALGORITHM) || headers.contains_key(CUSTOMER.algorithm)
 }
 
-/// Reads what a request says about the encryption of what it stores.
+/// Parses the server-side encryption that a request specifies.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` for what contradicts itself, and what [`customer_key`] fails with.
+/// `InvalidArgument` for contradictory headers, and the errors of [`customer_key`].
 pub(crate) fn requested(headers: &HeaderMap) -> Result<Requested> {
     let algorithm = single(headers, ALGORITHM)?;
     let customer = customer_key(headers)?;
@@ -100,32 +100,32 @@ pub(crate) fn requested(headers: &HeaderMap) -> Result<Requested> {
 }
 
 impl KmsRequest {
-    /// What it comes to in a bucket that uses bucket keys, or not, where a request does not say.
+    /// Returns the resulting protection. `bucket_key` is the bucket's default for using a bucket key.
     pub(crate) fn protection(self, bucket_key: bool) -> Protection {
         let key_use = KeyUse {
             key_id: self.key_id.unwrap_or_else(|| MANAGED_KEY.to_owned()),
             context: self.context,
-            // DSSE-KMS knows no bucket keys.
+            // DSSE-KMS does not support bucket keys.
             bucket_key: self.bucket_key.unwrap_or(bucket_key) && !self.is_dual,
         };
         if self.is_dual { Protection::Dual(key_use) } else { Protection::Kms(key_use) }
     }
 }
 
-/// The key that the client keeps, if it sends one.
+/// Parses the SSE-C key, if the request has one.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` when one of its headers is missing or wrong, `InvalidEncryptionAlgorithmError`.
+/// `InvalidArgument` if one of its headers is missing or invalid, `InvalidEncryptionAlgorithmError`.
 pub(crate) fn customer_key(headers: &HeaderMap) -> Result<Option<CustomerKey>> {
     read_customer_key(headers, &CUSTOMER)
 }
 
-/// The key of the source of a copy, if the client sends one.
+/// Parses the SSE-C key for the source of a copy, if the request has one.
 ///
 /// # Errors
 ///
-/// As [`customer_key`].
+/// The errors of [`customer_key`].
 pub(crate) fn customer_key_of_source(headers: &HeaderMap) -> Result<Option<CustomerKey>> {
     read_customer_key(headers, &CUSTOMER_OF_SOURCE)
 }
@@ -151,7 +151,7 @@ fn read_customer_key(headers: &HeaderMap, names: &CustomerHeaders) -> Result<Opt
     }
 }
 
-/// Refuses headers that only writes may have: how an object is encrypted is not a reader's to say.
+/// Rejects encryption headers that are valid only for writes.
 ///
 /// # Errors
 ///
@@ -165,7 +165,7 @@ pub(crate) fn check_reader(headers: &HeaderMap) -> Result<()> {
     }
 }
 
-/// Reads an encryption context: a JSON object of strings in Base64. Its names are put in order.
+/// Parses an encryption context, which is a base64-encoded JSON object of strings. Returns it with sorted keys.
 fn context(text: &str) -> Result<String> {
     let message = "The header 'x-amz-server-side-encryption-context' shall be Base64-encoded UTF-8 string holding JSON \
                    which represents a string-string map";
@@ -183,7 +183,7 @@ fn flag(text: &str) -> Result<bool> {
     }
 }
 
-/// Tells how an object is encrypted, whose customer has sent this key if it is his.
+/// Writes the response headers that describe an object's encryption. `customer` is the request's SSE-C key, if any.
 pub(crate) fn write(headers: &mut HeaderMap, method: Option<&Method>, customer: Option<&CustomerKey>) {
     let mut set = |name, value: &str| response::set(headers, HeaderName::from_static(name), value);
     match method {
@@ -205,7 +205,7 @@ pub(crate) fn write(headers: &mut HeaderMap, method: Option<&Method>, customer: 
     }
 }
 
-/// Tells the client of a write the encryption context that it has given.
+/// Echoes the encryption context in the response to a write.
 pub(crate) fn write_context(headers: &mut HeaderMap, method: Option<&Method>) {
     if let Some(Method::Kms(key_use) | Method::Dual(key_use)) = method
         && let Some(context) = &key_use.context

@@ -1,4 +1,4 @@
-//! The `x-amz-object-lock-*` headers, and the one that bypasses governance.
+//! The `x-amz-object-lock-*` headers and `x-amz-bypass-governance-retention`.
 
 use env::UnixMillis;
 use http::{HeaderMap, HeaderName};
@@ -18,13 +18,13 @@ const EVENT_HOLD_DURATIONS: [&str; 2] =
     ["x-amz-object-lock-event-hold-duration-days", "x-amz-object-lock-event-hold-duration-years"];
 const BYPASS: &str = "x-amz-bypass-governance-retention";
 
-/// The lock that a request gives to a new object.
+/// Parses the Object Lock settings for a new object.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` for half a retention, one that is over, and unknown words; `NotImplemented` for an event hold.
+/// `InvalidArgument` for an incomplete or expired retention and for unknown values; `NotImplemented` for an event hold.
 pub(crate) fn requested(headers: &HeaderMap, now: UnixMillis) -> Result<VersionLock> {
-    // An object without an event hold is what every object is here.
+    // `OFF` is accepted, because no object on this server has an event hold.
     let holds = single(headers, EVENT_HOLD)?.is_some_and(|status| status != "OFF");
     if holds || EVENT_HOLD_DURATIONS.iter().any(|name| headers.contains_key(*name)) {
         return Err(event_hold_missing());
@@ -49,23 +49,23 @@ pub(crate) fn requested(headers: &HeaderMap, now: UnixMillis) -> Result<VersionL
     Ok(VersionLock { retention, hold: single(headers, LEGAL_HOLD)?.map(parse).transpose()? })
 }
 
-/// Whether a request asks to bypass retentions in governance mode.
+/// Returns whether a request asks to bypass governance-mode retention.
 pub(crate) fn asks_to_bypass(headers: &HeaderMap) -> Result<bool> {
     Ok(single(headers, BYPASS)?.is_some_and(|value| value.eq_ignore_ascii_case("true")))
 }
 
-/// Reads when a retention ends.
+/// Parses a retain-until date.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` for no date, and for one that is over.
+/// `InvalidArgument` for an invalid date or one that is not in the future.
 pub(crate) fn parse_until(text: &str, now: UnixMillis) -> Result<UnixMillis> {
     let refused = |message: &'static str| Error::invalid_argument(message, RETAIN_UNTIL, text);
     let until = timestamp::parse_any(text).ok_or_else(|| refused("The retain until date must be a date"))?;
     if now < until { Ok(until) } else { Err(refused("The retain until date must be in the future!")) }
 }
 
-/// The mode called `name`, in capitals as always.
+/// Parses a retention mode, which must be in upper case.
 pub(crate) fn parse_mode(name: &str) -> Option<RetentionMode> {
     match name {
         "GOVERNANCE" => Some(RetentionMode::Governance),
@@ -74,7 +74,7 @@ pub(crate) fn parse_mode(name: &str) -> Option<RetentionMode> {
     }
 }
 
-/// The name of a mode.
+/// Returns the name of a retention mode.
 pub(crate) fn mode_name(mode: RetentionMode) -> &'static str {
     match mode {
         RetentionMode::Governance => "GOVERNANCE",
@@ -82,7 +82,7 @@ pub(crate) fn mode_name(mode: RetentionMode) -> &'static str {
     }
 }
 
-/// Reads whether there is a legal hold.
+/// Parses a legal hold status.
 pub(crate) fn parse_hold(text: &str) -> Option<LegalHold> {
     match text {
         "ON" => Some(LegalHold::On),
@@ -91,7 +91,7 @@ pub(crate) fn parse_hold(text: &str) -> Option<LegalHold> {
     }
 }
 
-/// Writes whether there is a legal hold.
+/// Returns the name of a legal hold status.
 pub(crate) fn hold_name(hold: LegalHold) -> &'static str {
     match hold {
         LegalHold::On => "ON",
@@ -99,7 +99,7 @@ pub(crate) fn hold_name(hold: LegalHold) -> &'static str {
     }
 }
 
-/// Tells the retention of `object`.
+/// Writes the retention headers of `object`.
 pub(crate) fn write_retention(object: &Object, headers: &mut HeaderMap) {
     if let Some(Retention { mode, until }) = object.lock.retention {
         response::set(headers, HeaderName::from_static(MODE), mode_name(mode));
@@ -107,20 +107,20 @@ pub(crate) fn write_retention(object: &Object, headers: &mut HeaderMap) {
     }
 }
 
-/// Tells the legal hold of `object`.
+/// Writes the legal hold header of `object`.
 pub(crate) fn write_hold(object: &Object, headers: &mut HeaderMap) {
     if let Some(hold) = object.lock.hold {
         response::set(headers, HeaderName::from_static(LEGAL_HOLD), hold_name(hold));
     }
 }
 
-/// The refusal of a hold that would end so long after an event: nothing must seem to be kept that is not.
+/// Returns the error for an event hold. Ignoring the hold would make an unprotected object appear protected.
 pub(crate) fn event_hold_missing() -> Error {
     let message = "Event holds are not implemented: use a retention, or a legal hold until the event";
     Error::with_message(ErrorCode::NotImplemented, message)
 }
 
-/// The refusal of a write that locks what it has no digest of.
+/// Returns the error for a write with Object Lock but without a digest of the body.
 pub(crate) fn digest_missing() -> Error {
     let message =
         "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock parameters";

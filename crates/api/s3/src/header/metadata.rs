@@ -1,4 +1,4 @@
-//! What is kept with an object besides its bytes: standard headers, user metadata, storage class.
+//! Object metadata in headers: standard headers, user metadata and the storage class.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use store::Object;
 use crate::error::{Error, ErrorCode, Result};
 use crate::header::{single, single_utf8};
 
-/// Starts the name of every header with user metadata.
+/// The prefix of user metadata headers.
 const USER_PREFIX: &str = "x-amz-meta-";
 
-/// Most bytes of user metadata, names without their prefix and values together (S3 user guide, "Working with object
-/// metadata").
+/// The maximum total size of user metadata names (without the prefix) and values, in bytes (S3 user guide, "Working
+/// with object metadata").
 const USER_SIZE_MAX: usize = 2048;
 
-/// Headers kept with an object and given back with it.
+/// The headers that are stored with an object and returned when it is read.
 const STANDARD: [&str; 7] = [
     "cache-control",
     "content-disposition",
@@ -26,23 +26,23 @@ const STANDARD: [&str; 7] = [
     REDIRECT_LOCATION,
 ];
 
-/// Where visitors of the object as a page of a website are sent.
+/// The header that redirects website requests for an object.
 pub(crate) const REDIRECT_LOCATION: &str = "x-amz-website-redirect-location";
 
-/// Longest such place, in bytes.
+/// The maximum length of a redirect location, in bytes.
 const REDIRECT_LOCATION_SIZE_MAX: usize = 2048;
 
-/// What an object without `Content-Type` gets.
+/// The content type of an object that was written without one.
 const CONTENT_TYPE_DEFAULT: &str = "binary/octet-stream";
 
-/// Names the storage class of an object.
+/// The header that contains an object's storage class.
 pub(crate) const STORAGE_CLASS: &str = "x-amz-storage-class";
 
-/// The class of an object that names none, which responses leave out of their headers.
+/// The default storage class, which is omitted from response headers.
 const STORAGE_CLASS_DEFAULT: &str = "STANDARD";
 
-/// Classes whose objects can be read at any time, as all of ours can. The archive classes promise a restore that does
-/// not exist here, so they are refused rather than kept and ignored.
+/// The supported storage classes, all of which allow immediate reads. The archive classes imply a restore step that
+/// this server does not have, so they are rejected rather than ignored.
 const STORAGE_CLASSES: [&str; 6] =
     [STORAGE_CLASS_DEFAULT, "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"];
 
@@ -65,11 +65,11 @@ pub(crate) fn standard(headers: &HeaderMap) -> Result<BTreeMap<String, String>> 
     Ok(kept)
 }
 
-/// Reads where visitors of the object as a page of a website are to be sent.
+/// Parses the website redirect location of an object.
 ///
 /// # Errors
 ///
-/// `InvalidRedirectLocation` for what is neither an address nor a path.
+/// `InvalidRedirectLocation` for a value that is too long, or is neither a URL nor an absolute path.
 pub(crate) fn redirect_location(headers: &HeaderMap) -> Result<Option<String>> {
     let Some(value) = single_utf8(headers, REDIRECT_LOCATION)? else { return Ok(None) };
     let is_address = ["http://", "https://", "/"].iter().any(|start| value.starts_with(start));
@@ -80,7 +80,7 @@ pub(crate) fn redirect_location(headers: &HeaderMap) -> Result<Option<String>> {
     }
 }
 
-/// `aws-chunked` is how the request was sent, not what the object is.
+/// Removes `aws-chunked` from a `Content-Encoding` value, because it describes the transfer and not the object.
 fn without_aws_chunked(value: &str) -> String {
     let codings = value.split(',').map(str::trim).filter(|coding| !coding.eq_ignore_ascii_case("aws-chunked"));
     codings.collect::<Vec<_>>().join(", ")
@@ -114,11 +114,11 @@ pub(crate) fn user(headers: &HeaderMap) -> Result<BTreeMap<String, String>> {
     Ok(kept)
 }
 
-/// Reads `x-amz-storage-class`; `None` is `STANDARD`.
+/// Parses `x-amz-storage-class`. `None` means `STANDARD`.
 ///
 /// # Errors
 ///
-/// `InvalidStorageClass` for a class that is unknown or cannot be honoured.
+/// `InvalidStorageClass` for an unknown or unsupported class.
 pub(crate) fn storage_class(headers: &HeaderMap) -> Result<Option<String>> {
     match single(headers, STORAGE_CLASS)? {
         None | Some(STORAGE_CLASS_DEFAULT) => Ok(None),
@@ -127,12 +127,13 @@ pub(crate) fn storage_class(headers: &HeaderMap) -> Result<Option<String>> {
     }
 }
 
-/// The name of a storage class, where bodies always give one.
+/// Returns the name of a storage class for XML bodies, which also include the default class.
 pub(crate) fn storage_class_name(class: Option<&str>) -> &str {
     class.unwrap_or(STORAGE_CLASS_DEFAULT)
 }
 
-/// Refuses headers and metadata from another site that no object has. Other stores allow more metadata than we do.
+/// Validates the headers and metadata of an object from another site. The size limit is higher than for PutObject,
+/// because other stores allow more metadata.
 ///
 /// # Errors
 ///
@@ -146,7 +147,7 @@ pub(crate) fn check_received(content: &replication_wire::Content) -> Result<()> 
     if is_valid { Ok(()) } else { Err(Error::with_message(ErrorCode::InvalidArgument, "No object has such headers")) }
 }
 
-/// Writes what is kept with `object` into the headers of a response.
+/// Writes the stored metadata of `object` into the headers of a response.
 pub(crate) fn write(object: &Object, headers: &mut HeaderMap) {
     for (name, value) in &object.headers {
         insert(headers, name, value);
@@ -159,7 +160,7 @@ pub(crate) fn write(object: &Object, headers: &mut HeaderMap) {
     }
 }
 
-/// Sets a header that came in as one. Whatever is not a header any more is left out rather than failing the read.
+/// Sets a stored header. An invalid name or value is omitted, so that it does not fail the read.
 fn insert(headers: &mut HeaderMap, name: &str, value: &str) {
     if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
         headers.insert(name, value);

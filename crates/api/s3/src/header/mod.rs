@@ -1,4 +1,4 @@
-//! What S3 puts into HTTP headers, decoded into the store's terms and encoded back.
+//! Decoding of S3 request headers into the store's types, and encoding of response headers.
 
 pub(crate) mod acl;
 pub(crate) mod checksum;
@@ -14,21 +14,21 @@ use http::{HeaderMap, HeaderValue};
 
 use crate::error::{Error, Result};
 
-/// The value of a header that may occur once; `None` when it is missing.
+/// Returns the value of a header that may occur at most once.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` when it is repeated or holds characters beyond ASCII.
+/// `InvalidArgument` if it is repeated or contains non-ASCII characters.
 pub(crate) fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>> {
     let refused = |_| Error::invalid_argument("A header is not visible ASCII", name, "");
     only(headers, name)?.map(|value| value.to_str().map(str::trim).map_err(refused)).transpose()
 }
 
-/// As [`single`], for a header that is stored with an object. Applications put file names into those.
+/// Like [`single`], but allows UTF-8. Used for headers that are stored with an object, which often contain file names.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` when it is repeated or not UTF-8.
+/// `InvalidArgument` if it is repeated or not UTF-8.
 pub(crate) fn single_utf8<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>> {
     let refused = |_| Error::invalid_argument("A header is not UTF-8", name, "");
     only(headers, name)?.map(|value| str::from_utf8(value.as_bytes().trim_ascii()).map_err(refused)).transpose()

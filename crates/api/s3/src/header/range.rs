@@ -8,8 +8,8 @@ use store::ByteRange;
 use crate::error::{Error, Result};
 use crate::header::single;
 
-/// The one range a GET or HEAD asks for. Several ranges, another unit or nonsense count as none (RFC 9110 §14.2), and
-/// the whole object is the answer, as on AWS.
+/// Parses the `Range` of a GET or HEAD. Multiple ranges, other units and malformed values are ignored (RFC 9110 §14.2),
+/// so that the whole object is returned, as on AWS.
 pub(crate) fn requested(headers: &HeaderMap) -> Result<Option<ByteRange>> {
     Ok(single(headers, "range")?.and_then(parse))
 }
@@ -30,13 +30,13 @@ fn parse(text: &str) -> Option<ByteRange> {
     }
 }
 
-/// Digits only; more than fit mean "to the end" as any number behind it does.
+/// Parses a decimal offset. It saturates on overflow, because any offset past the end has the same meaning.
 fn number(text: &str) -> Option<u64> {
     let all_digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     all_digits.then(|| text.parse().unwrap_or(u64::MAX))
 }
 
-/// The range of the source that UploadPartCopy copies.
+/// Parses the source range of UploadPartCopy.
 ///
 /// # Errors
 ///
@@ -56,7 +56,7 @@ pub(crate) fn copy_source(headers: &HeaderMap) -> Result<Option<ByteRange>> {
     }
 }
 
-/// `Content-Range` of a part of an object of `size` bytes.
+/// Formats the `Content-Range` for `range` of an object of `size` bytes.
 pub(crate) fn content_range(range: &Range<u64>, size: u64) -> String {
     format!("bytes {}-{}/{size}", range.start, range.end.saturating_sub(1))
 }

@@ -1,18 +1,18 @@
-//! Headers that ask for what this server does not do. They are refused: keeping and ignoring them would break a promise
-//! that the client believes in.
+//! Rejection of headers that request unsupported features. Ignoring them would break a guarantee that the client relies
+//! on.
 
 use http::HeaderMap;
 
 use crate::error::{Error, ErrorCode, Result};
 
-/// Headers that only a PutObject can have: of its relatives none appends.
+/// Headers that only PutObject supports. Copies and multipart uploads cannot append.
 const UNSUPPORTED: [&str; 1] = ["x-amz-write-offset-bytes"];
 
-/// Refuses what a request on an object cannot have.
+/// Rejects the headers that copies and multipart uploads do not support.
 ///
 /// # Errors
 ///
-/// `NotImplemented` naming the header.
+/// `NotImplemented` with the name of the header.
 pub(crate) fn check_object_headers(headers: &HeaderMap) -> Result<()> {
     for name in UNSUPPORTED {
         if headers.contains_key(name) {
@@ -22,7 +22,7 @@ pub(crate) fn check_object_headers(headers: &HeaderMap) -> Result<()> {
     Ok(())
 }
 
-/// Refuses the code of a second factor: none is registered here that could prove it.
+/// Rejects `x-amz-mfa`, because this server has no MFA devices to verify it with.
 ///
 /// # Errors
 ///

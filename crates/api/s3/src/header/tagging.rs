@@ -1,4 +1,4 @@
-//! The tags that a request gives to an object.
+//! Object tags in the `x-amz-tagging` header.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use http::{HeaderMap, HeaderValue};
 use super::single;
 use crate::error::Result;
 
-/// The tags that a request gives to an object in `x-amz-tagging`.
+/// Parses the object tags in `x-amz-tagging`.
 ///
 /// # Errors
 ///
-/// As [`of_header`].
+/// The errors of [`of_header`].
 pub(crate) fn requested(headers: &HeaderMap) -> Result<BTreeMap<String, String>> {
     Ok(single(headers, TAGGING)?.map_or(Ok(BTreeMap::new()), of_header)?)
 }
 
-/// Has policies see `tags` as they see those that a PutObject gives to an object.
+/// Writes `tags` into the request headers, so that policy conditions see them as they would in a PutObject.
 pub(crate) fn show(headers: &mut HeaderMap, tags: &BTreeMap<String, String>) {
     let tags = HeaderValue::try_from(to_header(tags)).expect("what is percent-encoded is visible ASCII");
     headers.insert(TAGGING, tags);

@@ -1,4 +1,4 @@
-//! Makes one report: takes a snapshot, lists it into the destination, and deletes it.
+//! Delivery of one inventory report: takes a snapshot, writes its listing to the destination, and deletes the snapshot.
 
 use std::collections::BTreeMap;
 
@@ -22,20 +22,20 @@ use crate::frontend::Frontend;
 use crate::response;
 use crate::settings::protection;
 
-/// Who delivers, as policies name it.
+/// The service principal that delivers inventory reports.
 const SERVICE: &str = "s3.amazonaws.com";
 
 /// A snapshot that a crash leaves behind expires after a day.
 const SNAPSHOT_MILLIS: u64 = 24 * 3600 * 1000;
 
-/// Versions that are listed at once.
+/// The number of versions per listing page.
 const PAGE_SIZE: usize = 1000;
 
 struct Delivery<'a> {
     frontend: &'a Frontend,
     source: BucketAccess,
     inventory: &'a Inventory,
-    /// Those of the PutObject that each file stands for.
+    /// The headers of the PutObject that is equivalent to writing a report file.
     headers: HeaderMap,
 }
 
@@ -113,7 +113,7 @@ impl Delivery<'_> {
         Ok(())
     }
 
-    /// The destination, if it takes a file under `key` at this moment.
+    /// Returns the destination bucket, after checking that it currently allows a write to `key`.
     async fn destination(&self, key: &str) -> Result<BucketAccess> {
         let (wanted, Bucket { name, owner, .. }) = (&self.inventory.destination, &self.source.bucket);
         let target = self.frontend.bucket_access(&wanted.bucket).await?;
@@ -131,7 +131,7 @@ impl Delivery<'_> {
 fn headers(inventory: &Inventory) -> HeaderMap {
     let mut headers = HeaderMap::new();
     let mut set = |name, value| response::set(&mut headers, HeaderName::from_static(name), value);
-    // The policy that AWS documents for a destination demands it.
+    // The destination policy that AWS documents requires this header.
     set("x-amz-acl", "bucket-owner-full-control");
     match &inventory.destination.encryption {
         None => {}

@@ -1,7 +1,7 @@
-//! Scheduled reports of S3 Inventory: the leader makes those that are due, one after the other.
+//! Scheduled S3 Inventory reports. The leader generates due reports sequentially.
 //!
-//! `delivery` lists a snapshot into the destination, `row` describes one version. The time of the next report is stored
-//! after the last file, so a crash or a new leader may repeat a report and never skips one.
+//! `delivery` writes the listing of a snapshot to the destination, and `row` formats one version. The time of the next
+//! report is stored after the last file. A crash or a leader change may therefore repeat a report, but never skips one.
 
 mod delivery;
 mod row;
@@ -16,17 +16,17 @@ use crate::error::{ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::settings::{self, kind};
 
-/// How long the leader rests between two looks at all buckets.
+/// The maximum interval between two scans of all buckets.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// Buckets that are looked at in one step.
+/// The number of buckets per listing page.
 const PAGE_SIZE: usize = 256;
 
-/// How often a change is tried while others configure the bucket.
+/// The maximum number of attempts at an update while the bucket's configuration changes concurrently.
 const ATTEMPTS_MAX: usize = 16;
 
 impl Frontend {
-    /// Delivers inventory reports whenever this node leads. Never returns, and may be dropped at any time.
+    /// Delivers inventory reports while this node is the leader. Never returns, and may be cancelled at any time.
     pub async fn deliver_inventories(&self) {
         loop {
             self.env.clock.sleep((self.config.lifecycle_day / 10).min(PAUSE_MAX)).await;
@@ -37,12 +37,13 @@ impl Frontend {
     }
 }
 
-/// The configurations of a bucket. They are not among its cached settings, since no other request needs them.
+/// Reads the inventory configurations of a bucket. They are not in the settings cache, because other requests do not
+/// need them.
 pub(crate) async fn read(frontend: &Frontend, bucket: &Bucket) -> Result<Inventories> {
     Ok(settings::read(&frontend.store, bucket).await?.unwrap_or_default())
 }
 
-/// Has `edit` change the configurations of a bucket, whoever else changes them meanwhile.
+/// Updates the inventory configurations of a bucket with `edit`, using compare-and-swap with retries.
 pub(crate) async fn change(
     frontend: &Frontend,
     bucket: &Bucket,
@@ -80,7 +81,7 @@ async fn visit_buckets(frontend: &Frontend) -> Result<()> {
     Ok(())
 }
 
-/// Reads the configurations again after each report, which may have taken long.
+/// Delivers the due reports of a bucket. Rereads the configurations after each report, which may take a long time.
 async fn visit_bucket(frontend: &Frontend, bucket: &Bucket) -> Result<()> {
     let mut after = String::new();
     while frontend.store.is_leader() {
@@ -110,7 +111,7 @@ async fn report(frontend: &Frontend, bucket: &Bucket, due: &Scheduled) -> Result
     };
     metrics::counter!("stonecrop_inventory_reports_total", "outcome" => outcome).increment(1);
     let note = |Inventories(all): &mut Inventories| {
-        // A configuration that has changed meanwhile keeps its own time.
+        // A configuration that was changed concurrently keeps its own schedule.
         if all.get(id) == Some(due) {
             all.insert(id.clone(), next.clone());
         }

@@ -1,4 +1,4 @@
-//! What a report says of one [`Version`] (Amazon S3 user guide, "Amazon S3 Inventory list").
+//! The row of an inventory report for one [`Version`] (Amazon S3 user guide, "Amazon S3 Inventory list").
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -23,11 +23,11 @@ pub(super) struct Version {
     name: VersionName,
     is_latest: bool,
     modified: UnixMillis,
-    /// `None` is a delete marker.
+    /// `None` for a delete marker.
     object: Option<Object>,
 }
 
-/// The names of what [`Version::values`] gives.
+/// Returns the names of the columns that [`Version::values`] returns.
 pub(super) fn columns(inventory: &Inventory) -> Vec<&'static str> {
     let of_versions = ["VersionId", "IsLatest", "IsDeleteMarker"].into_iter().filter(|_| inventory.has_all_versions);
     of_versions.chain(inventory.fields.iter().map(|field| field.name())).collect()
@@ -52,7 +52,7 @@ impl Version {
             let name = if self.name == VersionName::Null { String::new() } else { self.name.to_string() };
             values.extend([name, self.is_latest.to_string(), self.object.is_none().to_string()]);
         }
-        // Where ACLs are disabled, those that objects still have say nothing.
+        // If ACLs are disabled, remaining object ACLs have no effect.
         let acl = self.object.as_ref().and_then(|object| object.acl.as_deref());
         let acl = acl.filter(|_| source.settings.ownership().has_acls()).map(bucket_config::acl::of_object);
         let acl = acl.transpose()?.unwrap_or_else(|| Acl::private(&source.bucket.owner));
@@ -87,7 +87,7 @@ impl Version {
                 let rules = source.settings.lifecycle.as_ref().filter(|_| self.is_latest)?;
                 iso_8601(rules.expires(&facts, self.modified)?.0)
             }
-            // No version has these here.
+            // These fields are always empty on this server.
             Field::ReplicationStatus
             | Field::ObjectLockEventHoldStatus
             | Field::ObjectLockEventHoldDuration
@@ -107,7 +107,7 @@ fn encryption_status(method: Option<&Method>) -> &'static str {
     }
 }
 
-/// The same guide, "Working with the Object ACL field".
+/// Encodes an ACL as specified in the Amazon S3 user guide, "Working with the Object ACL field".
 fn encode_acl(acl: &Acl) -> String {
     let grant = |Grant { grantee, permission }: &Grant| match grantee {
         Grantee::Group(group) => json!({ "type": "Group", "uri": group.uri(), "permission": permission.name() }),

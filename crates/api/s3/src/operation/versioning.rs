@@ -11,7 +11,7 @@ use crate::header::refusal;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// Largest VersioningConfiguration.
+/// The maximum size of a VersioningConfiguration, in bytes.
 const CONFIGURATION_SIZE_MAX: usize = 64 * 1024;
 
 /// GetBucketVersioning. A bucket whose versioning was never set has no status.
@@ -33,7 +33,7 @@ pub(super) async fn put_bucket_versioning(frontend: &Frontend, mut request: Requ
     let versioning = read_configuration(&body)?;
     drop(body);
     if versioning == Versioning::Suspended && request.found().versioning == Some(Versioning::Enabled) {
-        // An overwrite would then replace a version that the target is meant to keep.
+        // With versioning suspended, an overwrite would replace a version that the replication target must keep.
         let replication = frontend.sites.rules(request.found()).await?;
         if replication.is_some_and(|all| all.rules.iter().any(|rule| !rule.removes)) {
             let message = "A replication configuration is present on this bucket, so versioning cannot be suspended.";
@@ -48,7 +48,7 @@ pub(super) fn read_configuration(body: &[u8]) -> Result<Versioning> {
     let configuration = Element::parse(body, "VersioningConfiguration")?;
     match configuration.child_text("MfaDelete")?.map(str::trim) {
         None | Some("Disabled") => {}
-        // No device is registered here whose code could be right.
+        // This server has no MFA devices, so no code can be valid.
         Some("Enabled") => {
             let message = "Mfa Authentication must be used for this request";
             return Err(Error::with_message(ErrorCode::AccessDenied, message));

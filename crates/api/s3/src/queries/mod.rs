@@ -1,4 +1,4 @@
-//! [`Queries`]: runs the queries of S3 Select off the reactor, a few at a time.
+//! [`Queries`]: runs S3 Select queries on blocking threads, with limited concurrency.
 
 mod object;
 
@@ -18,19 +18,20 @@ pub(crate) use self::object::QueriedObject;
 use crate::config::Limits;
 use crate::error::{Error, ErrorCode, Result};
 
-/// One query runs for each so many bytes of their memory, within [`RUNNING_MAX`].
+/// The share of the memory budget per concurrent query. [`RUNNING_MAX`] caps the resulting number of queries.
 const QUERY_SIZE: usize = 16 << 20;
 
-/// Each takes a thread of the pool for blocking work, most of which must stay free for others.
+/// The maximum number of concurrent queries. Each occupies a thread of the blocking pool, most of which must stay free
+/// for other work.
 const RUNNING_MAX: usize = 32;
 
-/// So many may wait for each that runs.
+/// The number of queries that may wait per running query.
 const WAITING_FACTOR: usize = 16;
 
-/// The answer of a query. Dropping it ends the query.
+/// The response messages of a query. Dropping the receiver cancels the query.
 pub(crate) type Messages = mpsc::Receiver<Result<Vec<u8>>>;
 
-/// What the queries of a node share.
+/// The memory budget and the concurrency limits that all queries of a node share.
 pub(crate) struct Queries {
     memory: Arc<Memory>,
     running: Arc<Semaphore>,
@@ -38,14 +39,14 @@ pub(crate) struct Queries {
     patience: Duration,
 }
 
-/// The right to run a query.
+/// A permit to run a query.
 pub(crate) struct Turn {
     memory: Arc<Memory>,
     patience: Duration,
     _permit: OwnedSemaphorePermit,
 }
 
-/// Lets the thread of a query wait for the store and for the client.
+/// Lets the blocking thread of a query wait for the asynchronous store and client.
 struct Bridge {
     runtime: Handle,
     clock: Arc<dyn Clock>,
@@ -66,11 +67,11 @@ impl Queries {
         }
     }
 
-    /// Waits until a query may run.
+    /// Waits for a permit to run a query.
     ///
     /// # Errors
     ///
-    /// `SlowDown` if too many wait, or it takes too long.
+    /// `SlowDown` if too many queries are waiting, or on timeout.
     pub(crate) async fn turn(&self, clock: &dyn Clock) -> Result<Turn> {
         let _waiting = self.waiting.try_acquire().map_err(|_| ErrorCode::SlowDown)?;
         tokio::select! {
@@ -86,7 +87,7 @@ impl Turn {
     /// Starts `query`, whose last message is `End` or an error.
     pub(crate) fn start(self, env: &Env, query: Query, object: QueriedObject) -> Messages {
         let (messages, answer) = mpsc::channel(2);
-        // A client that was too slow must still learn that its answer is incomplete.
+        // Reserve a slot for the error, so that a slow client still learns that its response is incomplete.
         let last = messages.clone().try_reserve_owned().expect("the channel is new");
         let (runtime, clock) = (Handle::current(), env.clock.clone());
         let bridge = Bridge { runtime, began: clock.now().0, clock, object: object.into(), messages, turn: self };

@@ -1,4 +1,4 @@
-//! [`QueriedObject`]: ranges of one object, never of two that had the same key.
+//! [`QueriedObject`]: range reads for a query, which fail if the object is replaced in between.
 
 use std::ops::Range;
 
@@ -16,16 +16,16 @@ pub(crate) struct QueriedObject {
     key: String,
     wanted: GetRequest,
     object: Object,
-    /// The last read, whose range is what it has yet to give.
+    /// The reader of the last read. Its range is the part that has not been returned yet.
     reader: Option<ObjectReader>,
 }
 
 impl QueriedObject {
-    /// Finds the version that all reads will be of.
+    /// Looks up the version that all reads will use.
     ///
     /// # Errors
     ///
-    /// As HeadObject.
+    /// The errors of HeadObject.
     pub(crate) async fn find(store: &Store, bucket: &Bucket, key: &str, mut wanted: GetRequest) -> Result<Self> {
         let object = store.head_range(bucket, key, wanted.clone()).await?.object;
         wanted.version = wanted.version.or(object.version.filter(|_| bucket.shadow.is_none()));
@@ -36,7 +36,7 @@ impl QueriedObject {
         self.object.size
     }
 
-    /// The first bytes of a range that is not empty.
+    /// Reads the first bytes of `range`, which must not be empty.
     pub(super) async fn read(&mut self, range: Range<u64>) -> Result<Bytes> {
         let mut reader = match self.reader.take().filter(|reader| reader.range == range) {
             Some(reader) => reader,

@@ -1,4 +1,4 @@
-//! The settings of a bucket as a backup keeps them, and in which order a restore brings them back.
+//! Restoring bucket settings from a backup, and the order in which they are applied.
 
 use bucket_config::{
     Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, LoggingStatus,
@@ -16,14 +16,14 @@ use super::kind;
 use crate::error::{ErrorCode, Result};
 use crate::frontend::Frontend;
 
-/// A kind of configuration, and what checks one for the bucket with some name.
+/// A kind of configuration, with a function that validates a document of that kind for a bucket name.
 type Checked = (ConfigurationKind, fn(&str, &str) -> Result<()>);
 
 fn checked<D: Document>() -> Checked {
     (kind::<D>(), |text, bucket| Ok(D::parse(text.as_bytes(), bucket).map(drop)?))
 }
 
-/// What decides who has access.
+/// Returns the configurations that control access.
 fn protecting() -> [Checked; 7] {
     [
         checked::<PublicAccessBlock>(),
@@ -36,7 +36,8 @@ fn protecting() -> [Checked; 7] {
     ]
 }
 
-/// All others but the lifecycle rules. The default encryption is among them: its key may be lost with the cluster.
+/// Returns all other configurations except lifecycle rules. They include the default encryption, because its key may
+/// have been lost together with the cluster.
 fn finishing() -> [Checked; 7] {
     [
         checked::<Cors>(),
@@ -49,33 +50,33 @@ fn finishing() -> [Checked; 7] {
     ]
 }
 
-/// Refuses a configuration that the bucket with this name could not have been given.
+/// Validates a configuration for the bucket with this name.
 pub(super) fn check(kind: u8, text: &str, bucket: &str) -> Result<()> {
     let all = [&protecting()[..], &finishing(), &[checked::<Lifecycle>()]].concat();
     let (_, check) = all.into_iter().find(|(known, _)| known.0.get() == kind).ok_or(ErrorCode::NotImplemented)?;
     check(text, bucket)
 }
 
-/// Object lock with a default retention as in [`Settings::retention`].
+/// Converts a default retention from the form of [`Settings::retention`] to an Object Lock configuration.
 pub(super) fn lock((is_compliance, counts_years, count): (bool, bool, u32)) -> BucketLock {
     let mode = if is_compliance { RetentionMode::Compliance } else { RetentionMode::Governance };
     let period = if counts_years { RetentionPeriod::Years(count) } else { RetentionPeriod::Days(count) };
     BucketLock { default: Some(DefaultRetention { mode, period }) }
 }
 
-/// Has a bucket that is not bound follow `document`.
+/// Sets and activates the lifecycle rules in `document`. The bucket must not be bound to a replication source.
 pub(super) async fn set_lifecycle(frontend: &Frontend, bucket: &Bucket, document: &Lifecycle) -> Result<()> {
     let rules = lifecycle::rules(frontend.config.lifecycle_day, document.enabled());
     let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
     Ok(frontend.store.buckets().set_lifecycle(bucket, Some(lifecycle)).await?)
 }
 
-/// Before the first object.
+/// Restores the access control settings. Runs before the first object is restored.
 pub(crate) async fn protect(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
     set(store, bucket, settings, &protecting()).await
 }
 
-/// After the last one. Makes the bucket writable.
+/// Restores the remaining settings and makes the bucket writable. Runs after the last object is restored.
 pub(crate) async fn finish(
     frontend: &Frontend,
     bucket: &Bucket,

@@ -1,4 +1,4 @@
-//! What a bucket gives to new objects whose requests do not say.
+//! Bucket defaults for new objects: encryption and storage class.
 
 use bucket_config::{BucketEncryption, DefaultStorageClass};
 use encryption::Protection;
@@ -9,11 +9,11 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::header::encryption::{Requested, requested};
 use crate::header::metadata;
 
-/// How to encrypt the object that a request with these headers makes in a bucket with these settings.
+/// Determines the encryption of a new object from the request headers and the bucket's settings.
 ///
 /// # Errors
 ///
-/// `InvalidArgument`, `InvalidEncryptionAlgorithmError`; `AccessDenied` for what the bucket blocks.
+/// `InvalidArgument`, `InvalidEncryptionAlgorithmError`; `AccessDenied` for a method that the bucket blocks.
 pub(crate) fn protection(headers: &HeaderMap, settings: &Settings) -> Result<Option<Protection>> {
     let bucket = settings.encryption.as_ref();
     let bucket_key = bucket.is_some_and(BucketEncryption::has_bucket_key);
@@ -29,7 +29,7 @@ pub(crate) fn protection(headers: &HeaderMap, settings: &Settings) -> Result<Opt
     })
 }
 
-/// The storage class of the object that a request with these headers makes in a bucket with these settings; `None` is
+/// Determines the storage class of a new object from the request headers and the bucket's settings. `None` means
 /// `STANDARD`.
 ///
 /// # Errors

@@ -1,11 +1,12 @@
-//! [`Heir`]: a replica, or a bucket that is being restored, with the settings that it inherits.
+//! [`Heir`]: inheritance of bucket settings by a replica, or by a bucket that is being restored.
 //!
-//! The replica stores the last offer of its source, so a promotion needs no source. Three rules decide the rest:
+//! The replica stores the last settings that its source sent (the offer), so a promotion does not need the source. A
+//! takeover binds an existing bucket to a new source and overwrites it. Three rules apply:
 //!
-//! 1. A value that somebody has set at the replica stays. Only a takeover replaces it, and never a public access block.
-//! 2. Nothing that grants access or deletes data applies before the promotion (`translation`).
-//! 3. A request of the operator applies all offered values. Another one applies those that its caller may set
-//!    (`rights`), during a takeover or where the bucket already has a value of the source.
+//! 1. A value that was set at the replica is kept. Only a takeover replaces it, and never a public access block.
+//! 2. No setting that grants access or deletes data applies before the promotion (`translation`).
+//! 3. A request of the operator applies all offered values. Any other request applies only the values that its caller
+//!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source.
 
 use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
 use iam::PublicAccessBlock;
@@ -28,9 +29,10 @@ const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("not 
 /// Whether a request may apply offered values.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// It may.
+    /// The request may apply all offered values.
     Operator,
-    /// It may store an offer, and reinstate the bucket's own values. Anything else needs the right to set the value.
+    /// The request may store an offer and reinstate the bucket's own values. Other changes need permission to set the
+    /// value.
     Limited,
 }
 
@@ -38,7 +40,7 @@ pub(crate) enum Trust {
 pub(crate) struct Heir<'a> {
     frontend: &'a Frontend,
     bucket: Bucket,
-    /// `None` for an ordinary or paired bucket.
+    /// The fencing token of the source. `None` for an ordinary bucket or one in a two-way replication.
     binding: Option<Binding>,
     current: Values,
     state: Inheritance,
@@ -49,7 +51,7 @@ pub(crate) struct Heir<'a> {
 /// A setting after the promotion.
 struct Outcome {
     value: Option<Value>,
-    /// Why that is not the value of the source.
+    /// The reason why the value differs from that of the source.
     note: Option<String>,
 }
 
@@ -57,7 +59,7 @@ struct Outcome {
 type Changes = Vec<(u8, Option<Value>)>;
 
 impl<'a> Heir<'a> {
-    /// Reads `bucket` as it is now.
+    /// Loads the current settings and inheritance state of `bucket`.
     pub(crate) async fn load(frontend: &'a Frontend, bucket: &Bucket) -> Result<Self> {
         let (buckets, records) = (frontend.store.buckets(), frontend.store.records());
         let bucket = Some(buckets.find(&bucket.name).await?).filter(|found| found.id == bucket.id);
@@ -73,8 +75,8 @@ impl<'a> Heir<'a> {
         Ok(Self { frontend, bucket, binding, current, saved: state.clone(), state })
     }
 
-    /// Takes the offer of the source with this binding, and applies what a replica may have of the `settable` kinds.
-    /// A policy that `shuts_out` the source waits for the promotion.
+    /// Stores the offer of the source with this binding, and applies the `settable` kinds as far as a replica may have
+    /// them. If `shuts_out` is set, the policy would lock out the source and is deferred until the promotion.
     pub(crate) async fn receive(
         mut self,
         binding: Binding,
@@ -98,7 +100,7 @@ impl<'a> Heir<'a> {
                 self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
             }
         } else if trust == Trust::Limited {
-            // A new Deny statement could shut this key out, and nobody has asked for it.
+            // A new Deny statement could lock out this access key, although no operator requested the change.
             settable.retain(|kind| self.current.contains_key(kind));
         }
         if shuts_out && settable.contains(&BucketPolicy::KIND) {
@@ -112,8 +114,8 @@ impl<'a> Heir<'a> {
         self.save().await
     }
 
-    /// Binds a bucket that may have settings of its own to a new source. Its lifecycle rules are set aside if they
-    /// are `settable`, and refuse the claim otherwise.
+    /// Binds a bucket that may have its own settings to a new source. Its lifecycle rules are set aside if they are
+    /// `settable`. Otherwise they make the claim fail.
     pub(crate) async fn claim(self, claim: Claim, settable: &[u8]) -> Result<()> {
         let obstacles = settable.contains(&Lifecycle::KIND).then_some(Lifecycle::KIND);
         self.claim_without(claim, None, obstacles.as_slice(), LifecycleRules::Kept).await
@@ -142,7 +144,7 @@ impl<'a> Heir<'a> {
         self.claim_without(claim, offer, &obstacles, rules).await
     }
 
-    /// Ends a complete restore. Own values come back where the backup has none.
+    /// Finishes a complete restore. The bucket's own values are reinstated for settings that the backup lacks.
     pub(crate) async fn finish(mut self, settings: &Settings, rules: LifecycleRules) -> Result<()> {
         backup::finish(self.frontend, &self.bucket, settings, rules).await?;
         let restored = settings.values();
@@ -152,7 +154,8 @@ impl<'a> Heir<'a> {
         self.forget().await
     }
 
-    /// Makes the bucket an ordinary one. Returns what has changed, and what still differs from the source.
+    /// Promotes the replica to an ordinary bucket. Returns the settings that changed and those that still differ from
+    /// the source.
     pub(crate) async fn promote(mut self, trust: Trust) -> Result<Comparison> {
         let mut comparison = self.compare().await;
         if self.state.offer.is_some() || !self.state.set_aside.is_empty() {
@@ -225,7 +228,7 @@ impl<'a> Heir<'a> {
         Comparison { stamp: Some(offer.stamp()), differences }
     }
 
-    /// The values that were set aside, except lifecycle rules that an offer supersedes.
+    /// Returns the values that were set aside, except lifecycle rules that an offer supersedes.
     fn reinstated(&self) -> Changes {
         let has_rules = |offer: &Offer| offer.settings.configurations.contains_key(&Lifecycle::KIND);
         let is_superseded = |kind| kind == Lifecycle::KIND && self.state.offer.as_ref().is_some_and(has_rules);
@@ -243,7 +246,7 @@ impl<'a> Heir<'a> {
         self.frontend.store.records().require_level()?;
         let (previous, mut changes, mut undo) = (self.state.clone(), Changes::new(), Changes::new());
         let source = claim.binding.source;
-        // Values that are set aside must outlast a crash before the bucket is bound, and one after it is released.
+        // Values that are set aside must survive a crash before the bucket is bound, and one after it is released.
         self.state = Inheritance { source, offer, is_takeover: true, outlasts_binding: true, ..previous.clone() };
         for &kind in obstacles {
             let Some(value) = self.current.get(&kind).cloned() else { continue };
@@ -288,7 +291,7 @@ impl<'a> Heir<'a> {
         self.state.is_takeover = false;
     }
 
-    /// Applies what a replica may have of these kinds before its promotion.
+    /// Applies the settings of these kinds in the restricted form that a replica has before its promotion.
     async fn restrict(&mut self, kinds: &[u8]) -> Result<()> {
         let mut changes = Changes::new();
         for (kind, _) in KINDS {
@@ -306,13 +309,13 @@ impl<'a> Heir<'a> {
         self.current.get(&kind).is_some_and(|value| !self.state.adopted.contains(&value.stamp(kind)))
     }
 
-    /// The value of the source, with the name of this bucket.
+    /// Returns the source's value, rewritten to use the name of this bucket.
     fn renamed(&self, kind: u8) -> Option<Value> {
         let offer = self.state.offer.as_ref()?;
         Some(translation::renamed(kind, &offer.settings.values().remove(&kind)?, offer, &self.bucket))
     }
 
-    /// The value of the source for this bucket, or why the bucket cannot have it.
+    /// Returns the source's value for this bucket, or the reason why the bucket cannot use it.
     async fn offered(&self, kind: u8) -> Option<Result<Value>> {
         let (offer, value) = (self.state.offer.as_ref()?, self.renamed(kind)?);
         if self.current.get(&kind) == Some(&value) {
@@ -326,7 +329,8 @@ impl<'a> Heir<'a> {
         Some(checked.map(|()| value))
     }
 
-    /// Whether the bucket's own public access block refuses a public policy, or else a public ACL.
+    /// Returns whether the bucket's own public access block rejects a public policy or, for any other `kind`, a public
+    /// ACL.
     fn blocks(&self, kind: u8) -> bool {
         let Some(Value::Document(text)) = self.current.get(&PublicAccessBlock::KIND) else { return false };
         let blocks = |block: PublicAccessBlock| {
@@ -356,7 +360,7 @@ impl<'a> Heir<'a> {
                 let is_encryption = kind == BucketEncryption::KIND;
                 let fallback = is_encryption.then(|| Value::Document(translation::SSE_S3.to_owned()));
                 let note = format!("the value of the source cannot be used here: {}", error.message());
-                // A policy that is refused for what it allows must still deny.
+                // If a policy is rejected because of its Allow statements, its Deny statements must still apply.
                 let policy = self.renamed(kind).filter(|_| kind == BucketPolicy::KIND);
                 let denials = policy.and_then(|policy| translation::valid_denials(&policy, &self.bucket.name));
                 Outcome { value: denials.or(aside).or(current).or(fallback), note: Some(note) }
@@ -364,14 +368,15 @@ impl<'a> Heir<'a> {
         }
     }
 
-    /// Writes the values that differ. They are recorded as adopted first, so that a crash makes none the bucket's own.
+    /// Writes the values that differ. They are first recorded as adopted from the source, so that after a crash none is
+    /// mistaken for the bucket's own.
     async fn apply(&mut self, mut changes: Changes) -> Result<()> {
         changes.retain(|(kind, value)| value.as_ref() != self.current.get(kind));
         if changes.is_empty() {
             return Ok(());
         }
         self.state.adopted.extend(changes.iter().filter_map(|(kind, value)| Some(value.as_ref()?.stamp(*kind))));
-        // The new offer is stored last: the source takes its stamp as the sign that it was applied.
+        // The new offer is stored last, because the source treats its stamp as confirmation that it was applied.
         self.store(Inheritance { adopted: self.state.adopted.clone(), ..self.saved.clone() }).await?;
         for (kind, value) in changes {
             self.write(kind, value.as_ref(), self.binding).await?;
@@ -398,7 +403,7 @@ impl<'a> Heir<'a> {
             }
             (QUOTA, None) => buckets.set_quota(bucket, None).await?,
             (Lifecycle::KIND, None) => buckets.set_lifecycle(bucket, None).await?,
-            // A bound bucket follows no rules. It only shows their document.
+            // A bound bucket stores the lifecycle document but does not execute its rules.
             (Lifecycle::KIND, Some(Value::Document(text))) if binding.is_none() => {
                 backup::set_lifecycle(self.frontend, bucket, &Lifecycle::parse(text.as_bytes(), &bucket.name)?).await?;
             }
@@ -435,7 +440,7 @@ impl<'a> Heir<'a> {
     }
 }
 
-/// The numbers of all [`KINDS`].
+/// Returns the numbers of all [`KINDS`].
 pub(super) fn all_kinds() -> Vec<u8> {
     KINDS.map(|(kind, _)| kind).to_vec()
 }

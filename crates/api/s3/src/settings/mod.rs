@@ -1,7 +1,7 @@
-//! All configurations of a bucket together: read once, kept as long as nothing about them changes.
+//! The combined configuration of a bucket, cached until it changes.
 //!
-//! The metadata has each as a document, which `bucket-config` reads. [`SettingsCache`] keeps them for the requests that
-//! follow.
+//! The metadata stores each configuration as a document, which `bucket-config` parses. [`SettingsCache`] keeps the
+//! parsed documents for later requests.
 
 pub(crate) mod backup;
 mod defaults;
@@ -27,41 +27,41 @@ pub(crate) use defaults::{protection, storage_class};
 
 use crate::error::{ErrorCode, Result};
 
-/// What is configured for one bucket.
+/// The parsed configurations of one bucket.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
-    /// Who may do what.
+    /// The bucket policy.
     pub(crate) policy: Option<BucketPolicy>,
-    /// What the public may not.
+    /// The public access block.
     pub(crate) public_access: Option<PublicAccessBlock>,
-    /// Who owns its objects.
+    /// The ownership controls.
     pub(crate) ownership: Option<ObjectOwnership>,
-    /// The ACL of the bucket; without one it is its owner's alone.
+    /// The bucket ACL. Without one, the bucket is private to its owner.
     pub(crate) acl: Option<Acl>,
-    /// Its tags.
+    /// The bucket tags.
     pub(crate) tags: Option<Tags>,
-    /// Which pages of other origins may ask.
+    /// The CORS rules.
     pub(crate) cors: Option<Cors>,
-    /// When its objects expire.
+    /// The lifecycle rules.
     pub(crate) lifecycle: Option<Lifecycle>,
-    /// Who pays.
+    /// The Requester Pays setting.
     pub(crate) payer: Option<Payer>,
-    /// How its new objects are encrypted.
+    /// The default encryption.
     pub(crate) encryption: Option<BucketEncryption>,
-    /// What browsers see.
+    /// The website configuration.
     pub(crate) website: Option<Website>,
-    /// Where the log of its requests goes.
+    /// The server access logging configuration.
     pub(crate) logging: Option<Arc<Logging>>,
-    /// Whether it may be asked for by its accelerated host.
+    /// The Transfer Acceleration status.
     pub(crate) acceleration: Option<Acceleration>,
-    /// Whether policies may decide by its tags.
+    /// Whether attribute-based access control is enabled, so that policy conditions can use the bucket's tags.
     pub(crate) abac: Option<Abac>,
-    /// The storage class of new objects that name none.
+    /// The default storage class of new objects.
     pub(crate) storage_class: Option<DefaultStorageClass>,
 }
 
 impl Settings {
-    /// Whether the policy or the ACL lets the public in.
+    /// Returns whether the policy or the ACL grants public access that the public access block does not suppress.
     pub(crate) fn is_public(&self) -> bool {
         let block = self.public_access.unwrap_or_default();
         let by_policy = self.policy.as_ref().is_some_and(|document| document.policy().is_public());
@@ -69,24 +69,24 @@ impl Settings {
         by_policy && !block.restrict_public_buckets || by_acl && !block.ignore_public_acls
     }
 
-    /// Whose its objects are. Buckets without the setting do as all buckets did before there was one.
+    /// Returns the object ownership. The default is `ObjectWriter`, which all buckets had before the setting existed.
     pub(crate) fn ownership(&self) -> ObjectOwnership {
         self.ownership.unwrap_or(ObjectOwnership::ObjectWriter)
     }
 
-    /// The tags that policies may decide by.
+    /// Returns the tags for policy conditions, if attribute-based access control is enabled.
     pub(crate) fn deciding_tags(&self) -> Option<&BTreeMap<String, String>> {
         let counts = self.abac == Some(Abac::Enabled);
         self.tags.as_ref().filter(|_| counts).map(|Tags(tags)| tags)
     }
 
-    /// The ACL of the bucket `bucket`.
+    /// Returns the ACL of `bucket`.
     pub(crate) fn acl(&self, bucket: &Bucket) -> Acl {
         self.acl.clone().unwrap_or_else(|| Acl::private(&bucket.owner))
     }
 
-    /// What still counts for a deleted bucket and its snapshots: the tags by which policies of users decide, and what a
-    /// fork inherits.
+    /// Loads the settings that still apply to a deleted bucket and its snapshots: the tags that user policies evaluate,
+    /// and the default encryption that a fork inherits.
     pub(crate) async fn of_deleted(store: &Store, bucket: &Bucket) -> Result<Self> {
         let bucket = &Bucket { id: bucket.snapshot_of.unwrap_or(bucket.id), ..bucket.clone() };
         Ok(Self {
@@ -117,7 +117,8 @@ impl Settings {
     }
 }
 
-/// Reads one configuration. One that cannot be read, which newer software may have written, lets nobody in.
+/// Reads one configuration. An unparsable one, which a newer release may have written, fails the request rather than
+/// being ignored.
 pub(crate) async fn read<D: Document>(store: &Store, bucket: &Bucket) -> Result<Option<D>> {
     let Some(stored) = store.buckets().configuration(bucket, kind::<D>()).await? else { return Ok(None) };
     match D::parse(&stored, &bucket.name) {
@@ -129,29 +130,29 @@ pub(crate) async fn read<D: Document>(store: &Store, bucket: &Bucket) -> Result<
     }
 }
 
-/// Names the configuration `D` in the metadata.
+/// Returns the identifier of the configuration `D` in the metadata.
 pub(crate) fn kind<D: Document>() -> ConfigurationKind {
     ConfigurationKind::new(D::KIND).expect("kinds are not zero")
 }
 
-/// Most buckets whose settings are kept in memory.
+/// The maximum number of buckets in the settings cache.
 const BUCKETS_MAX: usize = 4096;
 
-/// Settings of the buckets that were asked for recently.
+/// A cache of the settings of recently used buckets.
 ///
-/// An entry counts only for the stamp it was read under, which every request compares with the bucket's record: what is
-/// set through one node acts at once on all of them.
+/// An entry is valid only for the configuration timestamp under which it was read. Every request compares that with the
+/// bucket's record, so a change through one node takes effect immediately on all nodes.
 #[derive(Default)]
 pub(crate) struct SettingsCache {
     entries: Mutex<BTreeMap<BucketId, (Hlc, Arc<Settings>)>>,
 }
 
 impl SettingsCache {
-    /// The settings of `bucket`, not older than its record.
+    /// Returns the settings of `bucket`, which are at least as new as its record.
     ///
     /// # Errors
     ///
-    /// `InternalError` for one that cannot be read, and what the store fails with.
+    /// `InternalError` for an unparsable configuration, and the errors of the store.
     pub(crate) async fn settings(&self, store: &Store, bucket: &Bucket) -> Result<Arc<Settings>> {
         if let Some(settings) = self.find(bucket) {
             return Ok(settings);
@@ -173,7 +174,8 @@ impl SettingsCache {
     fn keep(&self, bucket: &Bucket, settings: Arc<Settings>) {
         let mut entries = self.entries.lock();
         if BUCKETS_MAX <= entries.len() && !entries.contains_key(&bucket.id) {
-            // Any other will do: with so many buckets in use, none is much likelier to be asked for than another.
+            // Evict an arbitrary entry. With this many active buckets, none is much more likely to be used than
+            // another.
             let after = entries.range(bucket.id..).next().or_else(|| entries.iter().next());
             if let Some(victim) = after.map(|(id, _)| *id) {
                 entries.remove(&victim);

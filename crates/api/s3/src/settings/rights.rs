@@ -1,4 +1,4 @@
-//! The rights that a source needs to take a bucket over, and to replace each of its settings.
+//! The permissions that a replication source needs to take over a bucket and to replace each of its settings.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ const ACTIONS: [(u8, &[Action]); 16] = [
     (Lifecycle::KIND, &[Action::PutLifecycleConfiguration]),
 ];
 
-/// The kinds of settings that the caller may set and remove with ordinary requests.
+/// Returns the kinds of settings that the caller may set and remove with ordinary requests.
 pub(crate) fn settable_kinds(frontend: &Frontend, request: &Request) -> Vec<u8> {
     if request.caller.is_operator() {
         return all_kinds();
@@ -47,7 +47,7 @@ pub(crate) fn settable_kinds(frontend: &Frontend, request: &Request) -> Vec<u8> 
     ACTIONS.into_iter().filter(|(_, actions)| actions.iter().all(may)).map(|(kind, _)| kind).collect()
 }
 
-/// The kinds of settings that a takeover by the caller replaces. An existing public access block is not among them.
+/// Returns the kinds of settings that a takeover by the caller replaces. An existing public access block is excluded.
 pub(crate) fn replaceable_kinds(frontend: &Frontend, request: &Request) -> Vec<u8> {
     if check_replaces_all(frontend, request).is_err() {
         return Vec::new();
@@ -57,7 +57,7 @@ pub(crate) fn replaceable_kinds(frontend: &Frontend, request: &Request) -> Vec<u
     kinds
 }
 
-/// Whether the Deny statements of `offer` would refuse the requests by which the caller replicates to the bucket.
+/// Returns whether the Deny statements of `offer` would reject the caller's replication requests to the bucket.
 pub(crate) fn is_shut_out_by(frontend: &Frontend, request: &Request, offer: &Offer) -> bool {
     let BucketAccess { bucket, settings } = request.access();
     let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| !request.caller.is_operator());
@@ -72,7 +72,8 @@ pub(crate) fn is_shut_out_by(frontend: &Frontend, request: &Request, offer: &Off
     [Action::ExportBucket, Action::ReceiveReplica].into_iter().any(is_refused)
 }
 
-/// Who takes a bucket over, or pairs it, can replace all that it holds, and lift what locks can be lifted.
+/// Authorizes a takeover or the start of a two-way replication. Either can replace all contents of the bucket and
+/// remove any lock that is removable.
 pub(crate) fn check_replaces_all(frontend: &Frontend, request: &Request) -> Result<()> {
     if request.caller.is_operator() {
         return Ok(());

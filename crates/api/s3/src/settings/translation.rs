@@ -18,7 +18,7 @@ pub(super) const SSE_S3: &str = "<ServerSideEncryptionConfiguration><Rule><Apply
     </ServerSideEncryptionConfiguration>";
 const RETENTION_YEARS_MAX: u32 = 100;
 
-/// The offered value as `bucket` would store it. Only a policy changes, because it names its bucket.
+/// Returns the offered value as `bucket` would store it. Only a policy changes, because it contains its bucket's name.
 pub(super) fn renamed(kind: u8, value: &Value, offer: &Offer, bucket: &Bucket) -> Value {
     let (Value::Document(text), BucketPolicy::KIND) = (value, kind) else { return value.clone() };
     let arn = |name: &str, end: &str| format!("arn:aws:s3:::{name}{end}");
@@ -66,15 +66,16 @@ async fn check_key(frontend: &Frontend, bucket: &Bucket, text: &str) -> Result<(
     Ok(frontend.store.records().check_protection(bucket, protection.as_ref()).await?)
 }
 
-/// Whether a setting waits for the promotion: it could grant access, delete snapshots, or obstruct the source.
+/// Returns whether a setting is deferred until the promotion, because it could grant access, delete snapshots, or
+/// obstruct the source.
 pub(super) fn is_deferred(kind: u8, current: &Values) -> bool {
     let deferred = [ObjectOwnership::KIND, Abac::KIND, Payer::KIND, LoggingStatus::KIND, QUOTA];
     let tags_decide = kind == Tags::KIND && current.contains_key(&Abac::KIND);
     deferred.contains(&kind) || kind == Schedule::KIND.0.get() || tags_decide
 }
 
-/// Restricts a value until the promotion: no ACL, the Deny statements of a policy, and disabled
-/// lifecycle rules.
+/// Restricts a value until the promotion. An ACL is dropped, a policy keeps only its Deny statements, and lifecycle
+/// rules are disabled.
 pub(super) fn restricted(kind: u8, value: Value, bucket: &str) -> Result<Option<Value>> {
     Ok(match (kind, value) {
         (BucketPolicy::KIND, Value::Document(text)) => denials(&text)?.map(Value::Document),
@@ -84,14 +85,14 @@ pub(super) fn restricted(kind: u8, value: Value, bucket: &str) -> Result<Option<
     })
 }
 
-/// The same lifecycle rules, all disabled.
+/// Returns the lifecycle document with all rules disabled.
 pub(super) fn disabled(text: &str, bucket: &str) -> Result<String> {
     let mut document = Lifecycle::parse(text.as_bytes(), bucket)?;
     document.disable();
     Ok(document.write())
 }
 
-/// Whether a policy or an ACL grants something to everybody.
+/// Returns whether a policy or an ACL grants public access.
 pub(super) fn is_public(kind: u8, value: &Value, bucket: &str) -> bool {
     match (kind, value) {
         (BucketPolicy::KIND, Value::Document(text)) => {
@@ -117,13 +118,13 @@ pub(super) fn consequence(kind: u8, value: &Value, bucket: &str) -> String {
     }
 }
 
-/// The Deny statements of a policy, if it has any and they are a valid policy of `bucket`.
+/// Returns the Deny statements of a policy, if it has any and they form a valid policy for `bucket`.
 pub(super) fn valid_denials(policy: &Value, bucket: &str) -> Option<Value> {
     let Value::Document(text) = policy else { return None };
     denials(text).ok()?.filter(|text| BucketPolicy::parse(text.as_bytes(), bucket).is_ok()).map(Value::Document)
 }
 
-/// Whether `policy` contains each Deny statement of `source`.
+/// Returns whether `policy` contains each Deny statement of `source`.
 pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> bool {
     let [present, wanted] = [policy, source].map(|value| {
         let Some(Value::Document(text)) = value else { return Vec::new() };
@@ -135,7 +136,7 @@ pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> boo
     wanted.iter().all(|statement| statement["Effect"] != "Deny" || present.contains(statement))
 }
 
-/// Removes from a statement what has no effect: its `Sid`, the order of lists, and the brackets around one value.
+/// Normalizes a statement for comparison: removes its `Sid`, sorts lists, and unwraps single-element lists.
 fn normalize(json: &mut Json) {
     match json {
         Json::Object(members) => {
@@ -148,7 +149,7 @@ fn normalize(json: &mut Json) {
     }
 }
 
-/// The policy with its Deny statements alone, if it has any.
+/// Returns the policy with only its Deny statements, or `None` if it has none.
 fn denials(text: &str) -> Result<Option<String>> {
     let mut policy: Json = serde_json::from_str(text).map_err(|_| ErrorCode::MalformedPolicy)?;
     let slot = policy.get_mut("Statement").ok_or(ErrorCode::MalformedPolicy)?;

@@ -26,7 +26,7 @@ pub(super) fn expand(text: &str, bucket: &str) -> Option<String> {
     is_changed.then(|| policy.to_string())
 }
 
-/// Takes a member of a policy that is either one value or a list.
+/// Takes a policy field that is either one value or a list, and returns it as a list.
 pub(super) fn take_list(slot: &mut Json) -> Vec<Json> {
     match slot.take() {
         Json::Array(all) => all,
@@ -34,7 +34,7 @@ pub(super) fn take_list(slot: &mut Json) -> Vec<Json> {
     }
 }
 
-/// Returns the patterns that begin with `bucket` and together match what `pattern` matches of it and its objects.
+/// Returns patterns that start with `bucket` and together match the same resources of that bucket as `pattern`.
 fn in_bucket(pattern: &str, bucket: &str) -> Vec<String> {
     let itself = remainders(pattern, bucket).contains("").then(|| bucket.to_owned());
     let keys = remainders(pattern, &format!("{bucket}/"));
@@ -43,7 +43,7 @@ fn in_bucket(pattern: &str, bucket: &str) -> Vec<String> {
     itself.into_iter().chain(needed.map(|rest| format!("{bucket}/{rest}"))).collect()
 }
 
-/// Returns each end of `pattern` that can be left after it has matched `text`. A star also matches slashes.
+/// Returns each suffix of `pattern` that can remain after it has matched `text`. A `*` also matches slashes.
 fn remainders<'a>(pattern: &'a str, text: &str) -> BTreeSet<&'a str> {
     let with_empty_stars = |rest: &'a str| [rest, rest.trim_start_matches('*')];
     let mut rests = BTreeSet::from(with_empty_stars(pattern));

@@ -1,5 +1,5 @@
-//! Buckets as websites: `GET http://BUCKET.WEBSITE-DOMAIN/PATH` by browsers, which sign nothing and read HTML (S3 user
-//! guide, "Hosting a static website using Amazon S3").
+//! Static website hosting: anonymous `GET http://BUCKET.WEBSITE-DOMAIN/PATH` requests, with errors as HTML pages (S3
+//! user guide, "Hosting a static website using Amazon S3").
 
 mod page;
 
@@ -25,7 +25,7 @@ use crate::response::{self, Response};
 use crate::target::{Target, check_key};
 use page::ErrorPage;
 
-/// A request of a browser.
+/// A website request.
 struct Visit<'a> {
     bucket: &'a str,
     head: &'a Parts,
@@ -33,7 +33,7 @@ struct Visit<'a> {
 }
 
 impl Visit<'_> {
-    /// What the browser has asked for, whatever it will get.
+    /// Returns the requested resource, before redirects and index documents are applied.
     fn target(&self) -> Target {
         let path = self.head.uri.path();
         let key = uri::decode(path.strip_prefix('/').unwrap_or(path)).unwrap_or_default();
@@ -42,7 +42,7 @@ impl Visit<'_> {
     }
 }
 
-/// Why there is no page, and why not even the page for that, if there should be one.
+/// The error of a website request, and the error of fetching the custom error document if that also failed.
 struct Failed {
     error: Error,
     error_page: Option<Error>,
@@ -55,7 +55,7 @@ impl From<Error> for Failed {
 }
 
 impl Frontend {
-    /// Answers a browser that visits the website of `bucket`. Always answers: what goes wrong becomes a page.
+    /// Handles a request to the website of `bucket`. Every failure is converted into an error page.
     pub(crate) async fn visit(
         &self,
         bucket: &str,
@@ -110,8 +110,8 @@ impl Frontend {
         }
     }
 
-    /// What is answered where `key` is no page: the folder of that name, where the rules send such requests, the page
-    /// for errors.
+    /// Responds when `key` cannot be served. Tries a redirect to the folder of that name, then the routing rules, then
+    /// the error document.
     async fn instead(&self, visit: &Visit<'_>, pages: &Pages, key: &str, error: Error) -> Result<Response, Failed> {
         let status = error.code().status();
         let is_missing = status == StatusCode::NOT_FOUND || status == StatusCode::FORBIDDEN;
@@ -136,7 +136,7 @@ impl Frontend {
         }
     }
 
-    /// Reads an object as anybody may.
+    /// Reads an object as an anonymous caller.
     async fn fetch(&self, visit: &Visit<'_>, method: &Method, key: &str, headers: HeaderMap) -> Result<Response> {
         check_key(key)?;
         let operation = if *method == Method::HEAD { Operation::HeadObject } else { Operation::GetObject };
@@ -147,14 +147,14 @@ impl Frontend {
     }
 }
 
-/// The headers of a browser that decide what of a page it needs. None that mean something to S3 alone.
+/// Returns the conditional and range headers of a browser request. S3-specific headers are dropped.
 fn conditions(sent: &HeaderMap) -> HeaderMap {
     use http::header::{IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE, IF_UNMODIFIED_SINCE, RANGE};
     let names = [IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE, IF_UNMODIFIED_SINCE, RANGE];
     names.into_iter().filter_map(|name| sent.get(&name).map(|value| (name, value.clone()))).collect()
 }
 
-/// A page, or where its object says that it has moved to.
+/// Returns `page`, or a permanent redirect if its object has a website redirect location.
 fn moved(page: Response) -> Response {
     let Some(location) = page.headers().get(REDIRECT_LOCATION).cloned() else { return page };
     let mut moved = response::empty(StatusCode::MOVED_PERMANENTLY);

@@ -1,4 +1,4 @@
-//! Pages that tell of errors.
+//! HTML error pages for websites.
 
 use axum::body::Body;
 use http::header::CONTENT_TYPE;
@@ -8,17 +8,17 @@ use quick_xml::escape::escape;
 use crate::error::Error;
 use crate::response::{self, Response};
 
-/// The page about an error, in the form that Amazon S3 gives it.
+/// An error page in the format of Amazon S3.
 pub(super) struct ErrorPage<'a> {
     pub(super) error: &'a Error,
-    /// Why the page that the website has for errors cannot be shown.
+    /// The error that prevented serving the website's custom error document.
     pub(super) nested: Option<&'a Error>,
-    /// What support asks for.
+    /// The request ID and the host ID, for support requests.
     pub(super) ids: [(&'static str, &'a str); 2],
 }
 
 impl ErrorPage<'_> {
-    /// The answer to a request with `method`.
+    /// Builds the response to a request with `method`.
     pub(super) fn answer(&self, method: &Method) -> Response {
         let status = self.error.code().status();
         let mut answer = response::empty(status);
