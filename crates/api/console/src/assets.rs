@@ -1,4 +1,5 @@
-//! The style sheet, the scripts and the icon. Their addresses change with their content, so browsers keep them.
+//! Static assets: the style sheet, the scripts and the icon. Their URLs contain a content hash, so browsers can cache
+//! them.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,4 @@
-//! [`Console`]: one request from its head to its answer.
+//! [`Console`]: the entry point, which validates and routes each browser request.
 
 use std::net::SocketAddr;
 use std::pin::pin;

@@ -1,4 +1,4 @@
-//! [`Failure`]: why a page is not shown or a form not carried out, and how the browser is told.
+//! [`Failure`]: the error of a page or form, and its conversion into a response.
 
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};

@@ -1,4 +1,4 @@
-//! What keeps other sites out: checks of requests, headers of answers, and cookies.
+//! Protection against cross-site attacks: transport and CSRF checks, security headers, and cookies.
 
 use axum::response::Response;
 use http::header::{COOKIE, SET_COOKIE};

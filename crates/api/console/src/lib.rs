@@ -1,12 +1,16 @@
-//! The console: the store in a browser, as pages that the server renders.
+//! The web console, with pages rendered on the server.
 //!
-//! [`Console::answer`] takes a request below `/console`. `guard` checks where it comes from, `login` and `session` find
-//! out whose it is, and `pages` has one function a page and one a form. These ask the S3, IAM and admin APIs through
-//! `api`, and write HTML with the parts in `view`. A form is posted to the address of its page, and names what it does.
+//! [`Console::answer`] handles a request under `/console`. `guard` checks its origin. `login` and `session` identify
+//! the user. `pages` has one function for each page and each form. These functions call the S3, IAM and admin APIs
+//! through `api`, and render HTML with the components in `view`. A form is posted to the URL of its page and names its
+//! action.
 //!
-//! Invariants: every call is signed with the credentials of whoever is logged in, so this crate permits nothing itself;
-//! a GET changes nothing in the store; no text of users is written unescaped, and none of their files is a document of
-//! this origin. This crate knows nothing of the server's insides.
+//! Invariants:
+//!
+//! * Every API call is signed with the logged-in user's credentials, so this crate grants no permissions itself.
+//! * A GET request changes nothing in the store.
+//! * User-supplied text is always escaped, and user files are never served as documents of this origin.
+//! * This crate does not depend on the server's internals.
 
 mod api;
 mod assets;

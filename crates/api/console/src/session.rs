@@ -1,4 +1,4 @@
-//! [`Sessions`]: who is logged in to this node. A session holds credentials, never permissions (decision 0024).
+//! [`Sessions`]: the login sessions of this node. A session holds credentials, never permissions (decision 0024).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

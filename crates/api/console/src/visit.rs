@@ -1,4 +1,4 @@
-//! [`Visit`]: one request, as pages and forms see it.
+//! [`Visit`]: the request context that is passed to page and form handlers.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! [`Call`]: one request to an API, from its parts to its answer.
+//! [`Call`]: builds, signs and sends one API request, and reads its response.
 
 use admin_wire::Refusal;
 use axum::Router;

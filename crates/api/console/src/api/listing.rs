@@ -1,4 +1,4 @@
-//! Pages of keys and of versions.
+//! Paginated listings of keys and object versions.
 
 use http::Method;
 use s3_wire::uri::decode;

@@ -1,5 +1,5 @@
-//! [`Api`]: signed requests to S3, IAM and the admin API. They enter the routers that serve every other client, without
-//! a socket in between.
+//! [`Api`]: signed requests to S3, IAM and the admin API. The requests are passed in process to the routers that serve
+//! all other clients.
 
 mod call;
 pub(crate) mod listing;

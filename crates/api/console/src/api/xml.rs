@@ -1,4 +1,4 @@
-//! [`Xml`]: paths into the documents that the APIs answer with.
+//! [`Xml`]: path queries on the XML responses of the APIs.
 
 use s3_wire::xml::Element;
 

@@ -1,4 +1,4 @@
-//! Logging in and out. Every way of it ends with keys that STS knows.
+//! Login and logout. Every login method results in credentials that STS accepts.
 
 pub(crate) mod oidc;
 pub(crate) mod terminal;

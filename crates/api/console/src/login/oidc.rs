@@ -1,4 +1,4 @@
-//! Logging in at an OpenID Connect provider. Until the browser is back, only its cookie knows of the attempt.
+//! Login through an OpenID Connect provider. The state of a pending login is stored only in a browser cookie.
 
 use axum::response::Response;
 use http::StatusCode;

@@ -1,5 +1,5 @@
-//! `stonecrop login`: a terminal shows an address and a code, the user types the code there, and the terminal collects
-//! temporary keys. As in RFC 8628, the browser may be on another machine.
+//! The server side of `stonecrop login`. The terminal shows a URL and a code, the user enters the code at that URL, and
+//! the terminal polls for temporary credentials. As in RFC 8628, the browser may be on another machine.
 
 use std::collections::VecDeque;
 use std::time::Duration;

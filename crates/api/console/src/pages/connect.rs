@@ -1,4 +1,5 @@
-//! Connecting an application: a user of its own that may use one bucket, and the settings for its key.
+//! The page that connects an application. It creates a user with access to one bucket, and shows client settings for
+//! the user's access key.
 
 use axum::response::Response;
 use http::Method;

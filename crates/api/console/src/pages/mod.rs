@@ -1,4 +1,4 @@
-//! Every page that needs a login, and every form on it.
+//! The routing table of all pages that require a login, and of their forms.
 
 mod bucket;
 mod cluster;

@@ -1,4 +1,4 @@
-//! The first screen: am I safe, is there space, who uses it.
+//! The overview page: health status, capacity, request statistics and buckets.
 
 use admin_wire::activity::{Activity, Growth, Requests};
 use admin_wire::cluster::{Capacity, Overview};

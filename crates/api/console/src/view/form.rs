@@ -1,4 +1,4 @@
-//! Forms and their fields. A button names the action, which `pages` looks up.
+//! Forms and form fields. Each submit button names an action, which `pages` dispatches.
 
 use maud::{Markup, html};
 

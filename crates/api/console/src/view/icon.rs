@@ -1,4 +1,4 @@
-//! [`Icon`]: line drawings on a grid of 24, which screen readers pass over.
+//! [`Icon`]: line icons on a 24 by 24 grid, hidden from screen readers.
 
 use maud::{Markup, Render, html};
 

@@ -1,4 +1,4 @@
-//! The parts that pages are made of. `maud` escapes every value, and checks the templates when they are compiled.
+//! The HTML components of the pages. `maud` escapes every value and checks the templates at compile time.
 
 pub(crate) mod form;
 mod icon;

@@ -1,4 +1,4 @@
-//! [`Page`]: what stands around the content: menu, heading, and the notice of the last change.
+//! [`Page`]: the layout around the content, with the menu, the heading and the notice about the last change.
 
 use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};

@@ -1,4 +1,4 @@
-//! Tables, and the links between their pages.
+//! Tables and pagination.
 
 use maud::{Markup, html};
 

@@ -1,4 +1,4 @@
-//! Names, times and durations for people.
+//! Formats names, timestamps and durations for display.
 
 use env::UnixMillis;
 use maud::{Markup, html};

@@ -1,4 +1,4 @@
-//! Who may use a bucket: its policy, and what blocks public access.
+//! The access page of a bucket: its policy and its Block Public Access settings.
 
 use axum::response::Response;
 use http::Method;

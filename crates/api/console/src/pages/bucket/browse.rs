@@ -1,4 +1,4 @@
-//! What is in a folder, a page at a time.
+//! The object browser: a paginated listing of one folder.
 
 use axum::response::Response;
 use http::Method;

@@ -1,4 +1,5 @@
-//! One snapshot: what has changed since, and restoring it. `prefix` or `key` in the address narrow both.
+//! The page of one snapshot: lists later changes and restores the snapshot. The query parameter `prefix` or `key`
+//! limits the scope of both.
 
 use axum::response::Response;
 use http::Method;

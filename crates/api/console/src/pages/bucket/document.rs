@@ -1,5 +1,5 @@
-//! The settings of a bucket that are lists of rules. They are edited as S3's own XML, so that nothing of what other
-//! tools have set is lost.
+//! Bucket settings that are lists of rules. They are edited as S3 XML, which preserves everything that other tools have
+//! set.
 
 use axum::response::Response;
 use http::Method;

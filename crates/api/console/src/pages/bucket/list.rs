@@ -1,4 +1,4 @@
-//! All buckets; making and deleting one.
+//! The bucket list, and the creation and deletion of buckets.
 
 use admin_wire::buckets::{Buckets, ListedBucket};
 use axum::response::Response;

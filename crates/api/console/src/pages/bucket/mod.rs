@@ -1,4 +1,4 @@
-//! Buckets: the list of them, and the tabs of one.
+//! The bucket pages, and their shared tabs and breadcrumbs.
 
 pub(super) mod access;
 pub(super) mod browse;

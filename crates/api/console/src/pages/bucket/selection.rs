@@ -1,4 +1,4 @@
-//! Deleting and undeleting the objects and folders that are ticked in a listing.
+//! Deletes or undeletes the objects and folders that are selected in a listing.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The settings of a bucket that are a few fields. Lists of rules are in `document`.
+//! Bucket settings that consist of a few fields. Rule lists are in `document`.
 
 use admin_wire::buckets::{BucketQuota, NewQuota};
 use axum::response::Response;

@@ -1,4 +1,4 @@
-//! The snapshots of a bucket on a line, from now backwards.
+//! The snapshot timeline of a bucket, newest first.
 
 use axum::response::Response;
 use http::Method;

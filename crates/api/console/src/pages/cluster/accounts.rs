@@ -1,4 +1,4 @@
-//! Accounts, each with buckets and users of its own.
+//! The accounts page. Each account has its own buckets and users.
 
 use admin_wire::accounts::{Account, Accounts, CreatedAccount, NewAccount};
 use axum::response::Response;

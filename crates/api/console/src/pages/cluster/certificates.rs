@@ -1,4 +1,4 @@
-//! The certificates that this node shows its clients.
+//! The page that lists the TLS certificates of this node.
 
 use admin_wire::activity::{Certificate, Certificates};
 use axum::response::Response;

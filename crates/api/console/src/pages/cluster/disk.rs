@@ -1,4 +1,4 @@
-//! One disk: add, drain, replace, remove.
+//! The page of one disk, with the actions to add, drain, replace and remove it.
 
 use admin_wire::cluster::{Disk, DiskState, Overview};
 use admin_wire::disks::{Directory, NewDisk};

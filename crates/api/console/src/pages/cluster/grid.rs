@@ -1,4 +1,4 @@
-//! Nodes by disks, and the work that is under way on them.
+//! The grid of nodes and their disks, with the progress of repair and rebalancing.
 
 use admin_wire::cluster::{Disk, DiskState, Node, NodeState, Overview};
 use admin_wire::work::Progress;

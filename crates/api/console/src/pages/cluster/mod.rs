@@ -1,4 +1,4 @@
-//! What operators see and order, all of it by the admin API.
+//! The operator pages. All of them use the admin API.
 
 pub(super) mod accounts;
 pub(super) mod certificates;

@@ -1,4 +1,4 @@
-//! All nodes, and one of them.
+//! The node list and the page of one node.
 
 use admin_wire::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview, Safety, Upgrade};
 use axum::response::Response;

@@ -1,4 +1,5 @@
-//! Requests of this node as they end. With `after` the page waits for some; the script asks for it again and again.
+//! The live trace of requests that this node completes. With `after`, the page waits for new requests, and the script
+//! polls it (long polling).
 
 use admin_wire::trace::{Trace, TracedRequest};
 use axum::response::Response;

@@ -1,4 +1,4 @@
-//! The verdict in colour, with the next step as a button.
+//! The health status banner, with a button for the recommended next step.
 
 use admin_wire::cluster::{DiskState, NodeState, Overview, VerdictState};
 use maud::{Markup, html};

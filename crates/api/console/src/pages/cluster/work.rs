@@ -1,4 +1,4 @@
-//! What background work does: repair, moves, scrubs, and freeing space.
+//! The page for background work: repair, rebalancing, scrubbing and garbage collection.
 
 use admin_wire::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
 use axum::response::Response;

@@ -1,4 +1,4 @@
-//! The policies that a user or a group has.
+//! The policies of a user or group, both attached and inline.
 
 use axum::response::Response;
 use maud::{Markup, html};

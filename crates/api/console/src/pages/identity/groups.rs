@@ -1,4 +1,4 @@
-//! Groups, and who is in them.
+//! The pages for groups and their members.
 
 use axum::response::Response;
 use maud::{Markup, html};

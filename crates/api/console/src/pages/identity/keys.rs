@@ -1,4 +1,4 @@
-//! Access keys: of a user on that user's page, and otherwise one's own.
+//! Access key management. A user's page shows that user's keys, and the keys page shows those of the logged-in user.
 
 use axum::response::Response;
 use maud::{Markup, html};

@@ -1,4 +1,4 @@
-//! Users, groups, policies and keys of the user's own account.
+//! The pages for the users, groups, policies and access keys of the logged-in user's account.
 
 pub(super) mod grants;
 pub(super) mod groups;

@@ -1,4 +1,4 @@
-//! Policies of identities: managed ones, and those inline in a user or a group.
+//! The pages for identity policies: managed policies, and inline policies of users and groups.
 
 use axum::response::Response;
 use iam::{Policy, PolicyLimit};

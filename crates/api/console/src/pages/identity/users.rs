@@ -1,4 +1,4 @@
-//! Users.
+//! The user list and the page of one user.
 
 use axum::response::Response;
 use maud::html;

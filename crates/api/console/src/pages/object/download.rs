@@ -1,4 +1,5 @@
-//! The bytes of an object. Whatever it says of itself, it is an attachment in a sandbox; `img` shows it all the same.
+//! Object downloads. An object is always served as a sandboxed attachment, regardless of its metadata. An `img` element
+//! can still display it.
 
 use axum::response::{IntoResponse, Response};
 use http::Method;

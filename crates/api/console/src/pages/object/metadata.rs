@@ -1,4 +1,5 @@
-//! The type and the user metadata of an object. S3 changes them only by copying the object onto itself.
+//! The editor for the content type and user metadata of an object. S3 changes them only by copying the object onto
+//! itself.
 
 use axum::response::Response;
 use http::Method;

@@ -1,4 +1,4 @@
-//! One object, or one version of it.
+//! The page of one object or object version.
 
 pub(super) mod download;
 pub(super) mod lock;

@@ -1,4 +1,4 @@
-//! A look into an object: a picture, or the beginning of a text or a table. HTML is text like any other.
+//! Object previews: an image, or the start of a text or table. HTML is shown as plain text.
 
 use csv_core::{ReadFieldResult, ReaderBuilder};
 use http::Method;

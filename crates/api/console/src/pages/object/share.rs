@@ -1,4 +1,4 @@
-//! Links with which anybody can download an object for a while.
+//! Creates presigned URLs for downloading an object.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! What `upload.js` asks: PutObject, or a multipart upload. The browser sends the SHA-256 of each body, which S3
-//! checks, and `If-None-Match` until the user has agreed to replace objects.
+//! The endpoints that `upload.js` calls for PutObject and multipart uploads. The browser sends the SHA-256 of each
+//! body, which S3 verifies. It also sends `If-None-Match` until the user agrees to overwrite objects.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};

@@ -1,4 +1,4 @@
-//! The versions of an object: deleting, undeleting, and going back to one.
+//! The version history of an object, with the actions to delete, undelete and revert.
 
 use axum::response::Response;
 use http::Method;

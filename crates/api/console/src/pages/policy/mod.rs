@@ -1,4 +1,4 @@
-//! The policy editor: JSON on one side, and on the other what it allows and to whom.
+//! The policy editor. It shows the JSON document next to a plain-language explanation.
 
 mod sentence;
 pub(super) mod template;

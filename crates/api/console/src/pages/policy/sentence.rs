@@ -1,4 +1,4 @@
-//! A statement of a policy in words. What has no words here is quoted, never left out.
+//! Translates a policy statement into English. Elements without a translation are quoted, never omitted.
 
 use serde_json::Value;
 

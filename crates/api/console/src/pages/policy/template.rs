@@ -1,4 +1,4 @@
-//! Policies to begin with.
+//! Policy templates.
 
 use serde_json::{Value, json};
 
