@@ -1,4 +1,4 @@
-//! [`Audit`]: an event for each request, queued on disk until a webhook has taken it.
+//! [`Audit`]: the audit log. It records one event per request and queues it on disk until the webhook accepts it.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! [`Buffer`]: encoded records between requests and the task that takes them.
+//! [`Buffer`]: a bounded in-memory buffer of encoded records, filled by requests and drained by a background task.
 
 use parking_lot::Mutex;
 

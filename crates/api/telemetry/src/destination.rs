@@ -1,4 +1,4 @@
-//! [`Destination`]: a server that takes batches by POST, and when it is asked again.
+//! [`Destination`]: an HTTP endpoint that receives batches by POST, and the backoff between retries.
 
 use std::time::Duration;
 use std::{fmt, io};

@@ -1,4 +1,4 @@
-//! A request as an audit event. Members that MinIO's audit log has, too, have its names.
+//! Encodes a request as an audit event. Fields that also exist in MinIO's audit log use MinIO's names.
 
 use std::time::Duration;
 

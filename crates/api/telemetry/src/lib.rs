@@ -1,10 +1,10 @@
-//! What other systems are told of requests: audit events by a webhook, and spans by OTLP.
+//! Exports request telemetry: audit events to a webhook, and spans over OTLP.
 //!
-//! [`Audit`] and [`Traces`] observe the front door. Each encodes a request into its `buffer`, which a task empties:
-//! events go through a `queue` on disk, spans straight to their [`Destination`].
+//! [`Audit`] and [`Traces`] observe the S3 frontend. Each encodes requests into its `buffer`, which a background task
+//! drains. Audit events pass through a `queue` on disk. Spans are sent directly to their [`Destination`].
 //!
-//! Invariants: no request waits for a receiver or for the queue; what does not fit is dropped and counted. This crate
-//! never sees a request's secrets.
+//! Invariants: no request waits for a receiver or for the queue. Records that do not fit are dropped and counted. This
+//! crate never sees the secrets of a request.
 
 mod audit;
 mod buffer;

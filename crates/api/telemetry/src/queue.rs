@@ -1,4 +1,4 @@
-//! [`Queue`]: lines of JSON on disk, in files of one batch each (`docs/formats/audit-queue.md`). All calls block.
+//! [`Queue`]: an on-disk queue of JSON lines with one file per batch (`docs/formats/audit-queue.md`). All calls block.
 
 use std::collections::VecDeque;
 use std::io;

@@ -1,4 +1,4 @@
-//! A request as a span, in the JSON encoding of OTLP: ids in hexadecimal, enums as numbers, 64-bit integers as text.
+//! Encodes a request as a span in OTLP JSON, with hexadecimal ids, numeric enums and 64-bit integers as strings.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
-//! [`Traces`]: a span for each request, sent by OTLP over HTTP.
+//! [`Traces`]: exports one span per request with OTLP over HTTP.
 //!
-//! The OpenTelemetry SDK would bring its own threads, clock and HTTP client for this one kind of message.
+//! The OpenTelemetry SDK is not used, because it would add its own threads, clock and HTTP client for one message type.
 
 use std::sync::Arc;
 use std::time::Duration;
