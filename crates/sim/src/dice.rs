@@ -1,4 +1,4 @@
-//! Reproducible choices.
+//! A seeded random number generator (RNG) for reproducible choices.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
-//! The randomness that libraries draw on their own, from the simulation's seed.
+//! Derives the randomness that libraries use from the simulation seed.
 //!
-//! tokio draws to wake fairly, hash maps to scatter, rustls for keys: all of it comes from the C library's `getrandom`
-//! in the end. This program defines that function itself, so the linker takes this one for all of them. Threads that
-//! have no seed get the operating system's randomness, as usual.
+//! tokio (fair wakeups), hash maps (hash keys) and rustls (key generation) all get randomness from the C library's
+//! `getrandom`. This program defines that function itself, so the linker resolves all calls to this version. Threads
+//! without a seed get randomness from the operating system.
 
 use std::cell::RefCell;
 

@@ -1,12 +1,12 @@
-//! Simulated disasters: whole nodes on simulated disks, and an oracle that remembers what they acknowledged.
+//! Fault simulation: complete nodes run on simulated disks, and an oracle records the operations that they acknowledge.
 //!
-//! [`PowerCuts`] runs a node under a mixed [`Writer`] workload, stops it at a random I/O call, lets the simulated file
-//! system forget and tear what was not synced, starts the node again and compares every key with the oracle.
+//! [`PowerCuts`] runs a node under a mixed [`Writer`] workload and stops it at a random I/O call. The simulated file
+//! system then drops or tears unsynced writes. The node restarts, and every key is compared with the oracle.
 //!
-//! [`World`] runs everything on one thread, clients, network and time included, so that a seed decides all of it: a
-//! failure repeats exactly. Real threads interleave freely only in [`PowerCuts`].
+//! [`World`] is a deterministic simulation. Nodes, clients, network and time run on one thread, so a seed reproduces a
+//! failure exactly. Only [`PowerCuts`] uses real threads, which interleave freely.
 //!
-//! Invariant: the oracle knows only what a client of the store's operations can know.
+//! Invariant: the oracle uses only information that is visible to a client of the store.
 
 mod dice;
 mod entropy;

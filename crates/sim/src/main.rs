@@ -1,5 +1,5 @@
-//! `cargo run --release -p sim -- --seed 7`: simulated worlds, from that seed on. With `--cuts 1000`: power cuts of a
-//! node with real threads.
+//! The simulator binary. `cargo run --release -p sim -- --seed 7` starts simulation runs from that seed. With `--cuts
+//! 1000`, it simulates power cuts of a node with real threads instead.
 
 use std::num::NonZero;
 use std::process::{Command, ExitCode};

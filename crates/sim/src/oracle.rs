@@ -1,4 +1,4 @@
-//! What a reader may find: the memory of one writer.
+//! The oracle of one writer: the states in which a read may find each key.
 
 use std::collections::BTreeMap;
 

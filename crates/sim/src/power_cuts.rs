@@ -1,5 +1,5 @@
-//! Power cuts at random I/O calls, again and again, on the same disks. Before some of them calls fail, syncs among
-//! them, and the process is killed: what it left in the kernel's memory the next one finds, and the power cut takes.
+//! Repeated power cuts at random I/O calls on the same disks. Before some cuts, I/O calls fail, including syncs, and
+//! the process is killed. The next process then sees unsynced data in the page cache, which the power cut discards.
 
 use anyhow::Context;
 use env::{Failure, SimFiles};

@@ -1,4 +1,4 @@
-//! A client that works on keys of its own, one operation at a time.
+//! A sequential client that operates on its own keys.
 
 use bytes::Bytes;
 use futures_util::TryStreamExt;

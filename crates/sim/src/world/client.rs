@@ -1,4 +1,4 @@
-//! Clients: random operations on a few keys, and the last look at everything.
+//! Simulated clients. They run random operations on a few keys, and finally verify all keys.
 
 use std::sync::Arc;
 use std::time::Duration;

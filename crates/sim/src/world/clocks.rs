@@ -1,4 +1,4 @@
-//! Which clocks are wrong: all by some seconds, and one machine's by far, once in a world.
+//! Clock faults. All clocks have a skew of some seconds, and once per run one machine's clock has a large error.
 
 use std::sync::Arc;
 use std::time::Duration;

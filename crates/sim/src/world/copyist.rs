@@ -1,7 +1,7 @@
-//! [`Copyist`]: gives writes further names and takes them away again, in every way that there is.
+//! [`Copyist`]: a workload that adds and removes references to writes with every operation that can do so.
 //!
-//! It has two buckets with two keys, so that its steps meet. Any step may fail: what counts is the rule in
-//! [`names`], after each of them, and that in the end all objects have their bytes.
+//! It uses two buckets with two keys each, so that its steps conflict. Any step may fail. The invariant in [`names`] is
+//! checked after each step, and all objects must have their content at the end.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! How clients reach the store of a machine that may be down.
+//! The request queue through which clients reach the store of a machine that may be down.
 
 use std::pin::Pin;
 

@@ -1,4 +1,4 @@
-//! What clients did and found, and the hash of it all.
+//! The history of client operations and their results, and the hash of the event trace.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

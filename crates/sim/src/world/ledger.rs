@@ -1,6 +1,6 @@
-//! A document that lists all its changes: whoever was told that his has failed must not find it there, ever.
+//! A workload that appends numbered changes to one document. A change reported as failed must never appear in it.
 //!
-//! Its changes are commands that must not be proposed twice, which those of objects may.
+//! Unlike object commands, these commands must not be proposed twice.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

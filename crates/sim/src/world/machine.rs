@@ -1,4 +1,4 @@
-//! One machine: disks that outlive it, clocks, and the node that it runs.
+//! A simulated machine: its clocks, the node that it runs, and disks that survive a crash.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU16, Ordering};

@@ -1,18 +1,18 @@
-//! A world of its own: machines, network, clients and time, all on one thread and all from one seed.
+//! Deterministic simulation: machines, network, clients and time run on one thread and derive from one seed.
 //!
 //! ```text
-//!   clients ──► door ──► Store ─► Cluster ─► disks (SimFiles)         nemesis: stops machines, harms disks
-//!      │                 one runtime a machine, paused time           between any two steps
-//!      ▼
-//!   history ─► linearizability of every key, trace hash
+//! clients ──► door ──► Store ─► Cluster ─► disks (SimFiles)         nemesis: stops machines, harms disks
+//! │                 one runtime a machine, paused time           between any two steps
+//! ▼
+//! history ─► linearizability of every key, trace hash
 //! ```
 //!
-//! [`World::run`] lets clients work while the nemesis is at work, then ends all faults and demands that everything
-//! becomes whole and readable. A seed decides everything: run again, it gives the same trace, event by event. The
-//! machines run the product's code; simulated are files ([`env::SimFiles`]), network and time (turmoil), threads
-//! ([`env::SimSpawn`]) and randomness.
+//! [`World::run`] runs the clients while the nemesis injects faults. It then ends all faults and requires that all data
+//! is repaired and readable. The same seed produces the same trace, event by event. The machines run the production
+//! code. Files ([`env::SimFiles`]), network and time (turmoil), threads ([`env::SimSpawn`]) and randomness are
+//! simulated.
 //!
-//! Invariant: nothing here reads the clock, the randomness or the threads of the machine it runs on.
+//! Invariant: nothing here uses the clock, the randomness or the threads of the host.
 
 mod client;
 mod clock;

@@ -1,7 +1,7 @@
-//! The rule of when shards are deleted, as something to look at in any state of the metadata: no write that a record
-//! names is retired, and one without a name is known to wait for a walk.
+//! Checks the garbage collection invariant, which holds in every state of the metadata. No referenced write is retired.
+//! An unreferenced write may exist only while a garbage collection scan or a bucket removal is pending.
 //!
-//! Names are found by the listings that clients have, not by the walk that is under test.
+//! References are found through the listings that clients use, not through the scan that is under test.
 
 use std::collections::BTreeMap;
 

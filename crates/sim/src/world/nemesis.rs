@@ -1,7 +1,7 @@
-//! What goes wrong: power, processes, disks and network, one of each kind at a time.
+//! The nemesis, which injects power, process, disk and network faults, one of each kind at a time.
 //!
-//! The kinds are independent of each other: see `power` and `network`. Here one disk is harmed, and the next only once
-//! everything is whole again: what would exceed the redundancy is no fault of the store.
+//! The kinds are independent of each other: see `power` and `network`. This module injects disk faults. The next disk
+//! fault starts only after everything is repaired, because the store cannot survive faults beyond its redundancy.
 
 use std::path::PathBuf;
 use std::sync::Arc;

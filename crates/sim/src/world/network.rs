@@ -1,4 +1,4 @@
-//! What goes wrong between machines: one trouble at a time.
+//! Injects network faults between machines, one at a time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

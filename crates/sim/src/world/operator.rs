@@ -1,4 +1,4 @@
-//! The operator: founds the cluster, and empties disks and finishes the upgrade while clients work.
+//! The simulated operator. It bootstraps the cluster, then drains disks and finishes the upgrade while clients run.
 
 use std::sync::Arc;
 use std::time::Duration;

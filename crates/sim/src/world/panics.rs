@@ -1,4 +1,4 @@
-//! Panics anywhere in the simulated machines: the runtime keeps those of tasks to itself.
+//! Detects panics in the simulated machines. The runtime would otherwise hide the panics of tasks.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, PanicHookInfo};

@@ -1,8 +1,8 @@
-//! Snapshots and forks of the bucket: taken while clients write and machines die, read again and again, and deleted.
+//! A workload that creates, rereads and deletes snapshots and forks while clients write and machines crash.
 //!
-//! Taking one is a read of every key at one moment, so it has to fit into the order that explains all other answers.
-//! What a snapshot has shown once it has to show for ever. When all are gone, nothing may be left that nobody names.
-//! Forks are emptied and restored, in one step or key by key, and then have to show what they did.
+//! Creating a snapshot is an atomic read of every key, so it must be linearizable with all other operations. The
+//! content of a snapshot must never change. After all snapshots are deleted, no unreferenced data may remain. Forks are
+//! emptied and restored, atomically or key by key, and must then have their earlier content.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Machines that stop and start again, one at a time.
+//! Injects crashes and power cuts, and restarts the machines, one at a time.
 
 use std::sync::Arc;
 use std::time::Duration;

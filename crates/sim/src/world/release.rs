@@ -1,7 +1,7 @@
-//! Releases: a machine plays the one whose highest level it is given at its start.
+//! Simulated releases. A machine emulates a release through the highest feature level that it is given at startup.
 //!
-//! Half of the worlds begin with the first release or the one before this. Machines get the newer one, and the older
-//! one again, whenever they are started, while an operator tries to finish the upgrade.
+//! Half of the runs start with the first release or the previous one. Each restart may upgrade or downgrade a machine,
+//! while an operator tries to finish the upgrade.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

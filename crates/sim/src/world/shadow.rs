@@ -1,8 +1,8 @@
-//! An old store, slow and unreliable, that the bucket shadows from the beginning.
+//! A slow and unreliable migration source, which the bucket shadows from the start.
 //!
-//! What it has enters the history as writes before all others, so both stores together have to be linearizable. Clients
-//! move on to new keys all the time, against the direction of the background copy: most of what can go wrong does when
-//! a key is first touched. In the end the shadow has to be complete, and its marks gone.
+//! Its objects enter the history as writes that precede all others, so both stores together must be linearizable.
+//! Clients keep moving to new keys, in the opposite direction to the background copy, because most bugs appear on the
+//! first access to a key. At the end, the migration must be complete and its markers removed.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -1,7 +1,8 @@
-//! Commands that take effect while their proposer hears otherwise: it must not tell its client that they failed.
+//! Scenarios in which a command commits while its proposer receives an error. The proposer must not report a definite
+//! failure to its client.
 //!
-//! Each takes several faults in one order and none between them, which chance hardly ever brings about. So they are
-//! played in the end, when the cluster is healthy again.
+//! Each scenario needs an exact sequence of faults, which random injection rarely produces. They are therefore scripted
+//! at the end of a run, when the cluster is healthy again.
 
 use std::sync::Arc;
 use std::time::Duration;

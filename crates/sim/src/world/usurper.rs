@@ -1,8 +1,8 @@
-//! How an entry comes back that its leader has lost (Ongaro's thesis, §3.6.2), which takes five nodes.
+//! A five-node scenario in which a log entry commits after it was overwritten on its leader (Ongaro's thesis, §3.6.2).
 //!
-//! A leader is left alone with an heir, which gets its newest entries; the other three elect a usurper. The usurper is
-//! then left alone with the former leader, whose newest entries it replaces. After that the heir is elected by the
-//! rest, and has them.
+//! The leader is partitioned together with one follower, the heir, which receives its newest entries. The other three
+//! nodes elect a new leader, the usurper. The usurper is then partitioned with the former leader and overwrites its
+//! newest entries. Finally the remaining nodes elect the heir, which still has those entries.
 
 use std::sync::Arc;
 use std::time::Duration;

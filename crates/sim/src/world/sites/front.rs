@@ -1,4 +1,4 @@
-//! [`Front`]: the S3 address of a machine, behind a link that loses requests and answers, and its replication.
+//! [`Front`]: the S3 endpoint and replication service of a machine, behind a link that loses requests and responses.
 
 use std::error::Error;
 use std::io;

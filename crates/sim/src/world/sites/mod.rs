@@ -1,8 +1,8 @@
-//! Worlds of two clusters that replicate a bucket, with the real requests between them.
+//! Simulation of two clusters that replicate a bucket, using the real requests between them.
 //!
-//! `front` gives each machine its S3 address and its replication. `users` write to both buckets and ask for the status,
-//! while the `nemesis` cuts the link, stops machines and puts old disks back. `watch` looks into both
-//! buckets between any two steps, so that each status is compared with what they held at its time.
+//! `front` provides the S3 endpoint and replication service of each machine. `users` write to both buckets and query
+//! the status, while the `nemesis` cuts the link, stops machines and restores old disk images. `watch` reads both
+//! buckets between steps, so that each status can be compared with their contents at that time.
 
 mod front;
 mod nemesis;

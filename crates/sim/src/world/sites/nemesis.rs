@@ -1,4 +1,4 @@
-//! [`Nemesis`]: does one thing after the other to a side or to the link.
+//! [`Nemesis`]: injects faults into either side or the link, one after another.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

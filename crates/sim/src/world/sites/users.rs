@@ -1,6 +1,6 @@
-//! [`Users`]: change both buckets, one step at a time, and know what must be there in the end and what must not.
+//! [`Users`]: a sequential workload on both buckets, which tracks the data that must and must not exist at the end.
 //!
-//! Every body is unique, and every step names the version that it replaces, by its id or by a condition.
+//! Every body is unique. Every step identifies the version that it replaces, by id or by precondition.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

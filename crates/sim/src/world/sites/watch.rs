@@ -1,4 +1,4 @@
-//! [`Watch`]: what both buckets hold between any two steps, read from their metadata without the code of replication.
+//! [`Watch`]: records the contents of both buckets between steps. It reads the metadata without the replication code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
