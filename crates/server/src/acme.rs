@@ -1,10 +1,10 @@
-//! Certificates that an ACME server issues (RFC 8555), as Let's Encrypt does.
+//! Obtains certificates from an ACME server (RFC 8555), such as Let's Encrypt.
 //!
-//! Whose the names are is proved by TLS-ALPN-01 (RFC 8737): the ACME server connects to the port that clients use
-//! anyway. HTTP-01 would need port 80 besides, DNS-01 the right to change the zone.
+//! Domain control is validated with TLS-ALPN-01 (RFC 8737), which uses the port that clients already use. HTTP-01 would
+//! also need port 80, and DNS-01 would need write access to the zone.
 //!
-//! What it relies on, read in instant-acme 0.8.5: a call sets no deadline of its own, so each request has that of
-//! [`LIMITS`]; the account of a key is found again, or made anew if the ACME server has forgotten it.
+//! This module relies on two properties of instant-acme 0.8.5. Calls set no timeout of their own, so each request uses
+//! that of [`LIMITS`]. The account is looked up by its key, and is created again if the ACME server no longer has it.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

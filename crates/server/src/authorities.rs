@@ -1,5 +1,5 @@
-//! The authorities that outgoing connections trust besides those of the machine: whatever is in `CAs`, a directory of
-//! the one with certificates, as MinIO has it.
+//! Additional certificate authorities (CAs) for outgoing connections. As in MinIO, they are read from `CAs` in the
+//! certificate directory.
 
 use anyhow::Context;
 use env::Files;

@@ -1,4 +1,4 @@
-//! `backup`, handed to the crate `shell`.
+//! Dispatches `backup` to the crate `cli`.
 
 use std::process::ExitCode;
 

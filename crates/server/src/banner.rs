@@ -1,4 +1,4 @@
-//! What the start says to the person who typed the command.
+//! The startup banner.
 
 use std::net::SocketAddr;
 

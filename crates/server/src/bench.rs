@@ -1,4 +1,4 @@
-//! `stonecrop bench`: one measured load on any S3 endpoint.
+//! `stonecrop bench`: runs and measures one workload against any S3 endpoint.
 
 use std::process::ExitCode;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The console on the admin address, and the logins that it shares with STS.
+//! Mounts the console on the admin address, and creates the identity providers that it shares with STS.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

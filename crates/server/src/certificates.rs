@@ -1,5 +1,4 @@
-//! The certificates that clients are shown: read at the start, and again when their files change, or issued by an ACME
-//! server.
+//! The server's TLS certificates. They are read from files and reloaded on change, or issued by an ACME server.
 
 use std::path::{Path, PathBuf};
 use std::pin::Pin;

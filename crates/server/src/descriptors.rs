@@ -1,4 +1,4 @@
-//! Who may have how many files and connections open.
+//! Divides the file descriptor limit between the store and network connections.
 
 use s3::Limits;
 

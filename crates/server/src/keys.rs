@@ -1,4 +1,4 @@
-//! The keys of encrypted objects: the master key that the first start generates, and what the operator sets up besides.
+//! Encryption keys: the master key, which the first start generates, and the named keys that the operator configures.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,4 @@
-//! `stonecrop login`: temporary keys for whoever logs in to the console.
+//! `stonecrop login`: obtains temporary credentials through a login to the console.
 
 use std::path::Path;
 use std::process::ExitCode;

@@ -1,8 +1,8 @@
 //! The `stonecrop` binary: command line, configuration, wiring and shutdown.
 //!
-//! `stonecrop server` passes through [`cli`], [`config`] (all settings: flags and environment over the file, checked
-//! once) and [`serve`], which opens the crates from the bottom up and closes them in reverse. `stonecrop fsck` is in
-//! [`fsck`].
+//! `stonecrop server` parses its arguments in [`cli`] and validates its settings once in [`config`]. Flags and
+//! environment variables take precedence over the file. [`serve`] then opens the layers from the bottom up and closes
+//! them in reverse order. `stonecrop fsck` is in [`fsck`].
 //!
 //! Invariant: no other crate reads flags, environment variables or the configuration file.
 

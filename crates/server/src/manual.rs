@@ -1,4 +1,4 @@
-//! `stonecrop completions` and `stonecrop manual`: what shells and `man` know of the command line.
+//! `stonecrop completions` and `stonecrop manual`: generate shell completions and man pages.
 
 use std::path::Path;
 use std::process::ExitCode;

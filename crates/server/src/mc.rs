@@ -1,6 +1,7 @@
-//! The program under the name `mc`: what init jobs and health checks of containers ask of MinIO's client.
+//! Emulates MinIO's client when the program is invoked as `mc`, for init jobs and health checks of containers.
 //!
-//! Most are our own commands for buckets and files. Where the same words mean something else, `mc`'s meaning holds.
+//! Most commands map to Stonecrop's own commands for buckets and files. Where the meanings differ, that of `mc`
+//! applies.
 
 use std::ffi::OsString;
 use std::path::Path;

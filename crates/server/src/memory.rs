@@ -1,10 +1,9 @@
-//! Who may have how much memory.
+//! Divides memory among the components of the server.
 //!
-//! Every part of the server has a budget of its own: bodies, the metadata's caches, what waits for the disks,
-//! connections. Where there is enough memory each is as large as measurements have shown it to be of use. `--memory`
-//! makes all of them larger or smaller by the same factor, so that together they fit. Without it, what is read often
-//! may grow until the server has a quarter of the machine's memory: other stores leave as much and more to the kernel's
-//! cache.
+//! Each component has its own budget: bodies, metadata caches, disk queues and connections. The default budgets are the
+//! sizes that measurements showed to be useful. `--memory` scales all budgets by the same factor, so that their sum
+//! fits. Without it, the read cache may grow until the server uses a quarter of the machine's memory. Other stores use
+//! at least as much through the kernel's page cache.
 
 use cluster::ClusterConfig;
 use s3::Limits;

@@ -1,4 +1,4 @@
-//! [`Observers`]: the audit log and the traces, from start to stop.
+//! [`Observers`]: starts and stops the audit log and the trace exporter.
 
 use std::path::PathBuf;
 use std::sync::Arc;

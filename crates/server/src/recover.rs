@@ -1,4 +1,4 @@
-//! `stonecrop recover`: a cluster without most of its voters goes on from one node.
+//! `stonecrop recover`: restarts a cluster from one node after the permanent loss of quorum.
 
 use std::fmt::Write;
 use std::process::ExitCode;

@@ -1,4 +1,4 @@
-//! `site`, `replicate` and `digest`, handed to the crate `shell`.
+//! Dispatches `site`, `replicate` and `digest` to the crate `cli`.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The commands for buckets and objects: what the command line and the environment say, handed to the crate `shell`.
+//! Dispatches the commands for buckets and objects to the crate `cli`, with their flags and environment variables.
 
 use std::collections::BTreeMap;
 use std::io;

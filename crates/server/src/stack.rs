@@ -1,4 +1,4 @@
-//! The crates from disks to objects, opened from the bottom up and closed in reverse.
+//! The storage stack from disks to objects, opened from the bottom up and closed in reverse order.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! [`Startup`]: a listener answers from the first moment on that the process lives, also while the node waits for
-//! others.
+//! [`Startup`]: serves liveness checks from the start of the process, even while the node waits for other nodes.
 
 use anyhow::Context;
 use axum::Router;

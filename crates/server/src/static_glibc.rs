@@ -1,7 +1,7 @@
-//! Host names in a binary that has glibc linked in.
+//! Host name resolution in a binary that links glibc statically.
 //!
-//! It would load the modules that `/etc/nsswitch.conf` names (`myhostname`, `resolve`, `mdns4_minimal`), which were
-//! built for the machine's own glibc and may crash in another. `files` and `dns` are built in since 2.34.
+//! glibc would load the modules listed in `/etc/nsswitch.conf` (`myhostname`, `resolve`, `mdns4_minimal`). They were
+//! built for the machine's own glibc and may crash with another version. `files` and `dns` are built in since 2.34.
 
 #![expect(unsafe_code, reason = "glibc has no other way to choose them")]
 

@@ -1,4 +1,4 @@
-//! What the server tells whoever has started it: systemd, or the health check of a container.
+//! Reports the server's state to its supervisor: systemd, or the health check of a container.
 
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr};

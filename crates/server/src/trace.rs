@@ -1,4 +1,4 @@
-//! What the admin API tells of requests is what the front door has noted.
+//! Exposes the request trace of the S3 frontend to the admin API.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
-//! Finds the failures of replication, notifications and backups for the status of the cluster.
+//! Collects replication, notification and backup failures for the cluster status.
 //!
-//! No other server is asked. The failures are read from the metadata, so every node reports the same. Those of
-//! identities are the exception: each node remembers the result of its own last check.
+//! No other server is contacted. The failures are read from the metadata, so every node reports the same ones. Identity
+//! replication is the exception: each node reports the result of its own last check.
 
 use std::sync::Arc;
 use std::time::Duration;

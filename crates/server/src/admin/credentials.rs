@@ -1,4 +1,4 @@
-//! The root key, for who works on the server's own machine and may read what the server keeps.
+//! Finds the root credentials for a user on the server's machine who may read the server's files.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `stonecrop admin user`, `group`, `policy` and `key`: the everyday part of IAM, by names instead of ARNs.
+//! `stonecrop admin user`, `group`, `policy` and `key`: common IAM operations, with names instead of ARNs.
 
 use anyhow::{Context, ensure};
 use percent_encoding::percent_decode_str;

@@ -1,4 +1,4 @@
-//! Objects that lack more shards than their parity: `stonecrop admin heal lost`, and the advice that goes with them.
+//! `stonecrop admin heal lost`: lists objects that have lost more shards than their parity, with recovery advice.
 
 use std::fmt::Write;
 use std::process::ExitCode;

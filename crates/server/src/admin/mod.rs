@@ -1,7 +1,7 @@
-//! `stonecrop admin`: asks a node's admin address, and prints what it answers.
+//! `stonecrop admin`: sends requests to a node's admin address and prints the responses.
 //!
-//! [`session`] asks, in the words of [`request`] or, of a server of release 0.1, of [`v1`]; [`text`] has what people
-//! read. [`wait`] follows an order until it is done.
+//! [`session`] sends the requests, which [`request`] builds, or [`v1`] for a server of release 0.1. [`text`] formats
+//! the responses. [`wait`] polls until a command has completed.
 
 mod activity;
 mod buckets;

@@ -1,4 +1,4 @@
-//! Bytes and times for people.
+//! Formats sizes, rates, dates and durations for display.
 
 use admin_wire::work::Tally;
 use time::OffsetDateTime;

@@ -1,4 +1,4 @@
-//! What a command asks of the admin address.
+//! Builds the admin API request for each command.
 
 use std::os::unix::ffi::OsStrExt;
 

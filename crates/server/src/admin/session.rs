@@ -1,4 +1,4 @@
-//! [`Session`]: questions to one node's admin address.
+//! [`Session`]: a client for the admin address of one node.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Answers as text for people.
+//! Formats admin API responses as text.
 
 use std::fmt::Write;
 

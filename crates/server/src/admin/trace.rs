@@ -1,4 +1,4 @@
-//! `stonecrop admin trace`: requests of clients, while they come.
+//! `stonecrop admin trace`: prints client requests as they complete.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,7 +1,7 @@
-//! What a command asks of a server of release 0.1, which has the first version of the admin API only.
+//! Builds requests for a server of release 0.1, which supports only version 1 of the admin API.
 //!
-//! While the nodes of a cluster are upgraded one by one, some of them are such. Their answers are those of
-//! [`admin_api`]; everything that a command needs is in the path.
+//! Such nodes exist during a rolling upgrade. Their responses use the types of [`admin_api`]. All arguments of a
+//! command are in the path.
 
 use std::os::unix::ffi::OsStrExt;
 

@@ -1,4 +1,4 @@
-//! [`Goal`]: what `--wait` waits for.
+//! [`Goal`]: the condition that `--wait` waits for.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Whole command lines where arguments are expected: containers are told `minio server /data`, or `stonecrop server
-//! /data`, behind the `stonecrop server` that their image begins with.
+//! Accepts a full command line in place of arguments. Containers are often given `minio server /data` or `stonecrop
+//! server /data`, which follows the image's own `stonecrop server` entry point.
 
 use std::ffi::OsString;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Arguments of `stonecrop server`: the settings, which `config` declares, and the file that has more of them.
+//! Arguments of `stonecrop server`: the settings that `config` declares, and the path of the configuration file.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Settings of work that no request waits for.
+//! Settings for background work.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Settings that every server has: disks, and where it is reached.
+//! Basic settings: storage directories and listen addresses.
 
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, ToSocketAddrs};

@@ -1,4 +1,4 @@
-//! Settings of what clients may ask, and how.
+//! Settings for client requests: region, domains, signatures and trusted proxies.
 
 use clap::Args;
 use clap::builder::FalseyValueParser;

@@ -1,4 +1,4 @@
-//! Settings of where the keys of encrypted objects are, besides the server's own.
+//! Settings for encryption keys other than the server's master key.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

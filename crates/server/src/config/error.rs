@@ -1,4 +1,4 @@
-//! Why a configuration is refused.
+//! Configuration errors.
 
 use std::fmt::Debug;
 use std::path::PathBuf;

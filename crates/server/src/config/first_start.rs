@@ -1,4 +1,4 @@
-//! Settings of what there should be from the first start on.
+//! Provisioning settings: the buckets and identities to create at the first start.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

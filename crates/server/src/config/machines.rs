@@ -1,4 +1,4 @@
-//! Machines that are all started by one and the same command: which of them is this one?
+//! Identifies the local machine when all machines of a cluster are started with the same command.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};

@@ -1,4 +1,4 @@
-//! Settings of how much memory the server takes.
+//! Settings for the server's memory limits.
 
 use clap::Args;
 use serde::Deserialize;

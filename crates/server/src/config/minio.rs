@@ -1,5 +1,5 @@
-//! Variables of MinIO: who comes from there changes the name of the program, and keeps them. They count below all of
-//! our own settings.
+//! Reads MinIO's environment variables, so that users who migrate need to change only the program name. All Stonecrop
+//! settings take precedence over them.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,8 +1,9 @@
-//! The settings of `stonecrop server`: flags and environment over the configuration file over defaults, checked once.
+//! The settings of `stonecrop server`, validated once. Flags and environment variables take precedence over the
+//! configuration file, which takes precedence over the defaults.
 //!
-//! They come in groups, each with a file here, a heading in `--help` and rows in `docs/operations.md`. Its struct
-//! declares them: a field is a flag, its comment the help, its name the key of the file. `check` below it says which
-//! values there are and what holds without one, and hands them to the part of the server that they are for.
+//! Each group of settings has a file here, a heading in `--help` and rows in `docs/operations.md`. The group's struct
+//! declares the settings: a field is a flag, its comment is the help text, and its name is the key in the file. The
+//! group's `check` validates the values, applies defaults and builds the configuration of the component.
 
 mod background;
 mod basic;

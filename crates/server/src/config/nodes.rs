@@ -1,4 +1,4 @@
-//! Settings of a node that is one of several.
+//! Settings for a node in a multi-node cluster.
 
 use std::path::PathBuf;
 

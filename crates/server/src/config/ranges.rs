@@ -1,4 +1,4 @@
-//! Ranges in the names of disks, as MinIO has them: `/mnt/disk{1...6}` stands for six directories.
+//! Expands MinIO's range notation in disk paths: `/mnt/disk{1...6}` stands for six directories.
 
 use std::path::{Path, PathBuf};
 

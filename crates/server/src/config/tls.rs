@@ -1,4 +1,4 @@
-//! Settings of the certificates that clients are shown.
+//! Settings for the server's TLS certificates.
 
 use std::path::{Path, PathBuf};
 

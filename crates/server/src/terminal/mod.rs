@@ -1,7 +1,7 @@
-//! What commands print for people: colours where the terminal has them, and names that stay text.
+//! Terminal output: colours, and escaping of untrusted names.
 //!
-//! Text is written with its colours; [`print()`] leaves them out where nobody would see them: in files and pipes, with
-//! `NO_COLOR`, on terminals that have none.
+//! Text is always built with colours. [`print()`] strips them for files, pipes and terminals without colour support,
+//! and when `NO_COLOR` is set.
 
 mod status_line;
 mod table;

@@ -1,4 +1,4 @@
-//! [`StatusLine`]: what a command is doing, for who waits at a terminal.
+//! [`StatusLine`]: shows the progress of a command on a terminal.
 
 use indicatif::{ProgressBar, ProgressStyle};
 

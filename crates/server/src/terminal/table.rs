@@ -1,4 +1,4 @@
-//! [`Table`]: columns below their names.
+//! [`Table`]: text tables with aligned columns and a header row.
 
 use tabled::builder::Builder;
 use tabled::settings::object::Columns;

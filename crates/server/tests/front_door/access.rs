@@ -1,4 +1,4 @@
-//! Who may do what: owners, other accounts and nobody in particular, by policy, list and public access block.
+//! Tests authorization of owners, other accounts and anonymous callers by policy, ACL and public access block.
 
 use http::StatusCode;
 use iam::Account;

@@ -1,4 +1,4 @@
-//! A front door with its store, and a client that signs as SDKs do.
+//! The test fixture: an S3 frontend with its store, and a client that signs requests as the SDKs do.
 
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};

@@ -1,4 +1,4 @@
-//! Listings, and everything about buckets.
+//! Tests listings and bucket operations.
 
 use http::StatusCode;
 

@@ -1,4 +1,4 @@
-//! The S3 front door over the real stack on temporary directories, without sockets.
+//! Tests the S3 frontend over the real storage stack in temporary directories, without sockets.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 #![expect(unreachable_pub, reason = "one crate of several modules")]

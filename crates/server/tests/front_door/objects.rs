@@ -1,4 +1,4 @@
-//! PutObject, GetObject, HeadObject, CopyObject, DeleteObject, and what surrounds them.
+//! Tests PutObject, GetObject, HeadObject, CopyObject, DeleteObject and related behaviour.
 
 use http::StatusCode;
 

@@ -1,4 +1,4 @@
-//! What is refused changes nothing and tells nothing.
+//! Tests that rejected requests change nothing and leak no information.
 
 use http::StatusCode;
 

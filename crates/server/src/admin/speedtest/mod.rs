@@ -1,4 +1,5 @@
-//! `stonecrop admin speedtest`: nodes measure their disks and links, then [`objects`] are written and read from here.
+//! `stonecrop admin speedtest`: the nodes measure their disks and network links, then this client writes and reads
+//! [`objects`].
 
 mod objects;
 mod report;

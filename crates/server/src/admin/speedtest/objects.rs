@@ -1,4 +1,4 @@
-//! Objects under a load that doubles while that helps, in a bucket that is there for the test only.
+//! Measures object throughput in a temporary bucket. The concurrency doubles until throughput stops improving.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! [`Report`]: what a speed test has found, for programs and for people.
+//! [`Report`]: the results of a speed test, as JSON or text.
 
 use admin_wire::speed::{DiskSpeed, LinkSpeed};
 use s3_client::load;

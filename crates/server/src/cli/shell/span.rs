@@ -1,4 +1,4 @@
-//! Spans of time, as in `7d` and `1h30m`.
+//! Parses durations such as `7d` and `1h30m`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The manual, `--help` and the file have the same settings in the same groups.
+//! Tests that the manual, `--help` and the configuration file have the same settings in the same groups.
 
 use clap::CommandFactory;
 

@@ -1,4 +1,4 @@
-//! What settings mean, and which are refused.
+//! Tests the interpretation and validation of settings.
 
 mod manual;
 mod sources;

@@ -1,4 +1,4 @@
-//! Every setting by flag, by environment variable and in the file, and which of them counts.
+//! Tests every setting as a flag, an environment variable and a file key, and the precedence among them.
 
 use clap::Arg;
 
