@@ -20,36 +20,36 @@ use crate::session::Sessions;
 use crate::visit::Visit;
 use crate::{assets, guard, login, pages};
 
-/// Most bytes in a form: of somebody who is logged in, it may list the 10,000 parts of an upload.
+/// Maximum size of a logged-in user's form, in bytes. A form may list the 10,000 parts of an upload.
 const FORM_SIZE_MAX: usize = 2 << 20;
 const LOGIN_FORM_SIZE_MAX: usize = 16 << 10;
 const FORM_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// What the console is a client of.
+/// The APIs and login providers that the console uses.
 pub struct Config {
-    /// Answers S3, IAM and STS.
+    /// The router for S3, IAM and STS.
     pub s3: Router,
-    /// Answers the admin API.
+    /// The router for the admin API.
     pub admin: Router,
     /// The region to sign for.
     pub region: String,
-    /// Where S3 listens.
+    /// The S3 listen address.
     pub s3_address: SocketAddr,
-    /// Whether it speaks TLS there.
+    /// Whether the S3 listener uses TLS.
     pub has_tls: bool,
-    /// Where clients reach S3, if not where it listens.
+    /// The public S3 URL, if it differs from the listen address.
     pub public_url: Option<String>,
     /// The OpenID Connect provider that users may log in with.
     pub oidc: Option<Arc<RelyingParty>>,
-    /// Whether STS takes passwords of an LDAP directory.
+    /// Whether STS accepts LDAP passwords.
     pub has_ldap: bool,
 }
 
-/// What the server knows of the sender of a request.
+/// Connection details of the browser that sent a request.
 pub struct Browser {
-    /// Whether it speaks TLS, to the server or to a trusted proxy.
+    /// Whether the browser uses TLS, to the server or to a trusted proxy.
     pub is_secure: bool,
-    /// Passed along with each call on its behalf, so that policies and logs see its address.
+    /// Request extensions that are copied into each API call, so that policies and logs see the browser's address.
     pub extensions: Extensions,
 }
 
@@ -62,12 +62,12 @@ pub struct Console {
 }
 
 impl Console {
-    /// One to which nobody is logged in.
+    /// Creates a console without sessions.
     pub fn new(env: Env, config: Config) -> Self {
         Self { env, config, sessions: Sessions::default(), grants: Grants::default() }
     }
 
-    /// Answers a request for `/console` or a path below it. What goes wrong becomes a page.
+    /// Handles a request for `/console` or a path under it. Errors are converted into responses.
     pub async fn answer(self: Arc<Self>, browser: Browser, request: Request<Body>) -> Response {
         let (head, body) = request.into_parts();
         if let Some(asset) = assets::find(head.uri.path()) {
@@ -78,7 +78,7 @@ impl Console {
         guard::harden(answer.unwrap_or_else(|failure| failure.answer(&visit)))
     }
 
-    /// 256 random bits, in hexadecimal.
+    /// Returns 256 random bits in hexadecimal.
     pub(crate) fn random_token(&self) -> String {
         let mut bytes = [0; 32];
         self.env.entropy.fill(&mut bytes);

@@ -9,17 +9,17 @@ use crate::view::text::short;
 use crate::view::{Page, url};
 use crate::visit::Visit;
 
-/// Codes of the APIs for credentials that count no more.
+/// API error codes for credentials that are no longer valid.
 const LOGGED_OUT: [&str; 4] = ["InvalidAccessKeyId", "InvalidClientTokenId", "InvalidToken", "ExpiredToken"];
 
 pub(crate) type Result<T> = std::result::Result<T, Failure>;
 
-/// A refusal of an API, or of the console itself.
+/// An error from an API or from the console itself.
 #[derive(Debug)]
 pub(crate) struct Failure {
-    /// 401 asks for a login, and 428 for a confirmation.
+    /// The HTTP status. 401 requests a login, and 428 requests a confirmation.
     pub(crate) status: StatusCode,
-    /// That of the API; empty for the console's own.
+    /// The API's error code. Empty for the console's own errors.
     pub(crate) code: String,
     pub(crate) message: String,
 }
@@ -37,7 +37,7 @@ impl Failure {
         Self::new(StatusCode::BAD_GATEWAY, "The answer of the server cannot be read.")
     }
 
-    /// Whether the credentials are known, and may not do this.
+    /// Returns whether the credentials are valid but lack the permission.
     pub(crate) fn is_denied(&self) -> bool {
         self.code == "AccessDenied"
     }
@@ -46,7 +46,8 @@ impl Failure {
         self.status == StatusCode::UNAUTHORIZED || LOGGED_OUT.contains(&self.code.as_str())
     }
 
-    /// Plain text for the console's script, which shows it beside the form; otherwise a page.
+    /// Builds the error response. The console's script gets plain text to show beside the form, and browsers get a
+    /// page.
     pub(crate) fn answer(&self, visit: &Visit) -> Response {
         if self.is_logged_out() {
             if visit.is_scripted() || visit.head.method == Method::PUT {
@@ -77,7 +78,7 @@ impl Failure {
     }
 }
 
-/// `None` for what is not there, unless that is the bucket itself.
+/// Maps a 404 error to `None`, unless the bucket itself is missing.
 pub(crate) fn optional<T>(result: Result<T>) -> Result<Option<T>> {
     match result {
         Err(failure) if failure.status == StatusCode::NOT_FOUND && failure.code != "NoSuchBucket" => Ok(None),
@@ -85,7 +86,7 @@ pub(crate) fn optional<T>(result: Result<T>) -> Result<Option<T>> {
     }
 }
 
-/// `None` for what the user may not see.
+/// Maps `AccessDenied` to `None`.
 pub(crate) fn permitted<T>(result: Result<T>) -> Result<Option<T>> {
     match result {
         Err(failure) if failure.is_denied() => Ok(None),

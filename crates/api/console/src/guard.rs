@@ -22,7 +22,7 @@ const HEADERS: [(&str, &str); 6] = [
     ("cache-control", "no-store"),
 ];
 
-/// Adds those of the headers that the answer has not set itself.
+/// Adds each security header that the response does not already have.
 pub(crate) fn harden(mut response: Response) -> Response {
     for (name, value) in HEADERS {
         response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
@@ -30,8 +30,8 @@ pub(crate) fn harden(mut response: Response) -> Response {
     response
 }
 
-/// Refuses browsers that would send secrets over a network in the clear. It goes by the host that the browser has asked
-/// for: a container's port mapping hides that the peer is local, and a proxy that it is not.
+/// Rejects browsers that would send secrets unencrypted over a network. The check uses the `Host` header, because a
+/// container's port mapping makes a local peer look remote, and a proxy makes a remote peer look local.
 pub(crate) fn check_transport(visit: &Visit) -> Result<()> {
     let host = visit.header("host");
     if host.is_empty() || !host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte)) {
@@ -45,7 +45,7 @@ pub(crate) fn check_transport(visit: &Visit) -> Result<()> {
     Err(Failure::new(StatusCode::FORBIDDEN, message))
 }
 
-/// Refuses a change unless a page of this origin has sent it with `token`.
+/// Rejects a state-changing request unless it comes from this origin and carries the CSRF token `token`.
 pub(crate) fn check_change(visit: &Visit, token: &str) -> Result<()> {
     let refused = |message| Err(Failure::new(StatusCode::FORBIDDEN, message));
     if !visit.header("origin").eq_ignore_ascii_case(&visit.origin()) {
@@ -60,18 +60,18 @@ pub(crate) fn check_change(visit: &Visit, token: &str) -> Result<()> {
     Ok(())
 }
 
-/// A cookie that scripts cannot read, by its purpose.
+/// An `HttpOnly` cookie, identified by its purpose.
 #[derive(Clone, Copy)]
 pub(crate) struct Cookie(pub(crate) &'static str);
 
 impl Cookie {
-    /// Browsers share cookies between all ports of a host, so the name has the port.
+    /// Returns the cookie name. It includes the port, because browsers share cookies between all ports of a host.
     fn name(self, visit: &Visit) -> String {
         let prefix = if visit.browser.is_secure { "__Secure-" } else { "" };
         format!("{prefix}stonecrop-{}{}", self.0, visit.host_and_port().1)
     }
 
-    /// Its value. Of two with one name another port has planted one, and neither counts.
+    /// Returns the cookie's value. Duplicates are all ignored, because one of them was injected from another port.
     pub(crate) fn read(self, visit: &Visit) -> Option<&str> {
         let name = self.name(visit) + "=";
         let pairs =
@@ -80,7 +80,8 @@ impl Cookie {
         values.next().filter(|value| !value.is_empty() && values.next().is_none())
     }
 
-    /// Sets it until the browser is closed; an empty value removes it. `Lax` lets it come along from a provider.
+    /// Sets the cookie until the browser closes. An empty value removes it. `SameSite=Lax` lets the browser send it on
+    /// the redirect from an identity provider.
     pub(crate) fn write(self, visit: &Visit, value: &str, mut response: Response) -> Response {
         let secure = if visit.browser.is_secure { "; Secure" } else { "" };
         let end = if value.is_empty() { "; Max-Age=0" } else { "" };

@@ -10,26 +10,26 @@ use sha2::{Digest, Sha256};
 
 const IDLE_MAX: Duration = Duration::from_secs(30 * 60);
 const AGE_MAX: Duration = Duration::from_secs(8 * 3600);
-/// Most sessions, and most of one user, who thus cannot crowd out the others.
+/// Maximum number of sessions. The per-user limit keeps one user from evicting the sessions of all others.
 const COUNT_MAX: usize = 4096;
 const COUNT_OF_USER_MAX: usize = 32;
 
-/// One login.
+/// A login session.
 pub(crate) struct Session {
     pub(crate) keys: Keys,
-    /// Whom the APIs take it for.
+    /// The caller's ARN, as reported by STS.
     pub(crate) arn: String,
-    /// What pages call the user.
+    /// The user's display name.
     pub(crate) name: String,
     /// Whether the menu offers the pages of the admin API.
     pub(crate) is_operator: bool,
-    /// What each change must carry.
+    /// The CSRF token that every state-changing request must carry.
     pub(crate) token: String,
-    /// What the next page says of the last change.
+    /// The message about the last change, shown on the next page.
     pub(crate) notice: Mutex<Option<String>>,
 }
 
-/// By the hash of their cookie, so that the time of a look-up tells nothing about it. Times are monotonic.
+/// The sessions, keyed by the hash of their cookie so that lookup timing reveals nothing about it. Times are monotonic.
 #[derive(Default)]
 pub(crate) struct Sessions(Mutex<BTreeMap<[u8; 32], Entry>>);
 
@@ -46,7 +46,7 @@ impl Entry {
 }
 
 impl Sessions {
-    /// Where there are too many, the one that has been idle the longest ends.
+    /// Adds a session. At a session limit, the least recently used session is evicted.
     pub(crate) fn begin(&self, cookie: &str, session: Session, now: Duration) {
         let mut all = self.0.lock();
         all.retain(|_, entry| entry.is_live(now));

@@ -13,12 +13,12 @@ use crate::console::{Browser, Config, Console};
 use crate::failure::{Failure, Result};
 use crate::session::Session;
 
-/// A request of a browser.
+/// A browser request.
 pub(crate) struct Visit {
     pub(crate) console: Arc<Console>,
     pub(crate) browser: Browser,
     pub(crate) head: Parts,
-    /// Says what a page is about. Names are not in the path, where browsers would resolve `..`.
+    /// Identifies the subject of a page. Names are not in the path, because browsers would resolve `..` there.
     pub(crate) query: Query,
     pub(crate) form: Query,
     pub(crate) session: Option<Arc<Session>>,
@@ -29,12 +29,12 @@ impl Visit {
         Self { console, browser, head, query: Query::default(), form: Query::default(), session: None }
     }
 
-    /// The path below `/console/`.
+    /// Returns the path under `/console/`.
     pub(crate) fn page(&self) -> &str {
         self.head.uri.path().strip_prefix("/console/").unwrap_or_default()
     }
 
-    /// Path and query.
+    /// Returns the path and query of the request.
     pub(crate) fn here(&self) -> String {
         self.head.uri.path_and_query().map(ToString::to_string).unwrap_or_default()
     }
@@ -43,19 +43,19 @@ impl Visit {
         self.head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
 
-    /// The port may be empty.
+    /// Splits the `Host` header. The port may be empty.
     pub(crate) fn host_and_port(&self) -> (&str, &str) {
         let whole = self.header("host");
         whole.rsplit_once(':').filter(|_| !whole.ends_with(']')).unwrap_or((whole, ""))
     }
 
-    /// As browsers write it.
+    /// Returns the console's origin as browsers serialize it.
     pub(crate) fn origin(&self) -> String {
         let (scheme, usual) = if self.browser.is_secure { ("https", ":443") } else { ("http", ":80") };
         format!("{scheme}://{}", self.header("host").trim_end_matches(usual))
     }
 
-    /// Where the user's other programs reach S3.
+    /// Returns the S3 URL for the user's other programs.
     pub(crate) fn s3_url(&self) -> String {
         let Config { public_url, s3_address, has_tls, .. } = &self.console.config;
         let (host, port) = (self.host_and_port().0, s3_address.port());
@@ -67,7 +67,7 @@ impl Visit {
         }
     }
 
-    /// Whether the console's script asks, and not the browser itself.
+    /// Returns whether the console's script sent the request.
     pub(crate) fn is_scripted(&self) -> bool {
         self.head.headers.contains_key("x-console-token")
     }
@@ -80,55 +80,56 @@ impl Visit {
         self.session.as_ref().is_some_and(|session| session.is_operator)
     }
 
-    /// The APIs, as the user.
+    /// Returns an API client with the user's credentials.
     pub(crate) fn api(&self) -> Api<'_> {
         Api { visit: self, keys: self.session.as_ref().map(|session| &session.keys) }
     }
 
-    /// A parameter of the address; empty if there is none.
+    /// Returns a query parameter, or an empty string.
     pub(crate) fn parameter(&self, name: &str) -> &str {
         self.query.get(name).unwrap_or_default()
     }
 
-    /// A field of the form, without the space around it.
+    /// Returns a form field without surrounding whitespace.
     pub(crate) fn field(&self, name: &str) -> &str {
         self.form.get(name).unwrap_or_default().trim_start_matches('\u{feff}').trim()
     }
 
-    /// All fields of this name, as they are.
+    /// Returns all form fields with this name, untrimmed.
     pub(crate) fn fields(&self, name: &'static str) -> impl Iterator<Item = &str> {
         self.form.pairs().iter().filter(move |(own, _)| own == name).map(|(_, value)| value.as_str())
     }
 
-    /// A field or a parameter that must not be empty: to the APIs no key is the bucket, and no user the caller.
+    /// Returns a form field or query parameter, and fails if it is empty. The APIs would take an empty key to mean the
+    /// bucket, and an empty user name to mean the caller.
     pub(crate) fn required(&self, name: &str) -> Result<&str> {
         let found = if self.form.has(name) { self.field(name) } else { self.parameter(name) };
         Some(found).filter(|value| !value.is_empty()).ok_or_else(|| Failure::invalid(format!("The {name} is missing.")))
     }
 
-    /// A field that is a whole number, or empty.
+    /// Parses a form field as an integer. Returns `None` if it is empty.
     pub(crate) fn number(&self, name: &str) -> Result<Option<u64>> {
         let given = Some(self.field(name)).filter(|text| !text.is_empty());
         given.map(str::parse).transpose().map_err(|_| Failure::invalid(format!("The {name} must be a whole number.")))
     }
 
-    /// Fails with `question` until the form is sent again with the user's confirmation.
+    /// Fails with the prompt `question` until the form is resubmitted with the user's confirmation.
     pub(crate) fn confirm(&self, question: impl Into<String>) -> Result<()> {
         if self.form.has("confirmed") { Ok(()) } else { Err(Failure::new(StatusCode::PRECONDITION_REQUIRED, question)) }
     }
 
-    /// A script goes there itself: `fetch` would follow a 303.
+    /// Redirects to `to`. The script gets a 204 and navigates itself, because `fetch` would follow a 303.
     pub(crate) fn redirect(&self, to: &str) -> Response {
         let status = if self.is_scripted() { StatusCode::NO_CONTENT } else { StatusCode::SEE_OTHER };
         (status, [(LOCATION, to)]).into_response()
     }
 
-    /// Ends a change: the same page is shown again, with `notice`.
+    /// Completes a change by redirecting to the same page, which shows `notice`.
     pub(crate) fn done(&self, notice: impl Into<String>) -> Result<Response> {
         self.done_at(&self.here(), notice)
     }
 
-    /// Ends a change on another page.
+    /// Completes a change by redirecting to the page `to`, which shows `notice`.
     pub(crate) fn done_at(&self, to: &str, notice: impl Into<String>) -> Result<Response> {
         *self.session()?.notice.lock() = Some(notice.into());
         Ok(self.redirect(to))

@@ -21,12 +21,12 @@ use tower::ServiceExt;
 use super::{Api, Parameters, Xml};
 use crate::failure::{Failure, Result};
 
-/// Signed as the host: an address never names a bucket or a website.
+/// The host in signed requests. It is an IP address, so it is never taken for a bucket or website domain.
 const SERVER: &str = "http://127.0.0.1";
-/// Most bytes of an answer that is read whole.
+/// Maximum size of a buffered response body, in bytes.
 const ANSWER_SIZE_MAX: usize = 16 << 20;
 
-/// A request that is being put together.
+/// A builder for one API request.
 pub(crate) struct Call<'a> {
     api: Api<'a>,
     router: &'a Router,
@@ -50,7 +50,7 @@ impl<'a> Call<'a> {
         self
     }
 
-    /// Adds those parameters that are not empty.
+    /// Adds the query parameters whose values are not empty.
     pub(crate) fn with(self, parameters: Parameters<'_>) -> Self {
         let given = parameters.iter().filter(|(_, value)| !value.is_empty());
         given.fold(self, |call, (name, value)| call.flag(&format!("{name}={}", encode(value))))
@@ -60,7 +60,7 @@ impl<'a> Call<'a> {
         Self { head: self.head.header(name, value), ..self }
     }
 
-    /// Passes on those of these headers that the browser has sent.
+    /// Forwards the named headers, if the browser sent them.
     pub(crate) fn forward(self, names: &[&str]) -> Self {
         let visit = self.api.visit;
         let sent = names.iter().filter(|name| !visit.header(name).is_empty());
@@ -72,7 +72,7 @@ impl<'a> Call<'a> {
         Self { body: body.into(), ..self.header("content-md5", &digest) }
     }
 
-    /// A body of `size` bytes that is passed on as it arrives.
+    /// Sets a streamed body of `size` bytes.
     pub(crate) fn stream(self, body: Body, size: u64) -> Self {
         Self { stream: Some((body, size)), ..self.covering(Cover::Head) }
     }
@@ -99,7 +99,8 @@ impl<'a> Call<'a> {
         Ok(request)
     }
 
-    /// The answer, if it is a success. Boxed, as every page would otherwise hold several copies of this future.
+    /// Sends the request and returns the response if it is successful. The future is boxed, because every page would
+    /// otherwise contain several copies of it.
     pub(crate) fn send(self) -> BoxFuture<'static, Result<Response>> {
         let (router, request) = (self.router.clone(), self.signed());
         Box::pin(async move {
@@ -109,7 +110,7 @@ impl<'a> Call<'a> {
         })
     }
 
-    /// The body of the answer.
+    /// Sends the request and returns the response body.
     pub(crate) fn run(self) -> BoxFuture<'static, Result<Bytes>> {
         let sent = self.send();
         Box::pin(async { read(sent.await?).await })
@@ -119,7 +120,8 @@ impl<'a> Call<'a> {
         Ok(String::from_utf8_lossy(&self.run().await?).into_owned())
     }
 
-    /// The document called `root`. Copies and completions may bring an error instead, after their status was sent.
+    /// Sends the request and parses the XML document with the root element `root`. CopyObject and
+    /// CompleteMultipartUpload may return an error document after a success status.
     pub(crate) async fn xml(self, root: &str) -> Result<Element> {
         let body = self.run().await?;
         Element::parse(&body, root).map_err(|_| refusal(StatusCode::BAD_GATEWAY, &body))
@@ -130,7 +132,8 @@ impl<'a> Call<'a> {
     }
 }
 
-/// Blocks for an `https` address, as [`Endpoint::new`] does.
+/// Creates a signing endpoint, or an anonymous one without `keys`. Blocks for an `https` URL, as [`Endpoint::new`]
+/// does.
 pub(crate) fn endpoint(url: &str, region: &str, keys: Option<&Keys>) -> s3_client::Result<Endpoint> {
     let Some(keys) = keys else { return Endpoint::anonymous(url, region) };
     let endpoint = Endpoint::new(url, region, &keys.access_key, &keys.secret_key)?;
@@ -141,7 +144,7 @@ async fn read(response: Response) -> Result<Bytes> {
     axum::body::to_bytes(response.into_body(), ANSWER_SIZE_MAX).await.map_err(|_| Failure::unreadable())
 }
 
-/// Reads the error of whichever API has answered.
+/// Parses an error response of the admin, S3 or IAM API.
 fn refusal(status: StatusCode, body: &[u8]) -> Failure {
     let (code, message) = if let Ok(Refusal { code, message }) = serde_json::from_slice(body) {
         (code.into(), message)

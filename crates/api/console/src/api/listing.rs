@@ -14,38 +14,38 @@ pub(crate) enum Kind {
     DeleteMarker,
 }
 
-/// A line of a listing.
+/// One entry of a listing.
 pub(crate) struct Entry {
     pub(crate) kind: Kind,
     pub(crate) key: String,
     pub(crate) size: u64,
     pub(crate) modified: String,
-    /// Empty in listings of keys.
+    /// The version id. Empty in key listings.
     pub(crate) version: String,
     pub(crate) is_latest: bool,
 }
 
-/// A page of the bucket that a visit is about.
+/// One page of a listing of the requested bucket.
 #[derive(Default)]
 pub(crate) struct Listing {
-    /// By key, folders among them; versions from the newest on.
+    /// Sorted by key, including folders. The versions of a key are sorted newest first.
     pub(crate) entries: Vec<Entry>,
     pub(crate) has_more: bool,
 }
 
 impl Listing {
-    /// ListObjects. Its `marker` may be any entry, so a page can end wherever it has become too large.
+    /// Calls ListObjects. Its `marker` may be any entry, so an oversized page can be cut at any point.
     pub(crate) async fn keys(visit: &Visit, parameters: Parameters<'_>) -> Result<Self> {
         Self::read(visit.api().bucket(Method::GET, visit.required("bucket")?).with(parameters), "ListBucketResult")
             .await
     }
 
-    /// ListObjectVersions.
+    /// Calls ListObjectVersions.
     pub(crate) async fn versions(visit: &Visit, parameters: Parameters<'_>) -> Result<Self> {
         Self::read(visit.bucket(Method::GET, "versions")?.with(parameters), "ListVersionsResult").await
     }
 
-    /// At most `count` versions of one key that are older than the version `after`, which may be empty.
+    /// Returns at most `count` versions of `key` that are older than the version `after`, which may be empty.
     pub(crate) async fn history(visit: &Visit, key: &str, after: &str, count: usize) -> Result<Self> {
         let (marker, count) = (if after.is_empty() { "" } else { key }, count.to_string());
         let parameters = [("prefix", key), ("key-marker", marker), ("version-id-marker", after), ("max-keys", &count)];

@@ -16,19 +16,19 @@ use crate::visit::Visit;
 pub(crate) use call::{Call, endpoint};
 pub(crate) use xml::Xml;
 
-/// Names and values.
+/// Name-value pairs.
 pub(crate) type Parameters<'a> = &'a [(&'a str, &'a str)];
 
-/// The APIs as somebody sees them.
+/// An API client that acts with one user's credentials.
 #[derive(Clone, Copy)]
 pub(crate) struct Api<'a> {
     pub(crate) visit: &'a Visit,
-    /// `None` signs nothing.
+    /// The signing credentials. `None` sends anonymous requests.
     pub(crate) keys: Option<&'a Keys>,
 }
 
 impl<'a> Api<'a> {
-    /// A request about a bucket; about all of them if the name is empty.
+    /// Starts a request for a bucket, or for the service root if the name is empty.
     pub(crate) fn bucket(self, method: Method, bucket: &str) -> Call<'a> {
         Call::new(self, &self.visit.console.config.s3, method, format!("/{}", encode(bucket)))
     }
@@ -37,18 +37,18 @@ impl<'a> Api<'a> {
         Call::new(self, &self.visit.console.config.s3, method, format!("/{}/{}", encode(bucket), encode_path(key)))
     }
 
-    /// A request for the path with these segments below `/admin/v2`.
+    /// Starts a request for the path with these segments under `/admin/v2`.
     pub(crate) fn admin(self, method: Method, segments: &[&str]) -> Call<'a> {
         let path: String = segments.iter().map(|segment| format!("/{}", encode(segment))).collect();
         Call::new(self, &self.visit.console.config.admin, method, format!("/admin/v2{path}"))
     }
 
-    /// What the admin API says of `topic`.
+    /// Fetches the admin API resource `topic`.
     pub(crate) async fn status<T: DeserializeOwned>(self, topic: &str) -> Result<T> {
         self.admin(Method::GET, &[topic]).json().await
     }
 
-    /// Calls an action of IAM or STS. In the answer `*` is the result.
+    /// Calls an IAM or STS action. In the response, the path `*` selects the result element.
     pub(crate) async fn iam(self, action: &str, parameters: Parameters<'_>) -> Result<Element> {
         let mut form = format!("Action={action}");
         form.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
@@ -58,12 +58,12 @@ impl<'a> Api<'a> {
 }
 
 impl Visit {
-    /// A request for a subresource, such as `policy`, of the bucket that the page is about.
+    /// Starts a request for a subresource, such as `policy`, of the page's bucket.
     pub(crate) fn bucket(&self, method: Method, subresource: &str) -> Result<Call<'_>> {
         Ok(self.api().bucket(method, self.required("bucket")?).flag(subresource))
     }
 
-    /// A request for the object or version that the page is about.
+    /// Starts a request for the page's object or object version.
     pub(crate) fn object(&self, method: Method) -> Result<Call<'_>> {
         let call = self.api().object(method, self.required("bucket")?, self.required("key")?);
         Ok(call.with(&[("versionId", self.parameter("version"))]))

@@ -2,17 +2,18 @@
 
 use s3_wire::xml::Element;
 
-/// A path is names between slashes. `*` is any name, and the empty path the element itself.
+/// Path queries on an XML element. A path consists of element names separated by slashes. `*` matches any name, and the
+/// empty path selects the element itself.
 pub(crate) trait Xml {
-    /// All elements at `path`, in order.
+    /// Returns all elements at `path`, in document order.
     fn all(&self, path: &str) -> Vec<&Element>;
 
-    /// Their texts.
+    /// Returns the text of each element at `path`.
     fn texts(&self, path: &str) -> Vec<&str> {
         self.all(path).into_iter().map(Element::text).collect()
     }
 
-    /// The text of the first; empty if there is none.
+    /// Returns the text of the first element at `path`, or an empty string.
     fn at(&self, path: &str) -> &str {
         self.all(path).first().map_or("", |element| element.text())
     }

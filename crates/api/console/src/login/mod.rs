@@ -19,12 +19,12 @@ use crate::view::{Page, url};
 use crate::visit::Visit;
 
 const SESSION: Cookie = Cookie("session");
-/// The token of the login form, which has no session yet.
+/// The CSRF token of the login form, which has no session yet.
 const FORM: Cookie = Cookie("login");
-/// Longest address to go on to, in bytes: it has to fit into a cookie.
+/// Maximum size of the redirect target after a login, in bytes. It must fit into a cookie.
 const NEXT_SIZE_MAX: usize = 2000;
 
-/// The session that the request's cookie names. The pages that begin one have none.
+/// Returns the session of the request's cookie. The login pages never have a session.
 pub(crate) fn session(visit: &Visit) -> Option<Arc<Session>> {
     let cookie = SESSION.read(visit).filter(|_| !matches!(visit.page(), "login" | "oidc" | "oidc/callback"))?;
     visit.console.sessions.find(cookie, visit.console.env.clock.monotonic())
@@ -73,14 +73,14 @@ pub(crate) async fn submit(visit: &Visit) -> Result<Response> {
         return begin(visit, keys, Some(name), visit.parameter("next")).await;
     }
     let wrong = || Failure::new(StatusCode::FORBIDDEN, "The access key or the secret key is wrong.");
-    // The signer panics at what no header can carry.
+    // The signer panics on characters that are invalid in a header.
     iam::AccessKey::parse(name).map_err(|_| wrong())?;
     let keys = Keys { access_key: name.to_owned(), secret_key: secret.to_owned(), session_token: None };
     let begun = begin(visit, keys, None, visit.parameter("next")).await;
     begun.map_err(|failure| if failure.status.is_client_error() { wrong() } else { failure })
 }
 
-/// The keys that an action of STS gives.
+/// Calls an STS action and returns the temporary credentials that it issues.
 async fn temporary(visit: &Visit, action: &str, parameters: Parameters<'_>) -> Result<Keys> {
     let answer: Element = visit.api().iam(action, parameters).await?;
     let text = |name| answer.at(&format!("*/Credentials/{name}")).to_owned();
@@ -91,7 +91,7 @@ async fn temporary(visit: &Visit, action: &str, parameters: Parameters<'_>) -> R
     })
 }
 
-/// Begins a session if the keys are good, and goes on to the address `wanted`.
+/// Validates the credentials, starts a session and redirects to `wanted`.
 async fn begin(visit: &Visit, keys: Keys, name: Option<&str>, wanted: &str) -> Result<Response> {
     let (api, console) = (Api { visit, keys: Some(&keys) }, &visit.console);
     let arn = api.iam("GetCallerIdentity", &[]).await?.at("*/Arn").to_owned();
@@ -105,7 +105,7 @@ async fn begin(visit: &Visit, keys: Keys, name: Option<&str>, wanted: &str) -> R
     Ok(SESSION.write(visit, &cookie, visit.redirect(next(wanted))))
 }
 
-/// `wanted` if it is a page of the console, or else the first one.
+/// Returns `wanted` if it is a console page, and the overview page otherwise.
 fn next(wanted: &str) -> &str {
     let is_plain = wanted.len() <= NEXT_SIZE_MAX && wanted.bytes().all(|byte| byte.is_ascii_graphic());
     if is_plain && wanted.starts_with("/console/") { wanted } else { "/console/" }

@@ -9,7 +9,7 @@ use crate::failure::{Failure, Result};
 use crate::guard::Cookie;
 use crate::visit::Visit;
 
-/// The verifier, a dot, and where to go afterwards.
+/// Holds the PKCE verifier and the redirect target, separated by a dot.
 const ATTEMPT: Cookie = Cookie("oidc");
 
 pub(crate) async fn begin(visit: &Visit) -> Result<Response> {

@@ -16,26 +16,26 @@ use crate::failure::{Failure, Result};
 use crate::view::{Page, form, url};
 use crate::visit::Visit;
 
-/// How long keys wait for their terminal, and how many do.
+/// How long an uncollected grant is kept. `COUNT_MAX` limits the number of such grants.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 const COUNT_MAX: usize = 256;
 
 /// One run of `stonecrop login`.
 pub struct TerminalLogin {
-    /// Random, and known to the terminal alone. It is posted to [`TerminalLogin::GRANT_PATH`] as the field `secret`.
+    /// A random secret known only to the terminal. It is posted to [`TerminalLogin::GRANT_PATH`] as the field `secret`.
     pub secret: String,
 }
 
 impl TerminalLogin {
-    /// Answers 204 until the user has agreed, and then once with a [`Grant`].
+    /// The path to poll. It returns 204 until the user approves, and then returns a [`Grant`] once.
     pub const GRANT_PATH: &str = "/console/terminal/grant";
 
-    /// The path and query that the user opens.
+    /// Returns the path and query that the user opens.
     pub fn path(&self) -> String {
         url("terminal", &[("request", &self.request())])
     }
 
-    /// What the user types there, so that a click on somebody else's link is not enough.
+    /// Returns the code that the user must enter, so that clicking another person's link does not approve a login.
     pub fn code(&self) -> String {
         code(&self.request())
     }
@@ -49,22 +49,22 @@ fn code(request: &str) -> String {
     hex::encode_upper(&Sha256::digest(request)[..3])
 }
 
-/// What a terminal is given.
+/// The endpoint and temporary credentials issued to a terminal.
 #[derive(Serialize, Deserialize)]
 pub struct Grant {
-    /// Where S3 is.
+    /// The S3 URL.
     pub endpoint: String,
     /// The region to sign for.
     pub region: String,
-    /// Names the temporary credentials.
+    /// The temporary access key.
     pub access_key: String,
-    /// Proves the name.
+    /// The temporary secret key.
     pub secret_key: String,
-    /// Is sent with each request.
+    /// The session token to send with each request.
     pub session_token: String,
 }
 
-/// Those that wait, each with its request and the monotonic time of its end.
+/// Uncollected grants, each with its request id and its monotonic expiry time.
 #[derive(Default)]
 pub(crate) struct Grants(Mutex<VecDeque<(String, Duration, Grant)>>);
 
@@ -86,7 +86,7 @@ pub(crate) async fn allow(visit: &Visit) -> Result<Response> {
         return Err(Failure::invalid("That is not the code that the terminal shows."));
     }
     let keys = match visit.session()?.keys.clone() {
-        // Only to learn that they have not expired.
+        // This call only checks that the credentials have not expired.
         own if own.session_token.is_some() => visit.api().iam("GetCallerIdentity", &[]).await.map(|_| own)?,
         _ => super::temporary(visit, "GetSessionToken", &[("DurationSeconds", "3600")]).await?,
     };

@@ -43,19 +43,19 @@ pub(super) async fn create(visit: &Visit) -> Result<Response> {
     };
     let key = key.await;
     if key.is_err() {
-        // A second attempt needs the name. Whoever may not undo this is told the first refusal all the same.
+        // Roll back, so that a retry can reuse the name. The original error is reported even if the rollback fails.
         drop(api.iam("DeleteUserPolicy", &[user, ("PolicyName", POLICY)]).await);
         drop(api.iam("DeleteUser", &[user]).await);
     }
     Ok(reveal(visit, pair(&key?), bucket, &url("user", &[("user", user.1)])))
 }
 
-/// Access key and secret key in the answer to CreateAccessKey.
+/// Extracts the access key and secret key from a CreateAccessKey response.
 pub(super) fn pair(answer: &Element) -> [&str; 2] {
     [answer.at("*/AccessKey/AccessKeyId"), answer.at("*/AccessKey/SecretAccessKey")]
 }
 
-/// The page that shows a new key, once. `bucket` may be empty.
+/// Renders the page that shows a new key once. `bucket` may be empty.
 pub(super) fn reveal(visit: &Visit, key: [&str; 2], bucket: &str, next: &str) -> Response {
     Page::new(visit, "The new key").tools(html! { a.button href=(next) { "Done" } }).render(html! {
         p.notice.fair { "Copy the secret key now. It cannot be shown again." }

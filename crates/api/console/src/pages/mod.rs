@@ -22,7 +22,7 @@ use identity::{grants, groups, keys, policies, users};
 pub(crate) use object::upload;
 use object::{download, lock, metadata, share, versions};
 
-/// Declares each page with the function that shows it, and those that carry out its forms.
+/// Declares each page with its render function and the handlers of its form actions.
 macro_rules! pages {
     ($($page:literal => $show:path { $($action:pat => $act:path),* $(,)? })*) => {
         fn page(visit: &Visit) -> Option<BoxFuture<'_, Result<Response>>> {
@@ -101,13 +101,13 @@ pages! {
     "accounts" => accounts::list { "create" => accounts::create, "delete" => accounts::delete }
 }
 
-/// Answers a GET.
+/// Handles a GET request.
 pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     visit.session()?;
     page(visit).ok_or_else(|| missing("page"))?.await
 }
 
-/// Answers a POST whose origin and token were checked.
+/// Handles a POST request whose origin and CSRF token have been checked.
 pub(crate) async fn act(visit: &Visit) -> Result<Response> {
     action(visit).ok_or_else(|| missing("form"))?.await
 }

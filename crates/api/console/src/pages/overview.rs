@@ -94,7 +94,7 @@ fn requests(Activity { node, hour, minutes, .. }: &Activity) -> Markup {
     }
 }
 
-/// A bar a minute, the newest at the right. Minutes without a value have a stub.
+/// Renders a bar chart with one bar per minute, newest on the right. Minutes without a value show a stub.
 fn chart(values: &[f64], tone: &str) -> Markup {
     let highest = values.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
     let bars = values.iter().rev().zip((0..60).rev()).filter(|(value, _)| 0.0 < **value);

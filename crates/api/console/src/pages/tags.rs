@@ -10,7 +10,7 @@ use crate::failure::{Result, optional};
 use crate::view::{card, form, hint, pairs};
 use crate::visit::Visit;
 
-/// The tags that `call` reads, to be edited.
+/// Renders an editor for the tags that `call` fetches.
 pub(super) async fn editor(visit: &Visit, call: Call<'_>) -> Markup {
     let document = match optional(call.xml("Tagging").await) {
         Ok(document) => document.unwrap_or_default(),

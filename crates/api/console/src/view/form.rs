@@ -6,18 +6,18 @@ use super::text::cut;
 use crate::api::Parameters;
 use crate::visit::Visit;
 
-/// A form that is posted to the page that it is on.
+/// Renders a form that posts to the current page, with the CSRF token.
 pub(crate) fn post(visit: &Visit, content: Markup) -> Markup {
     let token = visit.session.as_ref().map_or("", |session| &session.token);
     html! { form method="post" { (hidden(&[("token", token)])) (content) } }
 }
 
-/// A form that is one button.
+/// Renders a form that consists of one button.
 pub(crate) fn action(visit: &Visit, action: &str, label: &str, fields: Parameters<'_>) -> Markup {
     post(visit, html! { (hidden(fields)) (button(action, label)) })
 }
 
-/// A button that opens a form above the page.
+/// Renders a button that opens a form in a dialog.
 pub(crate) fn dialog(visit: &Visit, action: &str, [title, submit]: [&str; 2], fields: Markup) -> Markup {
     let id = format!("dialog-{action}");
     let buttons = html! {
@@ -32,7 +32,7 @@ pub(crate) fn dialog(visit: &Visit, action: &str, [title, submit]: [&str; 2], fi
     }
 }
 
-/// A form that asks for the same page with another parameter `search`.
+/// Renders a form that reloads the page with a new `search` parameter.
 pub(crate) fn search(visit: &Visit, label: &str, kept: Parameters<'_>) -> Markup {
     html! {
         form.row role="search" {
@@ -63,7 +63,7 @@ pub(crate) fn required(label: &str, name: &str, value: &str) -> Markup {
     html! { label { (label) input name=(name) value=(value) required autocapitalize="off" spellcheck="false"; } }
 }
 
-/// A required field that proposes values, and takes others.
+/// Renders a required field that suggests `values` but accepts any value.
 pub(crate) fn suggesting(label: &str, name: &str, value: &str, values: &[&str]) -> Markup {
     html! {
         label { (label) input name=(name) value=(value) list={ "list-" (name) } required autocomplete="off"; }
@@ -79,7 +79,8 @@ pub(crate) fn checkbox(label: &str, name: &str, is_checked: bool) -> Markup {
     html! { label.check { input type="checkbox" name=(name) value="true" checked[is_checked]; (label) } }
 }
 
-/// `options` are values with their labels. A chosen value that is none of them is kept, and not replaced by the first.
+/// Renders a drop-down list. `options` are value-label pairs. A `chosen` value that is not among them is added, so that
+/// the first option does not replace it.
 pub(crate) fn select(label: &str, name: &str, chosen: &str, options: Parameters<'_>) -> Markup {
     let is_listed = chosen.is_empty() || options.iter().any(|(value, _)| *value == chosen);
     html! {
@@ -93,14 +94,14 @@ pub(crate) fn select(label: &str, name: &str, chosen: &str, options: Parameters<
     }
 }
 
-/// The field `document`.
+/// Renders the text area for the field `document`.
 pub(crate) fn editor(label: &str, text: &str) -> Markup {
     html! {
         label for="document" { (label) } textarea id="document" name="document" rows="20" spellcheck="false" { (text) }
     }
 }
 
-/// Fields for names with values, and for one more. [`read_pairs`] reads them.
+/// Renders fields for name-value pairs, plus one empty row. [`read_pairs`] reads them.
 pub(crate) fn pairs(what: &str, pairs: Parameters<'_>) -> Markup {
     html! {
         @for (name, value) in pairs.iter().chain([&("", "")]) {

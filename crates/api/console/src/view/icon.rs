@@ -2,7 +2,7 @@
 
 use maud::{Markup, Render, html};
 
-/// The path of a drawing.
+/// An icon, as SVG path data.
 #[derive(Clone, Copy)]
 pub(crate) struct Icon(&'static str);
 

@@ -13,7 +13,7 @@ use crate::api::Parameters;
 pub(crate) use icon::Icon;
 pub(crate) use page::Page;
 
-/// The address of a page, with those parameters that are not empty.
+/// Returns the URL of a page. Parameters with empty values are omitted.
 pub(crate) fn url(page: &str, parameters: Parameters<'_>) -> String {
     let mut url = format!("/console/{page}");
     for (index, (name, value)) in parameters.iter().filter(|(_, value)| !value.is_empty()).enumerate() {
@@ -22,7 +22,7 @@ pub(crate) fn url(page: &str, parameters: Parameters<'_>) -> String {
     url
 }
 
-/// What a colour says. A word beside it always says the same.
+/// The meaning of a status colour. A label always conveys the same information.
 #[derive(Clone, Copy)]
 pub(crate) enum Tone {
     Good,
@@ -54,7 +54,7 @@ pub(crate) fn hint(text: &str) -> Markup {
     html! { p.hint { (self::text::short(text, 1000)) } }
 }
 
-/// Names with their values; the sentence `empty` if there are none.
+/// Renders name-value pairs, or the sentence `empty` if there are none.
 pub(crate) fn pairs(pairs: Parameters<'_>, empty: &str) -> Markup {
     html! {
         @if pairs.is_empty() { (hint(empty)) }
@@ -64,7 +64,7 @@ pub(crate) fn pairs(pairs: Parameters<'_>, empty: &str) -> Markup {
     }
 }
 
-/// Text to be pasted elsewhere, with a button that copies it.
+/// Renders a text block with a copy button.
 pub(crate) fn snippet(title: &str, content: &str) -> Markup {
     html! {
         figure.snippet {

@@ -9,7 +9,7 @@ use crate::assets;
 use crate::session::Session;
 use crate::visit::Visit;
 
-/// An entry of the menu with the pages that belong to it. It leads to the first.
+/// A menu entry: label, icon and the pages that belong to it. It links to the first page.
 type Entry = (&'static str, Icon, &'static [&'static str]);
 
 const STORAGE: [Entry; 3] = [
@@ -31,7 +31,7 @@ const OPERATIONS: [Entry; 5] = [
     ("Accounts", Icon::HOUSE, &["accounts"]),
 ];
 
-/// A page without its content.
+/// The layout of a page, without its content.
 pub(crate) struct Page<'a> {
     visit: &'a Visit,
     title: &'a str,
@@ -44,12 +44,12 @@ impl<'a> Page<'a> {
         Self { visit, title, tools: html! {}, tabs: html! {} }
     }
 
-    /// With buttons beside the heading.
+    /// Sets the buttons beside the heading.
     pub(crate) fn tools(self, tools: Markup) -> Self {
         Self { tools, ..self }
     }
 
-    /// With links below the heading.
+    /// Sets the tabs below the heading.
     pub(crate) fn tabs(self, tabs: Markup) -> Self {
         Self { tabs, ..self }
     }
@@ -114,7 +114,7 @@ fn head(title: &str) -> Markup {
     }
 }
 
-/// Where the script asks the questions of [`Visit::confirm`].
+/// Renders the dialog in which the script shows the prompts of [`Visit::confirm`].
 fn confirmation() -> Markup {
     html! {
         dialog id="confirm" aria-labelledby="question" {

@@ -5,7 +5,8 @@ use maud::{Markup, html};
 use super::url;
 use crate::visit::Visit;
 
-/// Most bytes in the rows of a page. With the longest keys, the frame and the assets it stays under 100 KiB.
+/// Maximum size of the rows of a page, in bytes. This keeps a page under 100 KiB, including the longest keys, the
+/// layout and the assets.
 pub(crate) const ROWS_SIZE_MAX: usize = 44 << 10;
 
 /// A column with its heading.
@@ -14,13 +15,13 @@ pub(crate) enum Column {
     Text(&'static str),
     /// Aligned to the right; its cells have the class `number`.
     Number(&'static str),
-    /// Left out on a phone; its cells have the class `extra`.
+    /// Hidden on small screens; its cells have the class `extra`.
     Extra(&'static str),
-    /// Buttons or checkboxes, whose heading is for screen readers.
+    /// Buttons or checkboxes. The heading is visible only to screen readers.
     Controls(&'static str),
 }
 
-/// As many of `rows` as fit into `size_max` bytes, and at least one.
+/// Returns the leading `rows` that fit into `size_max` bytes. The first row is always included.
 pub(crate) fn fitting(rows: impl IntoIterator<Item = Markup>, size_max: usize) -> Vec<Markup> {
     let mut size = 0;
     let fits = |row: &Markup| {
@@ -30,7 +31,7 @@ pub(crate) fn fitting(rows: impl IntoIterator<Item = Markup>, size_max: usize) -
     rows.into_iter().take_while(fits).collect()
 }
 
-/// A table of `rows`, each of which is cells; the sentence `empty` if there are none.
+/// Renders a table, or the sentence `empty` if there are no rows. Each of `rows` holds the cells of one row.
 pub(crate) fn table(columns: &[Column], rows: &[Markup], empty: &str) -> Markup {
     html! {
         @if rows.is_empty() { p.empty { (empty) } }
@@ -53,7 +54,7 @@ pub(crate) fn head(columns: &[Column]) -> Markup {
     }
 }
 
-/// The address of this page with another parameter `after`.
+/// Returns the URL of this page with a new `after` parameter.
 pub(crate) fn after(visit: &Visit, after: &str) -> String {
     let kept = visit.query.pairs().iter().filter(|(name, _)| name != "after");
     let parameters: Vec<_> =
@@ -61,7 +62,7 @@ pub(crate) fn after(visit: &Visit, after: &str) -> String {
     url(visit.page(), &parameters)
 }
 
-/// Links to the first page, and to the one after `last` if there is one.
+/// Renders links to the first page and, if `last` is given, to the page after it.
 pub(crate) fn pager(visit: &Visit, last: Option<&str>) -> Markup {
     html! {
         .tools.pager {
@@ -73,7 +74,7 @@ pub(crate) fn pager(visit: &Visit, last: Option<&str>) -> Markup {
     }
 }
 
-/// One page of a list that an API gives whole, and its pager. `after` counts rows.
+/// Paginates a list that an API returns in full. Returns the rows and the pager. `after` is a row offset.
 pub(crate) fn paged<T>(visit: &Visit, all: &[T], size_max: usize, row: impl Fn(&T) -> Markup) -> (Vec<Markup>, Markup) {
     let start = visit.parameter("after").parse().unwrap_or(0).min(all.len());
     let rows = fitting(all[start..].iter().map(row), size_max);

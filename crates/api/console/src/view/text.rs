@@ -5,17 +5,17 @@ use maud::{Markup, html};
 use s3_client::{count, printable};
 use s3_wire::timestamp;
 
-/// What a user has named something. Invisible characters are spelled out, and its direction affects nothing around it.
+/// Renders a user-supplied name. Invisible characters are escaped, and its text direction is isolated.
 pub(crate) fn name(text: &str) -> Markup {
     html! { bdi { (printable(text)) } }
 }
 
-/// As [`name`], but at most about `size_max` bytes of it.
+/// Renders like [`name`], truncated to about `size_max` bytes.
 pub(crate) fn short(text: &str, size_max: usize) -> Markup {
     html! { bdi { (cut(text, size_max)) } }
 }
 
-/// As [`short`], for where no element can stand. The middle is left out: names often differ only at their end.
+/// Truncates like [`short`], but returns plain text. The middle is omitted, because names often differ only at the end.
 pub(crate) fn cut(text: &str, size_max: usize) -> String {
     let text = printable(text);
     if text.len() <= size_max {
@@ -25,25 +25,25 @@ pub(crate) fn cut(text: &str, size_max: usize) -> String {
     format!("{}…{}", &text[..head], &text[tail..])
 }
 
-/// A text whose line breaks and tabs stay, while other invisible characters are spelled out.
+/// Escapes invisible characters, except line breaks and tabs.
 pub(crate) fn lines(text: &str) -> String {
     let line = |line: &str| line.split('\t').map(printable).collect::<Vec<_>>().join("\t");
     text.lines().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// A time in milliseconds since 1970. It is written in UTC; the script shows it in the browser's zone.
+/// Renders a timestamp, given in milliseconds since 1970, in UTC. The script converts it to the browser's time zone.
 pub(crate) fn moment(millis: u64) -> Markup {
     let text = timestamp::iso_8601_seconds(UnixMillis(millis));
     html! { time datetime=(text) { (format!("{:.16}", text.replace('T', " "))) " UTC" } }
 }
 
-/// A time as S3 and IAM write it; a dash for none.
+/// Renders a timestamp from an S3 or IAM response, or a dash if it cannot be parsed.
 pub(crate) fn date(text: &str) -> Markup {
     let parsed = timestamp::parse_any(text).or_else(|| timestamp::parse_http_date(text));
     parsed.map_or_else(|| html! { "–" }, |parsed| moment(parsed.0))
 }
 
-/// Roughly, in one unit.
+/// Formats an approximate duration in a single unit.
 pub(crate) fn span(seconds: u64) -> String {
     let units = [(365 * 86_400, "year"), (86_400, "day"), (3600, "hour"), (60, "minute")];
     let (length, unit) = units.into_iter().find(|(length, _)| 2 * length <= seconds).unwrap_or((1, "second"));

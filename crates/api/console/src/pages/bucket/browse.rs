@@ -54,7 +54,7 @@ fn shows_deleted(visit: &Visit) -> bool {
     !visit.parameter("deleted").is_empty()
 }
 
-/// The rows of this page, and its last key if more follow.
+/// Returns the rows of this page, and its last key if more pages follow.
 async fn rows(visit: &Visit) -> Result<(Vec<Markup>, Option<String>)> {
     let (folder, after) = (visit.parameter("prefix"), visit.parameter("after"));
     let prefix = format!("{folder}{}", visit.parameter("search"));
@@ -64,7 +64,7 @@ async fn rows(visit: &Visit) -> Result<(Vec<Markup>, Option<String>)> {
         false => Listing::keys(visit, &page("marker")).await?,
     };
     let last = entries.last().filter(|_| has_more).map(|entry| entry.key.clone());
-    // An empty object with the name of the folder only keeps it there.
+    // An empty object with the folder's own name is only a placeholder.
     entries.retain(|entry| entry.is_latest && (entry.key != folder || 0 < entry.size));
     let size_max = ROWS_SIZE_MAX.saturating_sub(16 * prefix.len());
     let rows = fitting(entries.iter().enumerate().map(|(index, entry)| row(visit, index, entry)), size_max);
@@ -80,7 +80,7 @@ fn row(visit: &Visit, index: usize, Entry { kind, key, size: bytes, modified, ..
         _ => (Icon::FILE, "object", url("object", &[bucket, ("key", key)])),
     };
     html! {
-        // Encoded, as browsers change line breaks in the values of forms.
+        // The key is percent-encoded, because browsers normalize line breaks in form values.
         td {
             @if super::snapshot_of(visit).is_none() {
                 input type="checkbox" name=(field) value=(encode(key)) aria-labelledby={ "k" (index) };
@@ -103,7 +103,7 @@ fn tools(visit: &Visit) -> Markup {
     }
 }
 
-/// What `upload.js` fills in.
+/// Renders the upload progress panel, which `upload.js` updates.
 fn progress() -> Markup {
     html! {
         script type="module" src=(assets::url("upload.js")) {}

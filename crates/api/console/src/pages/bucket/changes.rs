@@ -15,7 +15,7 @@ use crate::view::text::short;
 use crate::view::{Tone, card, form, url};
 use crate::visit::Visit;
 
-/// Most later snapshots that are offered for comparison.
+/// Maximum number of later snapshots offered for comparison.
 const OTHERS_MAX: usize = 50;
 const COLUMNS: [Column; 4] =
     [Column::Text("Key"), Column::Text("Change"), Column::Number("Before"), Column::Number("After")];
@@ -32,7 +32,7 @@ fn scope_in_words(visit: &Visit) -> String {
     }
 }
 
-/// The snapshot's name as a bucket.
+/// Returns the bucket name under which the snapshot is addressed.
 fn full_name(visit: &Visit) -> Result<String> {
     Ok(format!("{}{AT}{}", visit.required("bucket")?, visit.required("snapshot")?))
 }
@@ -140,7 +140,7 @@ pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
     visit.done_at(&url("time", &[("bucket", visit.parameter("bucket"))]), notice)
 }
 
-/// Has the server check all pages of a restore before the first one changes keys.
+/// Dry-runs every page of a restore, so that the server validates all of them before any key changes.
 async fn check_restore(visit: &Visit, name: &str) -> Result<()> {
     let (mut after, mut checked) = (String::new(), String::new());
     loop {

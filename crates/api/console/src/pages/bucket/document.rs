@@ -18,7 +18,7 @@ struct Document {
     title: &'static str,
     root: &'static str,
     about: &'static str,
-    /// What might stand in the root.
+    /// Example content of the root element.
     example: &'static str,
 }
 
@@ -63,7 +63,7 @@ const ALL: [Document; 5] = [
     },
 ];
 
-/// What a new lifecycle rule can delete: label, element, and the element that has the days.
+/// The actions of a new lifecycle rule: label, XML element, and the child element for the number of days.
 const EXPIRIES: [(&str, &str, &str); 3] = [
     ("Objects", "Expiration", "Days"),
     ("Old versions", "NoncurrentVersionExpiration", "NoncurrentDays"),
@@ -75,7 +75,7 @@ impl Document {
         ALL.iter().find(|document| document.subresource == visit.parameter("setting")).ok_or_else(|| missing("setting"))
     }
 
-    /// `None` if it is not set.
+    /// Returns the XML document, or `None` if it is not set.
     async fn read(&self, visit: &Visit) -> Result<Option<String>> {
         let text = optional(visit.bucket(Method::GET, self.subresource)?.text().await)?;
         Ok(text.filter(|text| !Element::parse(text.as_bytes(), self.root).is_ok_and(|root| root.is_empty())))
@@ -87,7 +87,7 @@ impl Document {
     }
 }
 
-/// Links to all of them.
+/// Renders a link to each rule list, with its state.
 pub(super) async fn list(visit: &Visit) -> Result<Markup> {
     let bucket = ("bucket", visit.required("bucket")?);
     Ok(html! {
@@ -172,8 +172,8 @@ fn without_declaration(xml: &str) -> &str {
     xml.split_once("?>").map_or(xml, |(_, rest)| rest).trim()
 }
 
-/// XML as the server writes it, with an element a line. Texts keep their meaning: invisible characters in them become
-/// references.
+/// Formats the server's XML with one element per line. Invisible characters become character references, which
+/// preserves the meaning of the text.
 fn indent(xml: &str) -> String {
     let (mut text, mut depth, mut is_after_start) = (String::new(), 0_usize, false);
     for piece in without_declaration(xml).split('<').skip(1) {

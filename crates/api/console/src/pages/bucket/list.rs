@@ -24,7 +24,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     Ok(Page::new(visit, "Buckets").tools(creator(visit)).render(content))
 }
 
-/// A page of at most `limit` buckets. Only the admin API knows their sizes.
+/// Renders a page of at most `limit` buckets. Sizes come from the admin API, so only operators see them.
 pub(crate) async fn table_of(visit: &Visit, limit: usize) -> Result<Markup> {
     if visit.is_operator() { with_usage(visit, limit).await } else { with_names(visit, limit).await }
 }
@@ -104,7 +104,7 @@ pub(crate) fn creator(visit: &Visit) -> Markup {
 
 pub(crate) async fn create(visit: &Visit) -> Result<Response> {
     let bucket = visit.required("bucket")?;
-    // CreateBucket may succeed for one's own bucket, whose versioning would then be changed.
+    // CreateBucket may succeed for an existing bucket of the same owner, whose versioning would then be changed.
     if visit.api().bucket(Method::HEAD, bucket).run().await.is_ok() {
         return Err(Failure::invalid("There is a bucket of this name already."));
     }

@@ -15,25 +15,25 @@ use crate::view::text::short;
 use crate::view::{Page, Tone, url};
 use crate::visit::Visit;
 
-/// Labels, each with the pages that belong to it.
+/// The label of each tab, and the pages that belong to it.
 const TABS: [(&str, &[&str]); 4] = [
     ("Objects", &["objects", "object"]),
     ("Snapshots", &["time", "changes"]),
     ("Access", &["access"]),
     ("Settings", &["settings", "document"]),
 ];
-/// Between the names of a bucket and its snapshot.
+/// The separator between a bucket name and a snapshot name.
 const AT: &str = "--at-";
-/// Most folders that are linked above a listing, and most bytes in their prefixes together.
+/// Maximum number of breadcrumb links. `CRUMBS_SIZE_MAX` limits the total bytes of their prefixes.
 const CRUMBS_MAX: usize = 5;
 const CRUMBS_SIZE_MAX: usize = 1024;
 
-/// The bucket and the snapshot, if the page is about a snapshot.
+/// Returns the bucket name and snapshot name if the page shows a snapshot.
 pub(super) fn snapshot_of(visit: &Visit) -> Option<(&str, &str)> {
     visit.parameter("bucket").rsplit_once(AT)
 }
 
-/// A page with the name and the tabs of its bucket.
+/// Returns a page layout with the bucket's name and tabs.
 pub(super) fn page(visit: &Visit) -> Page<'_> {
     let snapshot = snapshot_of(visit);
     let bucket = snapshot.map_or(visit.parameter("bucket"), |(bucket, _)| bucket);
@@ -57,7 +57,7 @@ pub(super) fn page(visit: &Visit) -> Page<'_> {
     })
 }
 
-/// Links to the bucket and to the nearest folders that `path` lies in.
+/// Renders breadcrumb links to the bucket and to the nearest parent folders of `path`.
 pub(super) fn crumbs(bucket: &str, path: &str) -> Markup {
     let ends: Vec<usize> = path.match_indices('/').map(|(at, _)| at).collect();
     let shown = (CRUMBS_SIZE_MAX / path.len().max(1)).clamp(1, CRUMBS_MAX);

@@ -13,9 +13,9 @@ use crate::failure::{Failure, Result};
 use crate::pages::object::versions;
 use crate::visit::Visit;
 
-/// Keys that are changed at once, and share commits.
+/// Number of keys that are changed concurrently, so that they share commits.
 const BATCH_SIZE: usize = 64;
-/// After this time the user is told how far it got, before a proxy gives up.
+/// Time limit of a bulk change. Partial progress is reported before a proxy would time out.
 const TIME_MAX: Duration = Duration::from_secs(25);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub(crate) async fn undelete(visit: &Visit) -> Result<Response> {
     Run { visit, change: Change::Undelete, changed: 0 }.report(&Selection::of(visit)?).await
 }
 
-/// One change of many keys.
+/// A bulk deletion or undeletion in progress.
 struct Run<'a> {
     visit: &'a Visit,
     change: Change,
@@ -88,7 +88,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Returns the last key of the page if more follow.
+    /// Changes one page of keys under `folder`. Returns the last key of the page if more pages follow.
     async fn change_page(&mut self, folder: &str, after: &str) -> Result<Option<String>> {
         let (page, kind) = match self.change {
             Change::Delete => {
@@ -109,7 +109,7 @@ impl Run<'_> {
         Ok(last)
     }
 
-    /// One request a key: the XML of DeleteObjects cannot name every one.
+    /// Sends one request per key, because the XML of DeleteObjects cannot represent every key.
     async fn change_keys(&mut self, keys: &[String]) -> Result<()> {
         for batch in keys.chunks(BATCH_SIZE) {
             let outcomes = join_all(batch.iter().map(|key| self.change_key(key))).await;

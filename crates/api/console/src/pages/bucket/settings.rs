@@ -16,14 +16,14 @@ use crate::pages::{missing, tags};
 use crate::view::{self, form, hint};
 use crate::visit::Visit;
 
-/// A setting that is one of a few words.
+/// A setting with a fixed set of values.
 pub(crate) struct Choice {
     title: &'static str,
     label: &'static str,
     subresource: &'static str,
-    /// From the root of its document to the word.
+    /// The element path from the document root to the value.
     path: &'static [&'static str],
-    /// The first is what holds while nothing is set.
+    /// The values and their labels. The first is the default.
     options: Parameters<'static>,
 }
 
@@ -78,7 +78,7 @@ const RARE: [Choice; 4] = [
     },
 ];
 
-/// Units of quotas, each 1024 of the one before.
+/// Quota units, by their exponent of 1024.
 const UNITS: [(&str, &str); 5] = [("0", "bytes"), ("1", "KiB"), ("2", "MiB"), ("3", "GiB"), ("4", "TiB")];
 const ENCRYPTION: &str = "ServerSideEncryptionConfiguration";
 const LOCK: &str = "ObjectLockConfiguration";
@@ -106,7 +106,7 @@ impl Choice {
     }
 }
 
-/// A setting; an empty element where there is none.
+/// Reads a setting. Returns an empty element if it is not set.
 pub(super) async fn read(visit: &Visit, subresource: &str, root: &str) -> Result<Element> {
     Ok(optional(visit.bucket(Method::GET, subresource)?.xml(root).await)?.unwrap_or_default())
 }
@@ -116,7 +116,7 @@ pub(super) async fn write(visit: &Visit, subresource: &str, document: Writer) ->
     visit.done("The setting is saved.")
 }
 
-/// The form of a setting, or why it cannot be read: each has a permission of its own.
+/// Renders the form of a setting, or the error from reading it. Each setting has its own permission.
 pub(super) fn card(visit: &Visit, title: &str, fields: Result<Markup>) -> Markup {
     view::card(title, fields.map_or_else(|failure| hint(&failure.message), |fields| form::post(visit, fields)))
 }
@@ -150,7 +150,7 @@ async fn quota(visit: &Visit) -> Result<Markup> {
     let call = visit.api().admin(Method::GET, &["buckets", visit.required("bucket")?, "quota"]);
     let BucketQuota { quota, usage, .. } = call.json().await?;
     let (bytes, objects) = (size(usage.bytes), count(usage.objects, "object"));
-    // The largest unit in which nothing is rounded.
+    // Use the largest unit that needs no rounding.
     let unit = quota.bytes.map_or(3, |bytes| (bytes.trailing_zeros() / 10).min(4));
     let text = |limit: Option<u64>| limit.map(|limit| limit.to_string()).unwrap_or_default();
     Ok(html! {

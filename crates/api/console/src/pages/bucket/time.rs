@@ -12,7 +12,7 @@ use crate::view::text::date;
 use crate::view::{Tone, card, form, hint, url};
 use crate::visit::Visit;
 
-/// The newest first.
+/// Returns the bucket's snapshots, newest first.
 pub(super) async fn snapshots(visit: &Visit) -> Result<SnapshotList> {
     let mut list: SnapshotList = visit.bucket(Method::GET, "stonecrop-snapshots")?.json().await?;
     list.snapshots.reverse();

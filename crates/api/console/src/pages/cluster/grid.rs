@@ -10,7 +10,7 @@ use crate::view::hint;
 use crate::view::table::{ROWS_SIZE_MAX, fitting};
 use crate::view::text::{short, span};
 
-/// Where not all nodes fit on the first screen, those in trouble come first.
+/// Renders the grid. If not all nodes fit on the overview page, unhealthy nodes come first.
 pub(crate) fn draw(cluster: &Overview) -> Markup {
     let mut nodes: Vec<&Node> = cluster.nodes.iter().collect();
     let fit = |nodes: &[&Node]| fitting(nodes.iter().map(|node| row(cluster, node)), ROWS_SIZE_MAX);
@@ -53,7 +53,7 @@ pub(super) fn row(cluster: &Overview, node: &Node) -> Markup {
     }
 }
 
-/// The last part of a disk's directory that not all of its node have: `disk2` of `/mnt/disk2/data`.
+/// Returns the last path component that differs among the node's disks, such as `disk2` for `/mnt/disk2/data`.
 fn name<'a>(disk: &'a Disk, all: &[&Disk]) -> &'a str {
     let differs =
         |(depth, part): &(usize, &str)| all.iter().any(|other| other.path.rsplit('/').nth(*depth) != Some(part));
@@ -61,7 +61,7 @@ fn name<'a>(disk: &'a Disk, all: &[&Disk]) -> &'a str {
     found.map_or_else(|| disk.path.trim_end_matches('/').rsplit('/').next().unwrap_or_default(), |(_, part)| part)
 }
 
-/// Repair and moves.
+/// Renders the progress of repair and rebalancing.
 pub(super) fn work(cluster: &Overview) -> Markup {
     let slots = cluster.disks.iter().map(|disk| disk.slots).sum();
     let rebuilding = if cluster.is_repair_blocked_by_loss() { 0 } else { cluster.slots_rebuilding };
@@ -77,7 +77,7 @@ pub(super) fn work(cluster: &Overview) -> Markup {
     }
 }
 
-/// `None` when nothing is left. The bar is the share of all slots that wait no more.
+/// Renders one progress line, or `None` if no work remains. The bar shows the share of slots that are not pending.
 fn line(title: &str, progress: &Progress, [waiting, slots]: [u64; 2]) -> Option<Markup> {
     let is_idle = waiting == 0 && !progress.paused && progress.left.is_some_and(|left| left.shards == 0);
     (!is_idle).then(|| {
@@ -91,7 +91,7 @@ fn line(title: &str, progress: &Progress, [waiting, slots]: [u64; 2]) -> Option<
     })
 }
 
-/// What is left, and how long it takes.
+/// Describes the remaining work, its rate and the estimated time.
 pub(super) fn summary(Progress { paused, left, rate, seconds_left }: &Progress) -> String {
     let mut parts = vec![match left {
         None => "not known yet how much is left".to_owned(),

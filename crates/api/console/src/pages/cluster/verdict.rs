@@ -24,7 +24,7 @@ pub(crate) fn banner(visit: &Visit, cluster: &Overview) -> Markup {
             div {
                 h2 { (word.to_lowercase()) }
                 @for clause in rest.split("; ") { p { (short(clause, 1000)) } }
-                // The sentence has the first one.
+                // The status sentence already includes the first warning.
                 @for warning in verdict.warnings.iter().skip(1) { p { (short(warning, 1000)) } }
             }
             (next_step(visit, cluster, &verdict.state))
@@ -32,17 +32,17 @@ pub(crate) fn banner(visit: &Visit, cluster: &Overview) -> Markup {
     }
 }
 
-/// Whether it is worth asking for metadata. Without a majority that takes many seconds to fail, just when the verdict
-/// is wanted most.
+/// Returns whether metadata requests can succeed. Without a quorum they take many seconds to fail, which would delay
+/// the health status when it is needed most.
 pub(crate) fn is_available(cluster: &Overview) -> bool {
     cluster.verdict.as_ref().is_none_or(|verdict| verdict.state != VerdictState::Unavailable)
 }
 
-/// The most urgent thing that an operator can do.
+/// Renders a button for the most urgent operator action.
 fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup {
     let link = |label: &str, to: &str| html! { a.button href=(to) { (label) } };
     let disk_in = |states: &[DiskState]| cluster.disks.iter().find(|disk| states.contains(&disk.state));
-    // Another disk does not help against a warning.
+    // Adding a disk does not resolve a warning.
     let has_only_warnings =
         *state == VerdictState::Degraded && cluster.verdict.as_ref().is_some_and(|verdict| verdict.missing.is_empty());
     let is_repairing = 0 < cluster.slots_rebuilding || cluster.heal.left.is_some_and(|left| 0 < left.shards);

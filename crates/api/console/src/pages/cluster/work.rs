@@ -14,7 +14,7 @@ use crate::view::text::{moment, short};
 use crate::view::{Page, Tone, card, form, hint};
 use crate::visit::Visit;
 
-/// Paths of the admin API, and what is said once they have answered.
+/// The admin API path of each command, and the notice shown when it succeeds.
 const ORDERS: [(&str, &str); 6] = [
     ("heal/start", "All nodes look for what is missing, and repair it."),
     ("heal/stop", "Repair is stopped until you resume it."),

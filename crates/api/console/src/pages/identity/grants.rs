@@ -36,7 +36,7 @@ pub(super) async fn card(visit: &Visit) -> Result<Markup> {
     ))
 }
 
-/// The ARN of the managed policy with this name or ARN.
+/// Returns the ARN of the managed policy with this name or ARN.
 async fn find(visit: &Visit, wanted: &str) -> Result<String> {
     if wanted.starts_with("arn:") {
         return Ok(wanted.to_owned());

@@ -30,7 +30,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
         .render(content))
 }
 
-/// The groups of a user, or the users of a group: those of the kind `other` in `listed`.
+/// Renders the groups of a user or the users of a group: the entries of kind `other` in `listed`.
 pub(super) async fn memberships(visit: &Visit, other: Holder, listed: &Element) -> Result<Markup> {
     let field = other.field(visit).await?;
     Ok(html! {

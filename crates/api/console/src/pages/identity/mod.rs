@@ -17,14 +17,14 @@ use crate::view::text::{date, name};
 use crate::view::{Icon, Page, form, url};
 use crate::visit::Visit;
 
-/// Users or groups: what holds policies.
+/// A kind of identity that can hold policies: user or group.
 #[derive(Clone, Copy)]
 struct Holder {
-    /// As in the names of IAM's actions.
+    /// The kind as spelled in IAM action names.
     kind: &'static str,
-    /// What IAM calls the name of one.
+    /// The IAM parameter for the identity's name.
     parameter: &'static str,
-    /// The page of one, and the parameter that names it there.
+    /// The name of the identity's page, which is also the query parameter that selects the identity.
     page: &'static str,
     icon: Icon,
 }
@@ -33,12 +33,12 @@ const USER: Holder = Holder { kind: "User", parameter: "UserName", page: "user",
 const GROUP: Holder = Holder { kind: "Group", parameter: "GroupName", page: "group", icon: Icon::GROUP };
 
 impl Holder {
-    /// The kind that an address names.
+    /// Returns the kind of identity that the URL refers to.
     fn of(visit: &Visit) -> Self {
         if visit.page() != USER.page && visit.query.has(GROUP.page) { GROUP } else { USER }
     }
 
-    /// Calls an action about the one that `visit` names. In `action`, `_` stands for the kind.
+    /// Calls an IAM action on the identity that `visit` selects. `_` in `action` is replaced by the kind.
     async fn call(self, visit: &Visit, action: &str, more: Parameters<'_>) -> Result<Element> {
         let parameters = [&[(self.parameter, visit.required(self.page)?)], more].concat();
         visit.api().iam(&action.replace('_', self.kind), &parameters).await
@@ -48,7 +48,7 @@ impl Holder {
         html! { a.entry href=(url(self.page, &[(self.page, own)])) { (self.icon) (name(own)) } }
     }
 
-    /// A field for the name of one, which proposes the first hundred.
+    /// Renders a name field that suggests the first hundred identities.
     async fn field(self, visit: &Visit) -> Result<Markup> {
         let all = permitted(visit.api().iam(&format!("List{}s", self.kind), &[]).await)?.unwrap_or_default();
         Ok(form::suggesting(self.kind, self.page, "", &all.texts(&format!("*/*/member/{}", self.parameter))))
@@ -76,8 +76,9 @@ impl Holder {
         visit.done_at(&url(self.page, &[(self.page, visit.required(self.page)?)]), notice)
     }
 
-    /// Asks for confirmation, and deletes one that has nothing. Returns whether it is gone. Trying this first keeps
-    /// somebody who may not delete it from stripping it of its keys and policies.
+    /// Asks for confirmation and tries to delete the identity, which fails if it has dependent resources. Returns
+    /// whether it was deleted. Trying this first stops a caller without the delete permission from removing its keys
+    /// and policies.
     async fn try_delete(self, visit: &Visit, with: &str) -> Result<bool> {
         visit.confirm(format!("Delete the {} {} with its {with}?", self.page, visit.required(self.page)?))?;
         match self.call(visit, "Delete_", &[]).await {
@@ -86,7 +87,7 @@ impl Holder {
         }
     }
 
-    /// Calls `remove` with each `member` of what `list` lists, until nothing is left.
+    /// Calls the action `remove` for each `member` that the action `list` returns, until none remain.
     async fn clear(self, visit: &Visit, [list, member, remove]: [&str; 3]) -> Result<()> {
         loop {
             let listed = self.call(visit, list, &[]).await?;

@@ -15,10 +15,10 @@ use crate::view::text::name;
 use crate::view::{Icon, Page, Tone, card, form, hint, url};
 use crate::visit::Visit;
 
-/// As many as IAM keeps of a policy.
+/// Maximum number of versions that IAM keeps of a policy.
 const VERSIONS_MAX: usize = 5;
 
-/// What the editor is about.
+/// The policy being edited.
 #[derive(Clone, Copy)]
 enum Subject<'a> {
     New,
@@ -139,7 +139,7 @@ pub(crate) async fn save(visit: &Visit) -> Result<Response> {
     visit.done("The policy is saved.")
 }
 
-/// Those that are not in effect, the oldest first.
+/// Returns the ids of the non-default versions, oldest first.
 async fn old_versions(visit: &Visit, arn: &str) -> Result<Vec<String>> {
     let listed = visit.api().iam("ListPolicyVersions", &[("PolicyArn", arn)]).await?;
     let old = listed.all("*/*/member").into_iter().filter(|version| version.at("IsDefaultVersion") != "true");

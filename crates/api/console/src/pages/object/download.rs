@@ -10,11 +10,11 @@ use super::{Head, file_name, preview};
 use crate::failure::Result;
 use crate::visit::Visit;
 
-/// The only headers of S3's answer that the browser gets.
+/// The only S3 response headers that are forwarded to the browser.
 const PASSED_ON: [&str; 5] = ["content-length", "content-range", "accept-ranges", "etag", "last-modified"];
 
 pub(crate) async fn send(visit: &Visit) -> Result<Response> {
-    // A download that is resumed must not go on in another object.
+    // A resumed download must not continue with a different object.
     let call = match visit.header("if-range") {
         "" => visit.object(Method::GET)?,
         etag => visit.object(Method::GET)?.header("if-match", etag),

@@ -14,7 +14,7 @@ use crate::visit::Visit;
 
 pub(crate) const MODES: [(&str, &str); 3] = [("", "None"), ("GOVERNANCE", "Governance"), ("COMPLIANCE", "Compliance")];
 
-/// Nothing where objects cannot be locked.
+/// Renders the lock settings, or nothing for a snapshot or a bucket without object lock.
 pub(super) async fn card(visit: &Visit, head: &Head) -> Result<Markup> {
     let [mode, until, hold] =
         ["mode", "retain-until-date", "legal-hold"].map(|name| head.get(&format!("x-amz-object-lock-{name}")));

@@ -14,7 +14,7 @@ use crate::view::{self, form, hint};
 use crate::visit::Visit;
 
 const PREFIX: &str = "x-amz-meta-";
-/// What no copy inherits by itself.
+/// Headers that a copy never inherits from its source.
 const OF_EVERY_COPY: [&str; 6] = [
     "x-amz-storage-class",
     "x-amz-server-side-encryption",
@@ -23,7 +23,7 @@ const OF_EVERY_COPY: [&str; 6] = [
     "x-amz-server-side-encryption-bucket-key-enabled",
     "x-amz-website-redirect-location",
 ];
-/// What a copy with new metadata would lose besides.
+/// Additional headers that a copy loses when its metadata is replaced.
 const STANDARD: [&str; 5] = ["cache-control", "content-disposition", "content-encoding", "content-language", "expires"];
 
 pub(super) fn editor(visit: &Visit, head: &Head) -> Markup {
@@ -43,7 +43,8 @@ pub(super) fn editor(visit: &Visit, head: &Head) -> Markup {
     }
 }
 
-/// Makes a copy of `version`, which may be empty, the current object, encrypted as it was.
+/// Prepares a request that copies `version`, which may be empty, over the current object with the same encryption. Also
+/// returns the headers of the source.
 pub(super) async fn copy<'a>(visit: &'a Visit, version: &str) -> Result<(Head, Call<'a>)> {
     let (api, bucket, key) = (visit.api(), visit.required("bucket")?, visit.required("key")?);
     let head = Head::read(api.object(Method::HEAD, bucket, key).with(&[("versionId", version)])).await?;
@@ -59,7 +60,7 @@ pub(crate) async fn save(visit: &Visit) -> Result<Response> {
     for (name, value) in form::read_pairs(visit) {
         call = call.header(&format!("{PREFIX}{}", name.trim()), value.trim());
     }
-    // The condition keeps the copy from replacing what somebody writes meanwhile.
+    // `If-Match` prevents the copy from overwriting a concurrent write.
     call.header("content-type", visit.required("type")?)
         .header("if-match", visit.required("etag")?)
         .xml("CopyObjectResult")

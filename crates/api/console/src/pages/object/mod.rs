@@ -20,7 +20,7 @@ use crate::view::text::{date, short};
 use crate::view::{card, form, hint, snippet, url};
 use crate::visit::Visit;
 
-/// Headers that are shown where an object has them.
+/// Headers that are displayed if the object has them.
 const DETAILS: [(&str, &str); 6] = [
     ("Type", "content-type"),
     ("Encoding", "content-encoding"),
@@ -30,7 +30,7 @@ const DETAILS: [(&str, &str); 6] = [
     ("Storage class", "x-amz-storage-class"),
 ];
 
-/// The answer to HeadObject.
+/// The headers of a HeadObject response.
 struct Head(HeaderMap);
 
 impl Head {
@@ -38,7 +38,7 @@ impl Head {
         Ok(Self(call.send().await?.into_parts().0.headers))
     }
 
-    /// Empty for a header that is not there.
+    /// Returns the value of a header, or an empty string.
     fn get(&self, name: &str) -> &str {
         self.0.get(name).and_then(|value| str::from_utf8(value.as_bytes()).ok()).unwrap_or_default()
     }
@@ -47,7 +47,7 @@ impl Head {
         self.get("content-length").parse().unwrap_or_default()
     }
 
-    /// Adds to `call` those of these headers that the object has.
+    /// Copies the named headers to `call`, if the object has them.
     fn keep<'a>(&self, names: &[&str], call: Call<'a>) -> Call<'a> {
         names
             .iter()
@@ -56,7 +56,7 @@ impl Head {
     }
 }
 
-/// The address of `page` for the same object and version.
+/// Returns the URL of `page` for the same object and version.
 fn link(visit: &Visit, page: &str) -> String {
     url(page, &["bucket", "key", "version"].map(|name| (name, visit.parameter(name))))
 }

@@ -22,7 +22,7 @@ const PICTURES: [(&str, &str); 8] = [
     ("svg", "image/svg+xml"),
 ];
 const PICTURE_SIZE_MAX: u64 = 32 << 20;
-/// Most bytes of a text that are read, and most bytes of the HTML that they become.
+/// Maximum bytes read for a text preview, and maximum bytes of the resulting HTML.
 const TEXT_SIZE_MAX: usize = 16 << 10;
 const COLUMNS_MAX: usize = 30;
 
@@ -62,7 +62,7 @@ pub(super) async fn of(visit: &Visit, head: &Head) -> Result<Markup> {
     })
 }
 
-/// `None` for what is not text. The last character may be cut off.
+/// Decodes text whose last character may be truncated. Returns `None` for binary data.
 fn decode(bytes: &[u8]) -> Option<String> {
     let cuts = if bytes.len() == TEXT_SIZE_MAX { 0..4 } else { 0..1 };
     let exact = cuts.into_iter().find_map(|cut| s3_wire::read_text(&bytes[..bytes.len() - cut]));
@@ -90,7 +90,7 @@ fn rows(text: &str) -> Vec<Markup> {
     records(text).iter().enumerate().map(row).collect()
 }
 
-/// The delimiter is the one that the first line has most of.
+/// Parses CSV. The delimiter is the most frequent of tab, semicolon and comma in the first line.
 fn records(text: &str) -> Vec<Vec<String>> {
     let first = text.lines().next().unwrap_or_default();
     let delimiter = b"\t;,".iter().max_by_key(|delimiter| first.matches(char::from(**delimiter)).count());

@@ -13,7 +13,7 @@ use crate::view::text::{moment, short};
 use crate::view::{Page, form, hint, snippet};
 use crate::visit::Visit;
 
-/// As Signature Version 4 has it.
+/// Maximum lifetime of a presigned URL in Signature Version 4.
 const SECONDS_MAX: u64 = 7 * 86_400;
 
 pub(super) fn dialog(visit: &Visit) -> Markup {

@@ -10,7 +10,7 @@ use crate::api::Xml;
 use crate::failure::{Failure, Result};
 use crate::visit::Visit;
 
-/// A whole object, or a part. Answers with its ETag.
+/// Uploads an object or a part, and responds with its ETag.
 pub(crate) async fn put(visit: &Visit, body: Body) -> Result<Response> {
     let size = visit.header("content-length").parse();
     let size = size.map_err(|_| Failure::new(StatusCode::LENGTH_REQUIRED, "An upload needs a Content-Length."))?;
@@ -21,7 +21,7 @@ pub(crate) async fn put(visit: &Visit, body: Body) -> Result<Response> {
     Ok(super::Head::read(call).await?.get("etag").to_owned().into_response())
 }
 
-/// Answers with the id of the upload.
+/// Starts a multipart upload, and responds with its id.
 pub(crate) async fn begin(visit: &Visit) -> Result<Response> {
     let call = visit.object(Method::POST)?.flag("uploads").header("x-amz-checksum-algorithm", "SHA256");
     let begun = call.header("content-type", visit.required("type")?).xml("InitiateMultipartUploadResult").await?;

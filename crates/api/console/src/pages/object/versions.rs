@@ -18,7 +18,7 @@ const PAGE_SIZE: usize = 20;
 const COLUMNS: [Column; 4] =
     [Column::Text("Written"), Column::Extra("Version"), Column::Number("Size"), Column::Controls("Actions")];
 
-/// `None` for an object without versions, and for whoever may not list them.
+/// Renders the version list. Returns `None` if the object has no versions or the user may not list them.
 pub(super) async fn card(visit: &Visit) -> Result<Option<Markup>> {
     let history = Listing::history(visit, visit.required("key")?, visit.parameter("after"), PAGE_SIZE).await;
     let Listing { entries, has_more } = permitted(history)?.unwrap_or_default();
@@ -59,7 +59,7 @@ fn row(visit: &Visit, Entry { kind, version, is_latest, modified, size: bytes, .
     }
 }
 
-/// Asks before `what` is deleted, and says whether that can be undone.
+/// Asks for confirmation before `what` is deleted. The prompt states whether the deletion can be undone.
 pub(crate) async fn confirm_deletion(visit: &Visit, what: &str) -> Result<()> {
     let consequence = match permitted(VERSIONING.get(visit).await)?.as_deref() {
         Some("Enabled") => "The bucket keeps versions, so this can be undone.",
@@ -76,7 +76,7 @@ pub(crate) async fn delete_object(visit: &Visit) -> Result<Response> {
     visit.done_at(&folder(visit), "The object is deleted.")
 }
 
-/// Removes the delete markers above the newest version of `key`. Returns whether that brought one back.
+/// Removes the delete markers above the newest version of `key`. Returns whether a version was restored.
 pub(crate) async fn undelete(visit: &Visit, key: &str) -> Result<bool> {
     let history = Listing::history(visit, key, "", PAGE_SIZE).await?.entries;
     let Some(markers @ 1..) = history.iter().position(|entry| entry.kind == Kind::Object) else { return Ok(false) };

@@ -13,11 +13,11 @@ use crate::view::text::short;
 use crate::view::{Tone, card, form, hint};
 use crate::visit::Visit;
 
-/// Most bytes of a policy that is indented for the editor, and of its sentences.
+/// Maximum size of an indented policy in the editor, in bytes. `SENTENCES_SIZE_MAX` limits its explanation.
 const INDENTED_SIZE_MAX: usize = 16 << 10;
 const SENTENCES_SIZE_MAX: usize = 16 << 10;
 
-/// Shows `document` with `controls` below it. `parsed` is what the server's own parser makes of it.
+/// Renders the editor for `document`, with `controls` below it. `parsed` is the result of the server's policy parser.
 pub(super) fn editor(visit: &Visit, document: &str, parsed: Result<Policy, PolicyError>, controls: Markup) -> Markup {
     let value: Value = serde_json::from_str(document).unwrap_or_default();
     let indented = format!("{value:#}");

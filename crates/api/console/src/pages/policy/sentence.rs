@@ -40,7 +40,7 @@ const OPERATORS: [(&str, &str); 9] = [
     ("DateGreaterThan", "is after"),
 ];
 
-/// Who may do what, where, and when. `statement` is valid.
+/// Describes the principals, actions, resources and conditions of `statement`, which must be valid.
 pub(super) fn of(statement: &Value) -> String {
     let denies = statement["Effect"] == "Deny";
     let who = match (principals(&statement["Principal"]), principals(&statement["NotPrincipal"])) {
@@ -61,7 +61,7 @@ pub(super) fn of(statement: &Value) -> String {
     format!("{who} {what}. This applies to {place}{}.", conditions(&statement["Condition"]))
 }
 
-/// The elements of a list, or the single value that stands for one.
+/// Returns the elements of an array, or a single value as a one-element slice.
 pub(super) fn list(value: &Value) -> &[Value] {
     match value {
         Value::Null => &[],
@@ -81,7 +81,7 @@ fn join(phrases: &[String], conjunction: &str) -> String {
     }
 }
 
-/// The member `name`, or its negation behind the words `except`.
+/// Describes the field `name`, or its `Not` form preceded by the words `except`.
 fn part(statement: &Value, name: &str, phrase: fn(&str) -> String, [except, conjunction]: [&str; 2]) -> String {
     match &statement[format!("Not{name}")] {
         Value::Null => join(&phrases(&statement[name], phrase), conjunction),

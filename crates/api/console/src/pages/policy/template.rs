@@ -11,11 +11,11 @@ const WRITES: [&str; 5] = [
     "s3:ListBucketMultipartUploads",
 ];
 
-/// Those of buckets: name in addresses, and label.
+/// The bucket policy templates: name in URLs, and label.
 pub(crate) const OF_BUCKETS: [(&str, &str); 3] =
     [("download", "Public downloads"), ("browse", "Public downloads and listing"), ("tls", "TLS only")];
 
-/// The one of [`OF_BUCKETS`] with this name.
+/// Returns the policy for the template of [`OF_BUCKETS`] with this name.
 pub(crate) fn of_bucket(name: &str, bucket: &str) -> Option<String> {
     let mut statement = match name {
         "download" => json!({ "Effect": "Allow", "Action": "s3:GetObject", "Resource": resources(bucket)[1] }),
@@ -30,12 +30,13 @@ pub(crate) fn of_bucket(name: &str, bucket: &str) -> Option<String> {
     Some(document(&[statement]))
 }
 
-/// Lets its holder read one bucket.
+/// Returns a policy that grants read access to one bucket.
 pub(crate) fn read(bucket: &str) -> String {
     document(&[allow(&READS, bucket)])
 }
 
-/// Lets its holder work with the objects of one bucket, but neither change its settings nor delete versions.
+/// Returns a policy that grants read and write access to the objects of one bucket. It does not allow changing settings
+/// or deleting versions.
 pub(crate) fn read_write(bucket: &str) -> String {
     let tags = ["s3:GetObjectTagging", "s3:PutObjectTagging"];
     // rclone and others send this ACL with every upload.
