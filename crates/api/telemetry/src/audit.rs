@@ -17,19 +17,19 @@ use crate::destination::{Destination, SHUTDOWN_TIME_MAX, pause, reason};
 use crate::event::{self, Origin};
 use crate::queue::Queue;
 
-/// How often events are written to the queue: what a crash may lose.
+/// Interval between writes to the queue. A crash may lose the events of this interval.
 const WRITE_PERIOD: Duration = Duration::from_millis(200);
 
 /// Settings of the audit log.
 #[derive(Clone, Debug)]
 pub struct AuditConfig {
-    /// Who gets the events.
+    /// The webhook that receives the events.
     pub webhook: Destination,
-    /// Bytes that may wait on disk.
+    /// Maximum size of the on-disk queue, in bytes.
     pub queue_size_max: u64,
 }
 
-/// The audit log of one node. What has reached the queue is delivered in order, at least once.
+/// The audit log of one node. Queued events are delivered in order, at least once.
 pub struct Audit {
     env: Env,
     client: Client,
@@ -59,13 +59,14 @@ impl Audit {
         let AuditConfig { webhook, queue_size_max } = config;
         let files = env.files.clone();
         let queue = env.blocking(move || Queue::open(files, &directories, queue_size_max)).await;
-        // There from the start, so that its first rise is seen.
+        // Register the counter at zero, so that monitoring detects its first increase.
         count("dropped", 0);
         let queue = Arc::new(Mutex::new(queue));
         Self { env: env.clone(), client, origin, webhook, buffer: Buffer::default(), queue }
     }
 
-    /// Queues and delivers events until `stop`. What the webhook has not taken soon after waits for the next start.
+    /// Queues and delivers events until `stop` is cancelled. Events still undelivered after a short grace period stay
+    /// queued for the next start.
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
         let (written, wakeups) = mpsc::channel(1);
         let writing = async {
@@ -92,13 +93,13 @@ impl Audit {
                     }
                 }
                 is_dropping = appended.is_err();
-                // One wakeup that waits is enough.
+                // One pending wakeup is enough.
                 let _ = written.try_send(());
             }
         }
     }
 
-    /// Returns once the writer has ended and the queue is empty.
+    /// Delivers queued batches. Returns once the writer has ended and the queue is empty.
     async fn deliver(&self, mut wakeups: mpsc::Receiver<()>) {
         loop {
             while let Some(events) = self.with_queue(Queue::oldest).await {
@@ -111,7 +112,8 @@ impl Audit {
         }
     }
 
-    /// Tries until the webhook has all `events`: also a refusal, as of a wrong token, is something that gets mended.
+    /// Retries until the webhook accepts all `events`. Rejections are retried too, because an operator can fix causes
+    /// such as a wrong token. On 413 the batch is split, and a single oversized event is dropped.
     async fn send(&self, mut events: &[Vec<u8>]) {
         let (mut count_max, mut failures) = (events.len(), 0);
         while !events.is_empty() {

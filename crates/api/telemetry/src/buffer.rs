@@ -2,13 +2,13 @@
 
 use parking_lot::Mutex;
 
-/// Bytes that may wait: about 10,000 records.
+/// Capacity in bytes, about 10,000 records.
 const SIZE_MAX: usize = 8 << 20;
 
-/// Bytes in a batch, unless one record has more. Proxies often refuse bodies over 1 MiB.
+/// Maximum batch size in bytes, unless a single record is larger. Proxies often reject bodies over 1 MiB.
 pub(crate) const BATCH_SIZE_MAX: usize = 512 << 10;
 
-/// Records in the order in which they came.
+/// Records in arrival order.
 #[derive(Default)]
 pub(crate) struct Buffer(Mutex<Records>);
 
@@ -31,7 +31,7 @@ impl Buffer {
         fits
     }
 
-    /// Takes all records, in batches.
+    /// Removes all records and returns them in batches.
     pub(crate) fn take(&self) -> Vec<Vec<Box<str>>> {
         let records = std::mem::take(&mut *self.0.lock());
         let (mut batches, mut size) = (Vec::<Vec<_>>::new(), 0);

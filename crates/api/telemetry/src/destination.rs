@@ -12,37 +12,37 @@ use s3_wire::timestamp::parse_http_date;
 
 const LIMITS: Limits = Limits { time: Duration::from_secs(10), size: 4 << 20 };
 
-/// Pauses between attempts double from the first to the longest.
+/// The initial backoff, which doubles up to `PAUSE_MAX`.
 const PAUSE_FIRST: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// The longest `Retry-After` that is obeyed.
+/// Upper limit for the delay that `Retry-After` can request.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
 
-/// How long a server that stops goes on sending.
+/// How long sending continues during shutdown.
 pub(crate) const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Where batches go.
+/// An HTTP endpoint that receives batches.
 #[derive(Clone)]
 pub struct Destination {
-    /// The whole address.
+    /// The full URL.
     pub url: Uri,
-    /// Sent with each batch.
+    /// Headers sent with each batch.
     pub headers: HeaderMap,
 }
 
-/// The host alone: path, query and headers may hold secrets.
+/// Prints only the host, because the path, query and headers may contain secrets.
 impl fmt::Debug for Destination {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(self.url.host().unwrap_or_default())
     }
 }
 
-/// What came of one attempt.
+/// The result of one delivery attempt.
 pub(crate) type Attempt = io::Result<Response<Bytes>>;
 
 impl Destination {
-    /// Sends `body` once. A redirect is an answer like any other.
+    /// Sends `body` once. Redirects are returned, not followed.
     pub(crate) async fn post(&self, client: &Client, content_type: &'static str, body: Bytes) -> Attempt {
         let (mut head, ()) = Request::new(()).into_parts();
         (head.method, head.uri, head.headers) = (Method::POST, self.url.clone(), self.headers.clone());
@@ -52,7 +52,7 @@ impl Destination {
     }
 }
 
-/// Why an attempt has failed, for the log.
+/// Describes a failed attempt for the log.
 pub(crate) fn reason(attempt: &Attempt) -> String {
     match attempt {
         Ok(answer) if answer.status().is_redirection() => format!("{}: redirects are not followed", answer.status()),
@@ -61,7 +61,8 @@ pub(crate) fn reason(attempt: &Attempt) -> String {
     }
 }
 
-/// How long to wait after `attempt`, before which so many `failures` came. Nodes differ by chance.
+/// Returns the delay after `attempt`, given the number of earlier `failures`. It uses exponential backoff with jitter,
+/// or `Retry-After` if that is longer.
 pub(crate) fn pause(env: &Env, attempt: &Attempt, failures: u32) -> Duration {
     let longest = PAUSE_FIRST.saturating_mul(2_u32.saturating_pow(failures)).min(PAUSE_MAX);
     let jittered = longest / 2 + longest * u32::from(env.random_u128().to_le_bytes()[0]) / 512;

@@ -7,16 +7,16 @@ use s3::{LoggedObject, ObservedRequest};
 use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
 
-/// Who has served a request.
+/// The cluster and node that served a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Origin {
-    /// Identity of the cluster.
+    /// The cluster id.
     pub cluster: u128,
-    /// Number of the node.
+    /// The node id.
     pub node: u64,
 }
 
-/// One line of JSON, with its end.
+/// Encodes a request as one line of JSON, including the newline.
 pub(crate) fn encode(origin: Origin, request: &ObservedRequest) -> String {
     let ObservedRequest { summary, head, .. } = request;
     let nanoseconds = |time: Duration| format!("{}ns", time.as_nanos());
@@ -58,7 +58,7 @@ fn object(LoggedObject { key, version, failure }: &LoggedObject) -> Value {
     known(json!({ "objectName": key, "versionId": version, "error": failure.map(|(_, code)| code) }))
 }
 
-/// `object` without the members that are null.
+/// Removes the null fields of `object`.
 pub(crate) fn known(mut object: Value) -> Value {
     if let Some(members) = object.as_object_mut() {
         members.retain(|_, member| !member.is_null());

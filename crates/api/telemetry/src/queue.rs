@@ -10,11 +10,11 @@ use serde::de::IgnoredAny;
 
 use crate::buffer::BATCH_SIZE_MAX;
 
-/// The folder in each storage directory.
+/// The queue's subdirectory in each storage directory.
 const FOLDER: &str = "audit";
 const SUFFIX: &str = ".ndjson";
 
-/// No file that was written here is larger, in bytes.
+/// Upper bound on the size of a valid queue file, in bytes.
 const FILE_SIZE_MAX: usize = 16 << 20;
 
 struct Batch {
@@ -23,21 +23,21 @@ struct Batch {
     size: u64,
 }
 
-/// Batches, the oldest first.
+/// The queued batches, oldest first.
 pub(crate) struct Queue {
     files: Arc<dyn Files>,
-    /// New files go into the first one; one that fails becomes the last.
+    /// New files are created in the first directory. A directory that fails moves to the end.
     folders: VecDeque<PathBuf>,
     batches: VecDeque<Batch>,
-    /// Whether the last batch may grow: not once it was read, after a failed write, or after a restart.
+    /// Whether the last batch accepts appends. It is closed by a read, a failed write or a restart.
     is_open: bool,
     next_number: u64,
     size_max: u64,
 }
 
 impl Queue {
-    /// Finds what waits in any of the storage `directories`. Folders are made only here: later, a directory may be an
-    /// empty mount point, or a new disk that has to stay blank.
+    /// Loads the queued batches from all storage `directories`. Queue directories are created only here, because a
+    /// storage directory may later be an empty mount point or a new disk that must stay blank.
     pub(crate) fn open(files: Arc<dyn Files>, directories: &[PathBuf], size_max: u64) -> Self {
         let (mut folders, mut batches) = (VecDeque::new(), Vec::new());
         for directory in directories {
@@ -54,12 +54,12 @@ impl Queue {
         Self { files, folders, batches: batches.into(), is_open: false, next_number, size_max }
     }
 
-    /// Bytes that wait.
+    /// Returns the number of queued bytes.
     pub(crate) fn size(&self) -> u64 {
         self.batches.iter().map(|batch| batch.size).sum()
     }
 
-    /// Adds whole lines. Durable on return.
+    /// Appends complete lines. Durable on return.
     pub(crate) fn append(&mut self, lines: &[u8]) -> io::Result<()> {
         let size = lines.len() as u64;
         if self.size_max < self.size() + size {
@@ -94,7 +94,7 @@ impl Queue {
         Ok(())
     }
 
-    /// The lines of the oldest batch, each with its end. A file that cannot be read is left for the next start.
+    /// Returns the lines of the oldest batch, including newlines. An unreadable file is skipped until the next start.
     pub(crate) fn oldest(&mut self) -> Option<Vec<Vec<u8>>> {
         loop {
             self.is_open &= 1 < self.batches.len();
@@ -107,7 +107,7 @@ impl Queue {
         }
     }
 
-    /// Deletes the batch that [`Queue::oldest`] has returned. After a crash it may be there again.
+    /// Deletes the batch that [`Queue::oldest`] returned. The deletion is not synced, so a crash may undo it.
     pub(crate) fn remove_oldest(&mut self) {
         if let Some(Batch { path, .. }) = self.batches.pop_front()
             && let Err(error) = self.files.remove(&path)
@@ -130,7 +130,7 @@ fn find_batches(files: &dyn Files, directory: &Path) -> io::Result<Vec<Batch>> {
     Ok(batches)
 }
 
-/// Opens the file anew each time, and so notices a disk that was taken away.
+/// Writes and syncs `lines`. The file is reopened on every call, which detects a removed disk.
 fn write(files: &dyn Files, path: &Path, offset: u64, lines: &[u8]) -> io::Result<()> {
     let file = files.open(path, if offset == 0 { OpenMode::CreateNew } else { OpenMode::ReadWrite })?;
     file.write_all_at(&[lines], offset)?;

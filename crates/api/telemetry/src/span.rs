@@ -14,13 +14,13 @@ const STATUS_CODE_ERROR: u8 = 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TraceContext {
     pub(crate) trace: u128,
-    /// The caller's span.
+    /// The id of the caller's span.
     pub(crate) parent: Option<u64>,
     pub(crate) is_sampled: bool,
 }
 
 impl TraceContext {
-    /// Reads a `traceparent` header of W3C Trace Context. Later versions than 0 may have further fields.
+    /// Parses a W3C Trace Context `traceparent` header. Versions above 0 may have additional fields.
     pub(crate) fn parse(header: &str) -> Option<Self> {
         let mut fields = header.split('-');
         let mut field = |digits: usize| {
@@ -34,13 +34,13 @@ impl TraceContext {
     }
 }
 
-/// The span `id` of `request`.
+/// Encodes `request` as the span with this `id`.
 pub(crate) fn encode(context: TraceContext, id: u64, request: &ObservedRequest) -> String {
     let ObservedRequest { summary, head, .. } = request;
     let at = |offset: Duration| (Duration::from_millis(request.began.0) + offset).as_nanos().to_string();
     let events = [("request received", request.received_after), ("response begun", request.answered_after)];
     let events = events.iter().filter_map(|(name, after)| Some(json!({ "name": name, "timeUnixNano": at((*after)?) })));
-    // A client's mistake is no error of the server. An answer that fails after its 200 is one.
+    // A client error does not mark the span as failed. A response that fails after its 200 status does.
     let has_failed =
         summary.status.is_some_and(|status| 500 <= status || (status < 300 && summary.error_code.is_some()));
     let attributes = attributes(json!({
@@ -73,7 +73,7 @@ pub(crate) fn encode(context: TraceContext, id: u64, request: &ObservedRequest) 
     known(span).to_string()
 }
 
-/// An `ExportTraceServiceRequest` with encoded `spans`.
+/// Builds an `ExportTraceServiceRequest` from encoded `spans`.
 pub(crate) fn export_request(origin: Origin, spans: &[Box<str>]) -> String {
     let attributes = attributes(json!({
         "service.name": "stonecrop",
@@ -84,7 +84,7 @@ pub(crate) fn export_request(origin: Origin, spans: &[Box<str>]) -> String {
     format!(r#"{{"resourceSpans":[{{"resource":{{"attributes":{attributes}}},"scopeSpans":[{scope}]}}]}}"#)
 }
 
-/// The texts and integers of `object` as a list of `KeyValue`.
+/// Converts the string and integer fields of `object` into a list of `KeyValue`.
 fn attributes(object: Value) -> Value {
     let attribute = |(key, value): (&String, &Value)| match value {
         Value::String(text) => Some(json!({ "key": key, "value": { "stringValue": text } })),

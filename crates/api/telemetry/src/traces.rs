@@ -19,20 +19,20 @@ use crate::span::{self, TraceContext};
 
 const EXPORT_PERIOD: Duration = Duration::from_millis(500);
 
-/// The specification of OTLP forbids to retry after any other status.
+/// The OTLP specification forbids retries after any other status.
 const RETRYABLE: [u16; 4] = [429, 502, 503, 504];
 const RETRIES_MAX: u32 = 6;
 
 /// Settings of traces.
 #[derive(Clone, Debug)]
 pub struct TracesConfig {
-    /// Who gets the spans; the address includes `/v1/traces`.
+    /// The collector that receives the spans. Its URL includes `/v1/traces`.
     pub collector: Destination,
-    /// Which share, from 0 to 1, of the requests is traced whose callers have not decided it.
+    /// The sampling ratio, from 0 to 1, for requests without a sampling decision from the caller.
     pub sample_ratio: f64,
 }
 
-/// The spans of one node.
+/// The span exporter of one node.
 pub struct Traces {
     env: Env,
     client: Client,
@@ -59,12 +59,12 @@ impl Observer for Traces {
 }
 
 impl Traces {
-    /// Sends nothing before [`Traces::run`].
+    /// Creates the exporter. It sends nothing until [`Traces::run`] is called.
     pub fn new(env: &Env, client: Client, origin: Origin, config: TracesConfig) -> Self {
         Self { env: env.clone(), client, origin, config, buffer: Buffer::default() }
     }
 
-    /// Sends spans until `stop`, and then for a moment those that are left.
+    /// Exports spans until `stop` is cancelled, then flushes the remaining spans within a short grace period.
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
         let exporting = async {
             let mut is_last = false;
@@ -87,7 +87,7 @@ impl Traces {
         }
     }
 
-    /// Returns how many of `spans` the collector has accepted.
+    /// Sends `spans` with retries, and returns how many the collector accepted.
     async fn export(&self, spans: &[Box<str>]) -> usize {
         let (collector, body) = (&self.config.collector, Bytes::from(span::export_request(self.origin, spans)));
         let mut failures = 0;
@@ -110,7 +110,7 @@ impl Traces {
     }
 }
 
-/// How many spans a successful answer rejects.
+/// Returns the number of rejected spans in a partial success response.
 fn rejected(answer: &[u8]) -> Option<usize> {
     match &serde_json::from_slice::<Value>(answer).ok()?["partialSuccess"]["rejectedSpans"] {
         Value::String(text) => text.parse().ok(),
