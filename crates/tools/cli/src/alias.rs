@@ -1,4 +1,4 @@
-//! `alias`: short names for services.
+//! The `alias` command, which manages short names for S3 services.
 
 use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
 
@@ -9,20 +9,20 @@ use serde::Serialize;
 use crate::services::{Alias, is_alias};
 use crate::{Error, Result, Shell};
 
-/// A name for a service.
+/// The arguments for a new alias.
 #[derive(Clone, Debug)]
 pub struct NewAlias {
-    /// What stands before the bucket from now on.
+    /// The alias, which is written before the bucket name.
     pub name: String,
-    /// Where the service is.
+    /// The URL of the service.
     pub url: String,
-    /// Who asks there; asked for at the terminal, or read from standard input, if nothing is given.
+    /// The access key. If it is `None`, it is read from the terminal or from standard input.
     pub access_key: Option<String>,
-    /// What proves it; as `access_key`.
+    /// The secret key. If it is `None`, it is read like `access_key`.
     pub secret_key: Option<String>,
-    /// Region to sign for.
+    /// The signing region.
     pub region: Option<String>,
-    /// Ask without credentials.
+    /// Whether requests are sent without credentials.
     pub is_anonymous: bool,
 }
 
@@ -38,11 +38,11 @@ struct Entry<'a> {
 }
 
 impl Shell {
-    /// Keeps a new alias, if the service knows its keys.
+    /// Saves a new alias after checking that the service accepts its credentials.
     ///
     /// # Errors
     ///
-    /// What is wrong with the name, and what the service says to the keys.
+    /// Fails if the name is invalid, the service rejects the credentials, or the alias file cannot be updated.
     pub async fn set_alias(&self, new: NewAlias) -> Result<()> {
         let NewAlias { name, url, access_key, secret_key, region, is_anonymous } = new;
         if !is_alias(&name) {
@@ -58,7 +58,7 @@ impl Shell {
         let alias = Alias { url, keys, region };
         let service = Service::new(&self.env, self.services.endpoint(&alias)?);
         if let Err(error) = service.buckets().await {
-            // Users who may not list buckets are known all the same.
+            // `AccessDenied` means that the credentials are valid but lack the permission to list buckets.
             let is_known = error.refusal().is_some_and(|refusal| refusal.code == "AccessDenied");
             if !is_known {
                 return Err(Error::Service { place: alias.url, source: error });
@@ -67,21 +67,21 @@ impl Shell {
         self.keep_alias(&name, &alias)
     }
 
-    /// Keeps the keys that a login has given as an alias. It replaces only what an earlier login has kept.
+    /// Saves the temporary credentials of a login as an alias. An alias with long-term credentials is never replaced.
     ///
     /// # Errors
     ///
-    /// As [`Shell::check_login_alias`], and what is wrong with the file.
+    /// Fails like [`Shell::check_login_alias`], or if the alias file cannot be written.
     pub fn keep_login(&self, name: &str, url: String, region: String, keys: Keys) -> Result<()> {
         self.check_login_alias(name)?;
         self.keep_alias(name, &Alias { url, keys: Some(keys), region: Some(region) })
     }
 
-    /// Checks that a login can be kept under `name`.
+    /// Checks that a login can be saved as the alias `name`.
     ///
     /// # Errors
     ///
-    /// What is wrong with the name; that it has lasting keys, which may be kept nowhere else.
+    /// Fails if the name is invalid, or if the alias has long-term credentials, which may be stored nowhere else.
     pub fn check_login_alias(&self, name: &str) -> Result<()> {
         if !is_alias(name) {
             return Err(Error::AliasName { name: name.to_owned() });
@@ -102,21 +102,21 @@ impl Shell {
         self.tell_alias(name, alias, &file.path.to_string_lossy())
     }
 
-    /// Tells all aliases, and where each is kept.
+    /// Prints all aliases and the source of each.
     ///
     /// # Errors
     ///
-    /// What is wrong with the files.
+    /// Fails if an alias file is unreadable or invalid.
     pub fn list_aliases(&self) -> Result<()> {
         let aliases = self.services.aliases()?;
         aliases.iter().try_for_each(|(name, (alias, source))| self.tell_alias(name, alias, source))
     }
 
-    /// Forgets an alias of our own file.
+    /// Removes an alias from Stonecrop's alias file.
     ///
     /// # Errors
     ///
-    /// What is wrong with the file; [`Error::NoAlias`] for one that is not there.
+    /// Returns [`Error::NoAlias`] if the file lacks the alias. Also fails if the file cannot be read or written.
     pub fn remove_alias(&self, name: &str) -> Result<()> {
         let file = self.services.alias_file();
         let mut aliases = file.read()?;
@@ -139,14 +139,14 @@ impl Shell {
     }
 }
 
-/// Asks at the terminal, or reads the next line of standard input.
+/// Prompts for a value on the terminal, or reads the next line of standard input.
 pub(crate) fn ask(what: &str) -> Result<String> {
     let read = || {
         let mut line = String::new();
         stdin().lock().read_line(&mut line).map(|_| line)
     };
     let line = if stdin().is_terminal() {
-        // Whoever does not see the question sees that something is waited for.
+        // A failed prompt is ignored. The user still notices that the command waits for input.
         let _ = write!(stderr(), "{what}: ").and_then(|()| stderr().flush());
         unseen(read)
     } else {
@@ -157,12 +157,12 @@ pub(crate) fn ask(what: &str) -> Result<String> {
     Some(line.trim().to_owned()).filter(|line| !line.is_empty()).ok_or(missing)
 }
 
-/// Has the terminal show nothing of what is typed meanwhile.
+/// Runs `read` with terminal echo disabled.
 fn unseen<T>(read: impl FnOnce() -> T) -> T {
     let Ok(before) = tcgetattr(stdin()) else { return read() };
     let mut silent = before.clone();
     silent.local_modes.remove(LocalModes::ECHO);
-    // Where this fails the secret is seen, as it would be without.
+    // If this fails, the input is echoed as usual.
     let _ = tcsetattr(stdin(), OptionalActions::Now, &silent);
     let read = read();
     let _ = tcsetattr(stdin(), OptionalActions::Now, &before);

@@ -1,4 +1,4 @@
-//! [`Backups`]: `stonecrop backup`.
+//! [`Backups`]: the `stonecrop backup` commands.
 
 use std::path::Path;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::sites::contents;
 use crate::text::moment;
 use crate::{Error, Mode, Result, Shell};
 
-/// The maximum number of identities that a refusal names.
+/// The maximum number of identities that an error message lists.
 const IDENTITIES_NAMED_MAX: usize = 10;
 const NONCURRENT_FILES: &str =
     "if the bucket of the repository has versioning, the data of pruned points stays there in noncurrent versions";
@@ -33,14 +33,14 @@ pub struct Backups<'a> {
     key_file: &'a Path,
 }
 
-/// What to bring back from a backup.
+/// The options of a restore from a backup.
 #[derive(Clone, Debug)]
 pub struct RecoveryOptions {
-    /// None for all that the point has.
+    /// The buckets to restore. An empty list selects all buckets of the restore point.
     pub buckets: Vec<String>,
-    /// The number of a point, or a time; `None` is the newest.
+    /// The number of a restore point, or a time. `None` selects the newest point.
     pub at: Option<String>,
-    /// Another name for the one bucket.
+    /// The name to restore into. It requires exactly one bucket.
     pub into: Option<String>,
     /// Whether lifecycle rules stay enabled.
     pub keeps_lifecycle: bool,
@@ -51,16 +51,16 @@ pub struct RecoveryOptions {
 /// Whether a restore of everything includes the identities.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IdentityChoice {
-    /// It includes them, and is refused if that could revive a removed identity.
+    /// Restore the identities, but fail if that could revive a removed identity.
     IfSafe,
-    /// It includes them.
+    /// Always restore the identities.
     Always,
-    /// It restores only the buckets.
+    /// Restore only the buckets.
     Never,
 }
 
 impl Shell {
-    /// The commands for the repository at `place`.
+    /// Returns the commands for the repository at `place`.
     pub fn backups<'a>(&'a self, place: &'a str, key_file: &'a Path) -> Backups<'a> {
         Backups { shell: self, place, key_file }
     }
@@ -68,7 +68,7 @@ impl Shell {
 
 #[expect(clippy::missing_errors_doc, reason = "all fail alike: as the key, the repository or the cluster does")]
 impl Backups<'_> {
-    /// Makes the repository, and the key file unless it is there.
+    /// Creates the repository. Also creates the key file if it does not exist.
     pub async fn init(&self) -> Result<()> {
         let (env, storage, is_new) = (&self.shell.env, self.storage()?, UserFiles.stat(self.key_file).is_err());
         let create = async {
@@ -87,9 +87,9 @@ impl Backups<'_> {
         })
     }
 
-    /// Adds a restore point; with a `period`, one after the other until it is killed.
+    /// Adds a restore point. With a `period`, repeats at that interval until the process is killed.
     pub async fn run(&self, options: &RunOptions, period: Option<Duration>) -> Result<()> {
-        // A wrong place or key ends the command, also with a period.
+        // A wrong location or key ends the command, even with a period.
         self.open().await?;
         let (cluster, clock) = (self.shell.services.main()?, &self.shell.env.clock);
         loop {
@@ -153,7 +153,7 @@ impl Backups<'_> {
         self.shell.output.tell(&event, || format!("found in {}", count(found, "restore point")))
     }
 
-    /// Checks all points, and reads `percent` of their bytes.
+    /// Verifies all restore points, and reads `percent` of their data.
     pub async fn verify(&self, percent: u8) -> Result<()> {
         let Verification { points, read, problems } =
             self.open().await?.verify(percent).await.map_err(self.failed())?;
@@ -165,7 +165,7 @@ impl Backups<'_> {
         })
     }
 
-    /// Deletes the points that `keeps` does not keep.
+    /// Deletes the restore points for which `keeps` returns false.
     pub async fn prune(&self, keeps: impl Fn(&[UnixMillis]) -> Vec<bool>, mode: Mode) -> Result<()> {
         let repository = self.open().await?;
         let pruning = repository.plan_pruning(keeps).await.map_err(self.failed())?;
@@ -191,7 +191,7 @@ impl Backups<'_> {
         })
     }
 
-    /// Restores buckets, or all that a point has.
+    /// Restores the selected buckets, or the whole content of a restore point.
     pub async fn restore(&self, options: &RecoveryOptions) -> Result<()> {
         if options.into.is_some() && options.buckets.len() != 1 {
             return Err(Error::Usage("--into takes one bucket"));
@@ -233,7 +233,7 @@ impl Backups<'_> {
         Ok(())
     }
 
-    /// Reports the restore of `bucket` from the point with this number, and what has become of its settings.
+    /// Reports the restore of `bucket` from the point with this number, and the effects on its settings.
     async fn tell_report(
         &self,
         bucket: &Peer,
@@ -259,7 +259,8 @@ impl Backups<'_> {
         Ok(())
     }
 
-    /// The newest point up to `--at` that has the buckets. Without any, one of everything comes before others.
+    /// Returns the newest point up to `--at` that contains the buckets. If no bucket is selected, a backup of all
+    /// buckets takes precedence over partial ones.
     fn choose(&self, mut points: Vec<Point>, RecoveryOptions { buckets, at, .. }: &RecoveryOptions) -> Result<Point> {
         if let Some(number) = at.as_ref().and_then(|at| at.parse::<u64>().ok()) {
             points.retain(|point| point.number == number);
@@ -275,7 +276,7 @@ impl Backups<'_> {
         let newest = points.into_iter().max_by_key(|point| buckets.is_empty() && point.selection.is_empty());
         let message = match (newest, filled) {
             (None, _) => "there is no such restore point: `stonecrop backup list` shows them".to_owned(),
-            // It may be the point of an empty replacement cluster.
+            // The point may be a backup of an empty replacement cluster.
             (Some(point), Some(filled)) if point.buckets.is_empty() => {
                 format!("point {} has no buckets, but point {filled} has: choose one with --at", point.number)
             }

@@ -1,4 +1,4 @@
-//! `mb` and `rb`.
+//! The `mb` and `rb` commands, which create and remove buckets.
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
@@ -12,23 +12,23 @@ use crate::run::Mode;
 use crate::sites::warn_of_pinned;
 use crate::{Consent, Error, RemoveOptions, Result, Shell};
 
-/// What a new bucket can do.
+/// The options for a new bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BucketOptions {
-    /// Whether its objects can be locked, which needs versions.
+    /// Whether object lock is enabled. It requires versioning.
     pub with_lock: bool,
-    /// Whether it keeps what is overwritten and deleted.
+    /// Whether versioning is enabled.
     pub with_versioning: bool,
-    /// Whether it may be there already.
+    /// Whether an existing bucket is accepted without an error.
     pub may_exist: bool,
 }
 
-/// What becomes of the objects in a bucket that is removed.
+/// How the removal of a bucket treats its objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remains {
-    /// A bucket with objects stays.
+    /// Fail if the bucket is not empty.
     Refuse,
-    /// They are deleted, with all their versions.
+    /// Delete the objects with all their versions.
     Delete,
 }
 
@@ -40,18 +40,18 @@ struct Event<'a> {
 }
 
 impl Shell {
-    /// Makes buckets.
+    /// Creates buckets.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn make_buckets(&self, targets: &[String], options: BucketOptions) -> Result<()> {
         for target in self.whole_buckets(targets)? {
             let mut headers = HeaderMap::new();
             if options.with_lock {
                 headers.insert("x-amz-bucket-object-lock-enabled", HeaderValue::from_static("true"));
             }
-            // Amazon, in its first region, and others make a bucket again without a word.
+            // Amazon S3 in us-east-1 and some other services report success for a bucket that already exists.
             let is_there = target.service.has_bucket(&target.bucket).await.unwrap_or(false);
             if is_there && !options.may_exist {
                 return Err(Error::BucketExists { name: target.shown() });
@@ -68,11 +68,11 @@ impl Shell {
         Ok(())
     }
 
-    /// Has buckets keep what is overwritten and deleted.
+    /// Enables versioning on buckets.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn enable_versioning(&self, targets: &[String]) -> Result<()> {
         for target in self.whole_buckets(targets)? {
             enable_versions(&target).await?;
@@ -86,7 +86,7 @@ impl Shell {
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn remove_buckets(
         &self,
         targets: &[String],
@@ -95,7 +95,7 @@ impl Shell {
         consent: Consent,
     ) -> Result<()> {
         for target in self.whole_buckets(targets)? {
-            // Other than a bucket, it goes with all that is in it.
+            // Unlike a bucket, a snapshot is deleted even if it contains objects.
             let is_snapshot = target.bucket.contains("--at-");
             if let Some((bucket, snapshot)) = target.bucket.rsplit_once("--at-") {
                 warn_of_pinned(&self.output, &target.with_bucket(bucket), &[snapshot]).await;
@@ -167,7 +167,7 @@ impl Shell {
         }
     }
 
-    /// The buckets that are named: all names are looked at before anything happens.
+    /// Parses bucket names. All names are validated before any bucket is changed.
     fn whole_buckets(&self, targets: &[String]) -> Result<Vec<Remote>> {
         let parse = |text: &String| {
             let bucket = Remote::parse(&self.services, text)?.in_bucket()?;

@@ -1,27 +1,27 @@
-//! [`Comparison`]: two trees side by side.
+//! [`Comparison`]: a merge join of two listings that are sorted by name.
 
 use crate::tree::{Leaf, Leaves};
 use crate::{Error, Result};
 
-/// A name, and on which side it is.
+/// A name and the trees that contain it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Pair {
     /// Only in the first tree.
     First(Leaf),
-    /// Only in the second one.
+    /// Only in the second tree.
     Second(Leaf),
     Both(Leaf, Leaf),
 }
 
 impl Pair {
-    /// What is known of it, in the first tree if it is there.
+    /// Returns the entry from the first tree, or from the second if the first lacks it.
     pub(crate) fn leaf(&self) -> &Leaf {
         let (Self::First(leaf) | Self::Second(leaf) | Self::Both(leaf, _)) = self;
         leaf
     }
 }
 
-/// Two trees, walked side by side in the order of their names.
+/// Iterates over two trees together, in the order of their names.
 pub(crate) struct Comparison {
     sides: [Side; 2],
 }
@@ -33,16 +33,16 @@ struct Side {
 }
 
 impl Comparison {
-    /// Compares two trees; one that is `None` is empty.
+    /// Compares two trees. `None` stands for an empty tree.
     pub(crate) fn new(first: Option<Leaves>, second: Option<Leaves>) -> Self {
         Self { sides: [first, second].map(|leaves| Side { leaves, next: None, last: String::new() }) }
     }
 
-    /// The next name; `None` at the end. Errors of single files are told, and others may follow.
+    /// Returns the next name, or `None` at the end. Iteration can continue after an error about a single file.
     ///
     /// # Errors
     ///
-    /// What a service says, after which nothing more is known of its side.
+    /// Fails if a listing fails. The rest of that tree is then unknown.
     pub(crate) async fn next(&mut self) -> Option<Result<Pair>> {
         for side in &mut self.sides {
             if let Err(error) = side.look().await {
@@ -69,7 +69,7 @@ impl Comparison {
 }
 
 impl Side {
-    /// Has the next leaf ready, if there is one.
+    /// Reads the next leaf into `next`, if there is one.
     async fn look(&mut self) -> Result<()> {
         let Some(leaves) = self.leaves.as_mut().filter(|_| self.next.is_none()) else { return Ok(()) };
         let Some(found) = leaves.next().await else {
@@ -77,7 +77,7 @@ impl Side {
             return Ok(());
         };
         let leaf = found?;
-        // In any other order what is on both sides would seem to be on one, and be deleted there.
+        // With an unsorted listing, a name in both trees would appear to be in only one, and could be deleted.
         if leaf.name <= self.last && !self.last.is_empty() {
             return Err(Error::Disorder { name: leaf.name });
         }

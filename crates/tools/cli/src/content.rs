@@ -1,4 +1,4 @@
-//! Whether two files or objects have the same bytes.
+//! Compares the content of two files or objects.
 
 use std::io::{self, Read};
 use std::path::Path;
@@ -10,14 +10,14 @@ use s3_client::{Checksum, ChecksumKind, Description, Summing, Verifier, is_md5};
 use crate::place::{Place, Remote};
 use crate::{Error, Result, Shell};
 
-/// Bytes that are read at once.
+/// The read size, in bytes.
 const PIECE_SIZE: usize = 1 << 20;
 
-/// A digest that a service keeps of an object.
+/// A digest that a service stores for an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Known {
     Checksum(ChecksumKind, String),
-    /// The entity tag, where it is the MD5.
+    /// An ETag that has the form of an MD5 digest.
     Md5(String),
 }
 
@@ -27,7 +27,7 @@ impl Known {
         if let Self::Checksum(kind, _) = self { Some(*kind) } else { None }
     }
 
-    /// Everything that is known of an object, the best first.
+    /// Returns the digests of an object, the most reliable first.
     fn of(found: &Description) -> Vec<Self> {
         let sum = Checksum::in_headers(&found.headers).map(|(kind, value)| Self::Checksum(kind, value));
         let md5 = is_md5(&found.etag).then(|| Self::Md5(found.etag.clone()));
@@ -35,12 +35,12 @@ impl Known {
     }
 }
 
-/// Whether two places of one size have the same bytes. Objects are read unless their digests match, because an ETag
-/// may only look like a digest.
+/// Returns whether two files or objects of equal size have the same content. Objects are downloaded unless their
+/// digests match, because an ETag may only look like a digest.
 ///
 /// # Errors
 ///
-/// As the file or the service fails.
+/// Fails if a file cannot be read or a request fails.
 pub(crate) async fn is_same_content(shell: &Shell, first: &Place, second: &Place) -> Result<bool> {
     let is_local = |place: &Place| matches!(place, Place::Local(_));
     match compare_content(shell, first, second).await? {
@@ -59,7 +59,7 @@ async fn read_checksum(shell: &Shell, place: &Place) -> Result<Checksum> {
     }
 }
 
-/// Reads an object, and returns the checksum of the bytes that arrive.
+/// Downloads an object, and returns the checksum of the received bytes.
 pub(crate) async fn read_object(object: &Remote) -> Result<(Checksum, Description)> {
     let (found, mut download) = object.service.get(object.name(), None, None).await.map_err(object.error())?;
     let mut summing = Summing::new(ChecksumKind::Crc64Nvme);
@@ -69,7 +69,7 @@ pub(crate) async fn read_object(object: &Remote) -> Result<(Checksum, Descriptio
     Ok((summing.sum(), found))
 }
 
-/// As [`is_same_content`], but reads no object. Returns `None` if there are no comparable digests.
+/// Compares like [`is_same_content`], but downloads no object. Returns `None` if there are no comparable digests.
 pub(crate) async fn compare_content(shell: &Shell, first: &Place, second: &Place) -> Result<Option<bool>> {
     let [(one, is_one_md5), (other, is_other_md5)] = [known(first).await?, known(second).await?];
     // An ETag that only looks like an MD5 can prove equality, but no difference.
@@ -99,7 +99,7 @@ pub(crate) async fn compare_content(shell: &Shell, first: &Place, second: &Place
         .await
 }
 
-/// Returns the digests of an object, and whether its MD5 can be trusted. That of a file can.
+/// Returns the digests of an object, and whether its MD5 can be trusted. The MD5 of a local file is always trusted.
 async fn known(place: &Place) -> Result<(Vec<Known>, bool)> {
     let Place::Remote(remote) = place else { return Ok((Vec::new(), true)) };
     let found = remote.service.head(remote.name()).await.map_err(remote.error())?;

@@ -1,4 +1,4 @@
-//! `cp` and `mv`.
+//! The `cp` and `mv` commands.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,38 +16,40 @@ use crate::transfer::{Folder, needs_service};
 use crate::tree::{Leaf, Leaves, is_behind_link};
 use crate::{Error, Result, Shell};
 
-/// How to copy.
+/// The options of `cp` and `mv`.
 #[derive(Clone, Debug)]
 pub struct CopyOptions {
-    /// Whether folders are copied with all that is in them.
+    /// Whether folders are copied recursively.
     pub is_recursive: bool,
     /// Which folders keep their names below the target.
     pub folder_names: FolderNames,
-    /// What becomes of the originals.
+    /// Whether the sources are deleted after the copy.
     pub afterwards: Afterwards,
-    /// Whether anything is copied at all.
+    /// Whether this is a dry run.
     pub mode: Mode,
-    /// Which files of a folder are meant.
+    /// Selects the files to copy.
     pub filter: Filter,
 }
 
-/// Which folders keep their names below the target; of the others only the content goes there.
+/// Which source folders keep their names below the target. For other folders, only the content is copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FolderNames {
-    /// All, if there are several sources.
+    /// All folders, if there are several sources.
     OfSeveral,
-    /// Those that are written without a slash at the end, as `mc` has it. As there, a target without a slash is a
-    /// folder if objects exist below it.
+    /// Folders that are written without a trailing slash, as in `mc`. A target without a trailing slash is then treated
+    /// as a folder if objects exist below it.
     WithoutSlash,
 }
 
 impl Shell {
-    /// Copies files and objects to `target`, which is a folder if it ends with a slash, is one already, or gets
-    /// several. What is in a folder is copied right below the target; several folders keep their names there.
+    /// Copies files and objects to `target`. The target is a folder if it ends with a slash, is an existing folder, or
+    /// there are several sources. By default, the content of a single source folder is copied directly into the target,
+    /// and several folders keep their names.
     ///
     /// # Errors
     ///
-    /// What is wrong with the command, or with a whole folder. Single files that fail are told.
+    /// Fails if the arguments are invalid or the target cannot be checked. Failures of single files are reported, and
+    /// the command continues.
     pub async fn copy(&self, sources: &[String], target: &str, options: &CopyOptions) -> Result<()> {
         let parse = |text: &String| Place::parse(&self.services, text);
         let keeps_name = |text: &String| match options.folder_names {
@@ -82,7 +84,7 @@ impl Shell {
         run.finish().await
     }
 
-    /// What is known of a single file or object.
+    /// Returns the size, modification time and ETag of a single file or object.
     pub(crate) async fn look_at(&self, place: &Place) -> Result<Leaf> {
         match place {
             Place::Local(path) => {
@@ -123,7 +125,7 @@ impl Copying<'_> {
         }
         let target = if keeps_name { own_folder(self.target, source)? } else { self.target.clone() };
         match (self.copy_tree(source, &target).await, source) {
-            // There is no such folder, but perhaps an object of this name.
+            // The prefix is empty, but an object may have this name.
             (0, Place::Remote(remote)) if !remote.is_folder() => self.copy_one(source).await,
             // An empty folder exists only if it has a marker.
             (0, Place::Remote(remote)) if !remote.key.is_empty() => match remote.service.head(remote.name()).await {
@@ -134,7 +136,7 @@ impl Copying<'_> {
         }
     }
 
-    /// Copies all that is below `source`, and returns how much there was.
+    /// Starts to copy all files below `source`, and returns the number of listed entries.
     async fn copy_tree(&mut self, source: &Place, target: &Place) -> u64 {
         let Self { shell, options, .. } = *self;
         let targets = Targets::new(shell, target);
@@ -182,7 +184,7 @@ impl Copying<'_> {
     }
 }
 
-/// Where the leaves of a tree go.
+/// The destination of the files of a tree.
 pub(crate) enum Targets {
     Below(Remote),
     InFolder(Arc<Folder>),
@@ -196,7 +198,7 @@ impl Targets {
         }
     }
 
-    /// Where the leaf called `name` goes.
+    /// Returns the destination of the file `name`.
     pub(crate) fn at(&self, name: &str) -> Target {
         match self {
             Self::Below(folder) => Target::Object(folder.at(format!("{}{name}", folder.key))),
@@ -204,25 +206,25 @@ impl Targets {
         }
     }
 
-    /// Whether a leaf only says that there is a folder, as some tools write it: here folders come with their files.
+    /// Returns whether `leaf` is a folder marker that a download skips. Local folders are created with their files.
     pub(crate) fn has_no_use_for(&self, leaf: &Leaf) -> bool {
         matches!(self, Self::InFolder(_)) && leaf.size == 0 && leaf.name.ends_with('/')
     }
 }
 
-/// The file or object called `name` below a folder.
+/// Returns the location of the file or object `name` in a folder.
 pub(crate) fn inside(folder: &Place, name: &str) -> Place {
     match folder {
         Place::Remote(remote) => {
             let folder = remote.as_folder();
             Place::Remote(folder.at(format!("{}{name}", folder.key)))
         }
-        // Names of files come from a walk, and those of keys are checked again where they are written.
+        // File names come from a directory traversal. Keys are validated again before they are written.
         Place::Local(path) => Place::Local(path.join(name.trim_start_matches('/'))),
     }
 }
 
-/// Where one of several folders goes: it keeps its name.
+/// Returns the destination of a source folder that keeps its name.
 fn own_folder(target: &Place, source: &Place) -> Result<Place> {
     let name = last_part(source)?;
     Ok(match target {
@@ -273,7 +275,8 @@ async fn reserve_sources(sources: &[Place], target: &Place, options: &CopyOption
     Ok(reserved)
 }
 
-/// Moving something onto itself would delete it, and a folder that is copied into itself never ends.
+/// Rejects a target that is the source or is inside it. A move onto itself would delete the object, and a recursive
+/// copy into itself would never end.
 fn refuse_itself(source: &Remote, target: &Remote, options: &CopyOptions) -> Result<()> {
     let is_within = options.is_recursive && target.as_folder().key.starts_with(&source.as_folder().key);
     let folder = source.key.rfind('/').map_or("", |at| &source.key[..=at]);

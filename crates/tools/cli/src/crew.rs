@@ -1,4 +1,4 @@
-//! [`Crew`]: work that is done side by side, so much at a time.
+//! [`Crew`]: a task pool with bounded concurrency.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use env::Env;
 use tokio::sync::Semaphore;
 
-/// Small files need many requests at a time: each of them waits for disks, and for the network.
+/// The maximum number of concurrent tasks. Small files need many, because each request waits for disks and the network.
 const SIZE: u32 = 64;
 
-/// Does work as tasks, at most [`SIZE`] at a time.
+/// A task pool that runs at most [`SIZE`] tasks at a time.
 pub(crate) struct Crew {
     env: Env,
     places: Arc<Semaphore>,
@@ -23,7 +23,7 @@ impl Crew {
         Self { env: env.clone(), places, begun: AtomicU64::new(0), ended: Arc::default() }
     }
 
-    /// Begins `work` as soon as there is a place for it.
+    /// Waits for a free slot, then spawns `work`.
     pub(crate) async fn begin(&self, work: impl Future<Output = ()> + Send + 'static) {
         let place = self.places.clone().acquire_owned().await.expect("nobody closes it");
         self.begun.fetch_add(1, Ordering::Relaxed);
@@ -36,11 +36,11 @@ impl Crew {
         self.env.spawn.task("crew", Box::pin(task));
     }
 
-    /// Waits until all work is done.
+    /// Waits until all tasks have finished.
     ///
     /// # Panics
     ///
-    /// Panics if any of it has.
+    /// Panics if a task has panicked.
     pub(crate) async fn finish(&self) {
         let _all = self.places.acquire_many(SIZE).await.expect("nobody closes it");
         assert_eq!(self.ended.load(Ordering::Relaxed), self.begun.load(Ordering::Relaxed), "some work has panicked");

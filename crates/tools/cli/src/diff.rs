@@ -1,4 +1,4 @@
-//! `diff`: how two trees differ.
+//! The `diff` command, which lists the differences between two folders or prefixes.
 
 use s3_client::printable;
 use serde::Serialize;
@@ -11,12 +11,12 @@ use crate::sync::{bucket_or_folder, check_readable};
 use crate::tree::Leaves;
 use crate::{Error, Result, Shell};
 
-/// What has to be the same.
+/// The property that is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compared {
-    /// The number of bytes.
+    /// The size.
     Size,
-    /// The bytes.
+    /// The content.
     Content,
 }
 
@@ -25,17 +25,18 @@ struct Difference<'a> {
     status: &'static str,
     difference: char,
     key: &'a str,
-    /// In the first tree and in the second one.
+    /// The sizes in the first and the second tree.
     sizes: [Option<u64>; 2],
 }
 
 impl Shell {
-    /// Tells how two trees differ: `<` is only in the first one, `>` only in the second one, `!` is in both and
-    /// differs. Returns the number of differences.
+    /// Prints the differences between two trees, and returns their number. `<` marks a name that is only in the first
+    /// tree, `>` one that is only in the second, and `!` one that differs.
     ///
     /// # Errors
     ///
-    /// As [`Shell::sync`]; [`Error::Nothing`] if both trees are empty and one is a prefix, which may be mistyped.
+    /// Fails like [`Shell::sync`]. Returns [`Error::Nothing`] if both trees are empty and one is a prefix, which may be
+    /// mistyped.
     pub async fn diff(&self, first: &str, second: &str, compared: Compared) -> Result<u64> {
         let [first, second] = [first, second].map(|text| Place::parse(&self.services, text));
         let (first, second) = (bucket_or_folder(first?)?, bucket_or_folder(second?)?);

@@ -1,4 +1,4 @@
-//! Why a command failed, and what to do about it.
+//! The errors of the commands, with their remedies.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,119 +8,121 @@ use s3_client::{Refusal, count, printable};
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Correct the command.
+    /// The arguments are invalid. Correct the command.
     #[error("{0}")]
     Usage(&'static str),
-    /// Make the alias, or correct its name.
+    /// The name is a local path where a bucket is required. Create the alias, or correct its name.
     #[error("{} is in no service: write s3://BUCKET/KEY, or an alias before the bucket (`stonecrop alias`)", printable(.name))]
     NoPlace {
-        /// What was given.
+        /// The given name.
         name: String,
     },
-    /// Look at `stonecrop alias list`.
+    /// The alias does not exist. See `stonecrop alias list`.
     #[error("there is no alias {} in {path:?}", printable(.name))]
     NoAlias {
-        /// What was given.
+        /// The given name.
         name: String,
-        /// Our own file: others are for other programs to change.
+        /// Stonecrop's alias file. The files of other programs are never changed.
         path: PathBuf,
     },
-    /// Look at what there is, with `ls`.
+    /// No key has this prefix. Check the name with `ls`.
     #[error("nothing begins with {}", printable(.name))]
     Nothing {
-        /// What was given.
+        /// The given name.
         name: String,
     },
-    /// Read it, and set it by other means.
+    /// The bucket policy cannot be parsed. Edit it with another tool.
     #[error("the policy of {} is not understood", printable(.name))]
     Policy {
-        /// Whose policy.
+        /// The bucket or prefix.
         name: String,
     },
-    /// Choose another name.
+    /// The alias name is invalid. Choose another.
     #[error("{} cannot be the name of an alias: it takes letters, digits, - and _, and begins with a letter", printable(.name))]
     AliasName {
-        /// What was given.
+        /// The given name.
         name: String,
     },
-    /// Say as whom to ask.
+    /// No credentials were found. Configure some, or send anonymous requests.
     #[error(
         "there are no credentials for {endpoint}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, name a --profile of \
          ~/.aws/credentials, or make an alias. --no-sign-request asks for what is public"
     )]
     NoCredentials {
-        /// Where they are missing.
+        /// The endpoint that has no credentials.
         endpoint: String,
     },
-    /// Correct the file.
+    /// A configuration or export file is invalid. Correct it.
     #[error("{path:?} cannot be used: {reason}")]
     Settings {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The reason.
         reason: String,
     },
-    /// Look at the file, the permissions, the space on the disk.
+    /// A file operation failed. Check the file, its permissions and the free space.
     #[error("cannot {operation} {path:?}: {source}")]
     File {
-        /// What was tried.
+        /// The failed operation.
         operation: &'static str,
         /// The file or folder.
         path: PathBuf,
-        /// What the system says.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// The name means something else on this machine: copy the object by itself, under another name.
+    /// The key is not a safe local path. Copy the object separately, under another name.
     #[error("{} cannot be a file below the folder: {reason}", printable(.key))]
     Unnameable {
         /// The key.
         key: String,
-        /// What it would mean.
+        /// Why the key cannot be used as a path.
         reason: &'static str,
     },
-    /// Do it again: something else wrote at the same time.
+    /// The source was modified during the copy. Retry.
     #[error("{} has changed while it was copied", printable(.name))]
     Changed {
-        /// What changed.
+        /// The modified file or object.
         name: String,
     },
-    /// Do it again; if it happens again, disks, memory or network are broken.
+    /// The received data does not match its checksum. Retry. Repeated failures indicate a faulty disk, memory or
+    /// network.
     #[error("{} did not arrive as it was stored: its checksum differs. If the ETags of its service are not MD5 digests, pass --opaque-etags", printable(.name))]
     Damaged {
-        /// What arrived.
+        /// The object.
         name: String,
     },
-    /// Find out what keeps it: a lock, a policy.
+    /// The server refused a deletion. Check for an object lock or a policy.
     #[error("{} cannot be deleted: {}", printable(.name), printable(.message))]
     Undeleted {
-        /// What remains.
+        /// The object that remains.
         name: String,
-        /// What the server says.
+        /// The server's message.
         message: String,
     },
-    /// Use it, or choose another name.
+    /// The bucket already exists. Use it, or choose another name.
     #[error("{} is there already", printable(.name))]
     BucketExists {
         /// The bucket.
         name: String,
     },
-    /// Allow it to be replaced.
+    /// The target exists and differs. Pass `--overwrite` to replace it.
     #[error("{} is there already and differs: --overwrite replaces it", printable(.name))]
     Exists {
-        /// What would be replaced.
+        /// The existing file or object.
         name: String,
     },
-    /// Copy it by itself, to another name.
+    /// The copy would overwrite a source or another copy. Copy the file separately, to another name.
     #[error("{} is not copied: {} {reason}", printable(.name), printable(.target))]
     Collision {
-        /// The file or object that stays where it is.
+        /// The file or object that was not copied.
         name: String,
         /// Its target.
         target: String,
         /// Why the target must not be written.
         reason: &'static str,
     },
-    /// Grant the permission, or copy and delete in two steps.
+    /// The source and the target may overlap, and the check was denied. Grant the permission, or copy and delete in two
+    /// steps.
     #[error(
         "{} and {} may be in the same bucket, so nothing is changed: the check needs s3:ListMultipartUploadParts on the source",
         printable(.name),
@@ -132,7 +134,7 @@ pub enum Error {
         /// The target.
         target: String,
     },
-    /// Correct the name, or mount the disk.
+    /// The source is empty, so the deletions were skipped. Correct the name, or mount the disk.
     #[error(
         "{} has no files, so nothing is deleted from the target: check the name, or pass --allow-empty-source to delete {}",
         printable(.name),
@@ -144,7 +146,7 @@ pub enum Error {
         /// The number of files that would be deleted.
         files: u64,
     },
-    /// Look at the deletions with `--dry-run`.
+    /// The deletions exceed `--max-delete`. Review them with `--dry-run`.
     #[error("nothing is deleted: {} to delete exceed --max-delete {limit}", count(*.files, "file"))]
     TooManyDeletions {
         /// The number of files that would be deleted.
@@ -152,7 +154,7 @@ pub enum Error {
         /// The limit.
         limit: u64,
     },
-    /// Change the policy or the ACL.
+    /// Anonymous access remains. Change the policy or the ACL.
     #[error("{} is still public, by {reason}", printable(.name))]
     StillPublic {
         /// The bucket or prefix.
@@ -160,55 +162,55 @@ pub enum Error {
         /// The policy statement or ACL that grants the access.
         reason: String,
     },
-    /// Copy without comparing.
+    /// The service's listing is not sorted. Copy without comparing.
     #[error("{} is out of order: the service does not list names as UTF-8 sorts them, and cannot be compared", printable(.name))]
     Disorder {
-        /// The first name that does not follow the one before it.
+        /// The first name that is out of order.
         name: String,
     },
-    /// What the server says, and what helps.
+    /// An S3 request failed. The message gives the cause and, if known, the remedy.
     #[error("{}", explain(.place, .source))]
     Service {
-        /// What was asked for.
+        /// The subject of the request.
         place: String,
         /// Why it failed.
         source: s3_client::Error,
     },
-    /// Do what the server says.
+    /// The server or the command refused the operation. The message gives the reason.
     #[error("{}: {}", printable(.place), printable(.message))]
     Refused {
-        /// What was asked for.
+        /// The subject of the operation.
         place: String,
-        /// What the server says.
+        /// The reason.
         message: String,
     },
-    /// Ask a Stonecrop that has snapshots.
+    /// The service does not support snapshots. Use a Stonecrop release that does.
     #[error("{}: this service has no snapshots and forks", printable(.place))]
     NoPast {
-        /// What was asked for.
+        /// The subject of the request.
         place: String,
     },
-    /// Look at `stonecrop snapshot list`.
+    /// The snapshot does not exist. See `stonecrop snapshot list`.
     #[error("{} has no snapshot {}", printable(.bucket), printable(.wanted))]
     NoSnapshot {
         /// The bucket.
         bucket: String,
-        /// Which one was looked for.
+        /// A description of the requested snapshot.
         wanted: String,
     },
-    /// Say which side wins.
+    /// A merge has conflicts. Choose the winning side with `--conflicts`.
     #[error("both sides have changed {}, so nothing was merged: --conflicts says which side wins", count(*.keys, "key"))]
     Conflicts {
-        /// How many there are.
+        /// The number of conflicting keys.
         keys: u64,
     },
-    /// Do it again: something else wrote at the same time.
+    /// Some keys were skipped because of concurrent writes. Retry.
     #[error("left alone, as somebody wrote meanwhile: {}", count(*.keys, "key"))]
     Skipped {
-        /// How many there are.
+        /// The number of skipped keys.
         keys: u64,
     },
-    /// The answer to a question was no.
+    /// The user declined a confirmation prompt.
     #[error("nothing was changed")]
     Declined,
     /// Standard input or output is closed or broken.
@@ -220,24 +222,24 @@ pub enum Error {
 pub type Result<T> = std::result::Result<T, Error>;
 
 impl Error {
-    /// Whether the command itself was wrong.
+    /// Returns whether this is a usage error.
     pub fn is_usage(&self) -> bool {
         matches!(self, Self::Usage(_) | Self::NoPlace { .. } | Self::AliasName { .. } | Self::NoCredentials { .. })
     }
 
-    /// Whether others of the same kind can still be worked on.
+    /// Returns whether the error affects only one file, so that the command can continue with the others.
     pub(crate) fn is_of_one_file(&self) -> bool {
         matches!(self, Self::File { .. } | Self::Unnameable { .. } | Self::Changed { .. } | Self::Damaged { .. })
     }
 
-    /// Makes an error of what the system says about a file.
+    /// Returns a function that wraps the I/O error of an `operation` on `path`.
     pub(crate) fn file(operation: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| Self::File { operation, path, source }
     }
 }
 
-/// A failed request as people need it: what it was about, what is wrong, what helps.
+/// Formats a failed request for users: its subject, the cause and a remedy.
 fn explain(place: &str, error: &s3_client::Error) -> String {
     let place = printable(place);
     let Some(Refusal { code, message }) = error.refusal() else {

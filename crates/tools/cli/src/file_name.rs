@@ -1,17 +1,18 @@
-//! Where an object lies in a folder. Keys are any text; files are not, and none may come to lie outside of the folder.
+//! Maps object keys to relative file paths. A key can be any text, so keys that would escape the folder are rejected.
 
 use std::path::{Component, PathBuf};
 
 use crate::{Error, Result};
 
-/// How the files begin that are being written; whoever copies a folder leaves them out.
+/// The name prefix of temporary download files. Listings of local folders skip these files.
 pub(crate) const PARTIAL: &str = ".stonecrop-";
 
-/// The path of `key` below a folder.
+/// Converts `key` to a relative path.
 ///
 /// # Errors
 ///
-/// [`Error::Unnameable`] for keys that mean something else as a path, or the same as another key.
+/// Returns [`Error::Unnameable`] if the key has a special meaning as a path, or would have the same path as another
+/// key.
 pub(crate) fn relative(key: &str) -> Result<PathBuf> {
     let refuse = |reason| Err(Error::Unnameable { key: key.to_owned(), reason });
     for part in key.split('/') {
@@ -24,7 +25,7 @@ pub(crate) fn relative(key: &str) -> Result<PathBuf> {
         }
     }
     let path = PathBuf::from(key);
-    // What the loop has missed must not get past here.
+    // This is a second defence against path traversal, in case the loop misses a case.
     assert!(path.components().all(|part| matches!(part, Component::Normal(_))), "only names are left in {key:?}");
     Ok(path)
 }

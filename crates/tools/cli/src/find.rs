@@ -1,4 +1,4 @@
-//! `find`: files and objects by name, age and size.
+//! The `find` command, which selects files and objects by name, age and size.
 
 use std::time::Duration;
 
@@ -13,18 +13,18 @@ use crate::sync::bucket_or_folder;
 use crate::tree::{Leaf, Leaves};
 use crate::{Result, Shell};
 
-/// What is looked for: all of it has to be true.
+/// The criteria of a search. A file must satisfy all of them.
 #[derive(Clone, Debug, Default)]
 pub struct FindOptions {
-    /// One of these patterns describes the name.
+    /// Patterns of which one must match the name. An empty list matches all names.
     pub names: Vec<String>,
-    /// It was written longer ago than this.
+    /// The age must be greater than this.
     pub older: Option<Duration>,
-    /// It was written later than so long ago.
+    /// The age must be less than this.
     pub newer: Option<Duration>,
-    /// It has more bytes.
+    /// The size in bytes must be greater than this.
     pub larger: Option<u64>,
-    /// It has fewer bytes.
+    /// The size in bytes must be less than this.
     pub smaller: Option<u64>,
 }
 
@@ -40,11 +40,11 @@ impl FindOptions {
 }
 
 impl Shell {
-    /// Tells which files or objects below a folder are what `options` describe.
+    /// Prints the files or objects below a folder that match `options`.
     ///
     /// # Errors
     ///
-    /// What is wrong with the name, and what the service says.
+    /// Fails if the name is invalid or a request fails.
     pub async fn find(&self, place: &str, options: &FindOptions) -> Result<()> {
         let place = bucket_or_folder(Place::parse(&self.services, place)?)?;
         let now = self.env.clock.now();

@@ -1,9 +1,10 @@
-//! Decides by dates whether a copy of equal size is up to date.
+//! Uses modification times to determine whether a copy of equal size is up to date.
 //!
-//! S3 dates an object to the second, so two versions can have the same date. A download that happens within that second
-//! therefore marks its file, and `sync` compares a marked file by content. Git treats "racily clean" files likewise.
+//! S3 timestamps have a resolution of one second, so two versions can have the same timestamp. A download within that
+//! second therefore marks its file, and `sync` compares a marked file by content. Git treats "racily clean" files in
+//! the same way.
 //!
-//! A restore brings an object back with its old date, so a later date of the copy is no proof either.
+//! A restored object has its original timestamp, so a later timestamp on the copy does not prove that it is current.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -16,10 +17,10 @@ use crate::place::Place;
 use crate::tree::Leaf;
 use crate::{Error, Result, Shell};
 
-/// The milliseconds of a marked file's date.
+/// The millisecond part of a modification time that marks a file for comparison by content.
 const MARK: u64 = 1;
 
-/// A response is dated after its object was read, and a copy after its source was read. This allows for the delay.
+/// Allows for the delay between reading an object and timestamping the response or the copy.
 const MARGIN_MILLIS: u64 = 1000;
 
 /// The result of comparing the modification times of a source and its copy.
@@ -27,7 +28,7 @@ const MARGIN_MILLIS: u64 = 1000;
 pub(crate) enum Freshness {
     Current,
     Stale,
-    /// Only the content can tell.
+    /// The content must be compared.
     Ambiguous,
     /// The copy is current unless a digest differs.
     Presumed,
@@ -43,7 +44,7 @@ pub(crate) fn by_dates(source: &Leaf, copy: &Leaf) -> Freshness {
             let is_later = source.modified.0 + MARGIN_MILLIS < copy.modified.0;
             return if is_later { Freshness::Presumed } else { Freshness::Ambiguous };
         }
-        // The file has the date of a download, but of a later version.
+        // The timestamp looks like that of a download, but of a later version.
         (Some(_), None) if !is_same_second && source.modified < copy.modified && millis(copy) <= MARK => false,
         _ if !is_same_second => true,
         (None, _) => source.modified <= copy.modified || millis(source) != MARK,
@@ -68,7 +69,7 @@ pub(crate) fn is_current(compared: &Result<Option<bool>>) -> Option<bool> {
     }
 }
 
-/// Returns the date for the file of a download that began with this response.
+/// Returns the modification time for a downloaded file, given the response headers.
 pub(crate) fn file_date(found: &Description) -> UnixMillis {
     let sent = found.headers.get("date").and_then(|date| parse_http_date(date.to_str().ok()?));
     let may_be_overwritten = sent.is_some_and(|sent| sent.0 <= found.modified.0 + MARGIN_MILLIS);

@@ -1,12 +1,13 @@
-//! The commands that people type to work with buckets and files: list, copy, compare, remove, share.
+//! The client commands for buckets and files, such as list, copy, compare, remove and share.
 //!
-//! A [`Shell`] has one function a command. It reads names (`place`: `s3://BUCKET/KEY`, an alias, a path), finds out
-//! as whom to ask (`services`), and writes results (`output`). Whatever copies many things compares two trees
-//! (`tree`, `compare`) and has a `run` carry it out, whose `transfer` moves single files. `import` moves a whole store.
+//! A [`Shell`] has one method for each command. It parses names (`place`: `s3://BUCKET/KEY`, an alias or a path),
+//! resolves endpoints and credentials (`services`), and prints results (`output`). A bulk copy lists and compares two
+//! trees (`tree`, `compare`). `run` executes the resulting jobs, and `transfer` copies each file. `import` migrates a
+//! whole store.
 //!
-//! Invariants: a name stands for all of the bytes or for nothing, whenever the command is killed. No key leads out of
-//! the folder that it is copied into. Any S3 service will do, but for snapshots, restores and forks (`past`),
-//! `sites` and `backups`.
+//! Invariants: a file or object appears complete or not at all, even if the command is killed. No key can escape the
+//! folder that it is copied into. The commands work with any S3 service, except for snapshots, restores and forks
+//! (`past`), replication (`sites`) and `backups`.
 
 mod alias;
 mod backups;
@@ -77,35 +78,35 @@ pub use undo::UndoOptions;
 
 use services::Services;
 
-/// The commands, and what all of them need. Clones share it.
+/// The commands and their shared state. Clones share that state.
 #[derive(Clone)]
 pub struct Shell {
     env: Env,
     services: Arc<Services>,
     output: Arc<Output>,
-    /// Whether each copy is told, and not only their number.
+    /// Whether each copy and deletion is printed, in addition to the totals.
     is_verbose: bool,
 }
 
 impl Shell {
-    /// A shell that knows services from its `surroundings`.
+    /// Creates a shell that resolves services from the client configuration in `surroundings`.
     pub fn new(env: &Env, surroundings: Surroundings, output: Output) -> Self {
         let services = Arc::new(Services::new(env, surroundings));
         Self { env: env.clone(), services, output: Arc::new(output), is_verbose: false }
     }
 
-    /// The same, which on request tells of each copy and deletion.
+    /// Returns a clone that prints each copy and deletion if `is_verbose` is set.
     #[must_use]
     pub fn telling(&self, is_verbose: bool) -> Self {
         Self { is_verbose, ..self.clone() }
     }
 
-    /// Says why a command failed.
+    /// Prints an error and counts it as a failure.
     pub fn fail(&self, error: &Error) {
         self.output.fail(error);
     }
 
-    /// How many things went wrong that did not end a command.
+    /// Returns the number of failures that were reported without ending the command.
     pub fn failures(&self) -> u64 {
         self.output.failures()
     }

@@ -1,4 +1,4 @@
-//! `share`: links with which anybody can read or write an object for a while.
+//! The `share` command, which creates presigned URLs for reading or writing an object.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use serde::Serialize;
 use crate::place::Remote;
 use crate::{Error, Result, Shell};
 
-/// No signature of version 4 holds longer.
+/// The maximum lifetime of a presigned URL in Signature Version 4.
 const VALID_MAX: Duration = Duration::from_secs(7 * 86_400);
 
-/// What a link is good for.
+/// The operation that a presigned URL permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// To read the object.
+    /// Read the object.
     Download,
-    /// To write it, with a PUT.
+    /// Write the object with a PUT request.
     Upload,
 }
 
@@ -29,11 +29,11 @@ struct Link<'a> {
 }
 
 impl Shell {
-    /// Prints a link for each object, which holds for so long from now on.
+    /// Prints a presigned URL for each object. The URLs expire after `valid`.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name or the time, and what the service says.
+    /// Fails if a name or the lifetime is invalid, or a request fails.
     pub async fn share(&self, targets: &[String], access: Access, valid: Duration) -> Result<()> {
         if valid.is_zero() || VALID_MAX < valid {
             return Err(Error::Usage("links hold for one second to seven days"));
@@ -43,7 +43,7 @@ impl Shell {
             let method = match access {
                 Access::Upload => Method::PUT,
                 Access::Download => {
-                    // A link to nothing would be found out by somebody else, later.
+                    // Without this check, only the recipient would find out that the object does not exist.
                     target.service.head_explained(target.name()).await.map_err(target.error())?;
                     Method::GET
                 }

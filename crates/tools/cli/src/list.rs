@@ -1,4 +1,4 @@
-//! `ls` and `versions`.
+//! The `ls` and `versions` commands.
 
 use s3_client::{Object, Scope, Version, printable, size};
 use serde::Serialize;
@@ -7,16 +7,16 @@ use crate::place::Remote;
 use crate::text::moment;
 use crate::{Error, Result, Shell};
 
-/// What to list.
+/// The options of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListOptions {
     /// Whether everything below a name is listed, not only the next level.
     pub is_recursive: bool,
-    /// Whether all versions are listed, and what was deleted.
+    /// Whether all versions and delete markers are listed.
     pub with_versions: bool,
 }
 
-/// One entry for programs, with the names that `mc` gives them.
+/// One entry of the JSON output, with the field names of `mc`.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Entry<'a> {
@@ -41,7 +41,7 @@ pub(crate) struct Entry<'a> {
 }
 
 impl<'a> Entry<'a> {
-    /// An object or a version of one.
+    /// Creates the entry for an object or a version.
     pub(crate) fn of(object: &'a Object) -> Self {
         let Object { key, size, modified, etag, storage_class, version } = object;
         let version = version.as_ref();
@@ -61,18 +61,18 @@ impl<'a> Entry<'a> {
 }
 
 impl Shell {
-    /// Lists buckets, or what is in one. A name that is no folder stands for all that begins with it.
+    /// Lists the buckets, or the content of one bucket. A key that is not a folder is used as a prefix.
     ///
     /// # Errors
     ///
-    /// What is wrong with the name, and what the service says.
+    /// Fails if the name is invalid or a request fails.
     pub async fn list(&self, target: &str, options: ListOptions) -> Result<()> {
         let target = Remote::parse(&self.services, target)?;
         if target.bucket.is_empty() {
             return self.list_buckets(&target).await;
         }
         let scope = Scope { prefix: &target.key, is_folded: !options.is_recursive };
-        // Names are shown from the last folder on, as `ls` does.
+        // Names are shown relative to the last folder, as in `ls`.
         let folder = target.key.rfind('/').map_or(0, |at| at + 1);
         let (mut next, mut is_empty) = (None, true);
         loop {
@@ -95,7 +95,7 @@ impl Shell {
                 break;
             }
         }
-        // An empty bucket is one; a name that nothing begins with is a mistake.
+        // An empty bucket is valid, but a prefix without keys is probably a mistake.
         if is_empty && !target.key.is_empty() { Err(Error::Nothing { name: target.shown() }) } else { Ok(()) }
     }
 
@@ -111,7 +111,7 @@ impl Shell {
     }
 }
 
-/// One object or version as text: when, how large, what.
+/// Formats the modification time, size and name of an object or version.
 fn line(object: &Object, name: &str) -> String {
     let (when, name) = (moment(object.modified), printable(name));
     match &object.version {

@@ -103,7 +103,7 @@ impl Shell {
         self.output.tell(&summary, || format!("found in {} of this service", count(places, "place")))
     }
 
-    /// Warns if a name that is no key has data when it is read as a folder.
+    /// Prints a hint if the name matches no key but has data as a folder.
     async fn point_to_folder(&self, family: &Family, folder: &Remote) {
         let everything = Filter::default();
         let results = family.search(Selection::Folder(&folder.key, &everything));
@@ -113,7 +113,7 @@ impl Shell {
         }
     }
 
-    /// Warns if data of keys whose versions were deleted from `bucket` remains elsewhere. Services without snapshots
+    /// Warns if the data of versions that were deleted from `bucket` remains elsewhere. Services without snapshots
     /// cause no warning.
     pub(crate) async fn warn_of_remains(&self, bucket: &Remote, selection: Selection<'_>) {
         let Ok(family) = Family::of(bucket).await else { return };
@@ -135,7 +135,8 @@ impl Shell {
 }
 
 impl Family {
-    /// Fails if the service has no snapshots, or knows neither the bucket nor a deleted one of its name.
+    /// Collects the family of a bucket. Fails if the service does not support snapshots, or has neither this bucket nor
+    /// a deleted bucket of the same name.
     async fn of(target: &Remote) -> Result<Self> {
         let mut family = Self { places: Vec::new(), copied: BTreeSet::new(), gaps: Vec::new() };
         let named = match family.add(Kind::Bucket, target.with_bucket(&target.bucket)).await {
@@ -181,7 +182,7 @@ impl Family {
     }
 }
 
-/// Names the other sites that have the versions of `bucket`.
+/// Prints the other sites that have the versions of `bucket`.
 async fn tell_replicas(output: &Output, bucket: &Remote) -> Result<()> {
     let status: ReplicationStatus = match ask(bucket, Method::GET, "replication", &[]).await {
         Ok(status) => status,

@@ -1,4 +1,4 @@
-//! [`Output`]: what a command says, to people or to programs.
+//! [`Output`]: prints the results and errors of a command, as text or JSON.
 
 use std::io::{IsTerminal, Write, stderr, stdout};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::{Error, Result};
 
-/// Results go to standard output, a line each; what went wrong and how far the work is to standard error.
+/// Writes results to standard output, one per line. Errors and progress go to standard error.
 pub struct Output {
     form: Form,
     /// The progress bar in the last line of the terminal.
@@ -18,12 +18,12 @@ pub struct Output {
     failures: AtomicU64,
 }
 
-/// For whom results are written.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     /// Text for people.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
@@ -34,7 +34,7 @@ struct Failure<'a> {
 }
 
 impl Output {
-    /// Writes results in this form.
+    /// Creates an output with this format.
     pub fn new(form: Form) -> Self {
         Self { form, bar: Mutex::new(None), failures: AtomicU64::new(0) }
     }
@@ -43,16 +43,16 @@ impl Output {
         self.form == Form::Json
     }
 
-    /// Whether somebody watches who wants to know how far the work is.
+    /// Returns whether a progress bar should be shown: the format is text and standard error is a terminal.
     pub(crate) fn is_watched(&self) -> bool {
         self.form == Form::Text && stderr().is_terminal()
     }
 
-    /// Writes one result: `event` for programs, `text` for people.
+    /// Prints one result: `event` in JSON format, or `text` otherwise.
     ///
     /// # Errors
     ///
-    /// [`Error::Pipe`] when nobody reads it any more.
+    /// Returns [`Error::Pipe`] if standard output is closed.
     pub(crate) fn tell(&self, event: &impl Serialize, text: impl FnOnce() -> String) -> Result<()> {
         let line = match self.form {
             Form::Text => text(),
@@ -64,36 +64,37 @@ impl Output {
         self.write(format!("{line}\n").as_bytes())
     }
 
-    /// Writes bytes as they are.
+    /// Writes raw bytes to standard output.
     ///
     /// # Errors
     ///
-    /// As [`Output::tell`].
+    /// Fails like [`Output::tell`].
     pub(crate) fn write(&self, bytes: &[u8]) -> Result<()> {
         let _bar = self.clear_bar();
         stdout().write_all(bytes).map_err(Error::Pipe)
     }
 
-    /// Says what went wrong with one of many things; the command goes on, and fails in the end.
+    /// Reports the failure of one item. The command continues, and exits with an error at the end.
     pub(crate) fn fail(&self, error: &Error) {
         self.failures.fetch_add(1, Ordering::Relaxed);
         let text = error.to_string();
         if self.is_json() {
-            // Programs read one stream. If it is closed, the next result ends the command.
+            // JSON errors go to standard output, so that programs read one stream. If it is closed, the next result
+            // ends the command.
             let _ = self.tell(&Failure { status: "error", error: &text }, String::new);
         } else {
             self.notice(&text);
         }
     }
 
-    /// Says something that is no failure.
+    /// Prints a message to standard error without counting a failure.
     pub(crate) fn notice(&self, text: &str) {
         let _bar = self.clear_bar();
-        // Nobody reads: nobody misses it.
+        // A closed standard error is ignored.
         let _ = writeln!(stderr(), "stonecrop: {text}");
     }
 
-    /// Draws the progress bar anew, with `text` cut to the terminal's width.
+    /// Redraws the progress bar, with `text` truncated to the width of the terminal.
     pub(crate) fn draw(&self, done: u64, all: Option<u64>, text: String) {
         let mut bar = self.bar.lock();
         let bar = bar.get_or_insert_with(|| {
@@ -107,7 +108,7 @@ impl Output {
         bar.set_message(text);
     }
 
-    /// Takes the bar away; none is drawn while the result is held.
+    /// Erases the progress bar. It is not redrawn while the returned guard is held.
     pub(crate) fn clear_bar(&self) -> MutexGuard<'_, Option<ProgressBar>> {
         let mut bar = self.bar.lock();
         if let Some(bar) = bar.take() {
@@ -116,7 +117,7 @@ impl Output {
         bar
     }
 
-    /// How many things went wrong so far.
+    /// Returns the number of failures so far.
     pub fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
     }

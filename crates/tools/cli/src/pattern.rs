@@ -1,13 +1,13 @@
-//! [`Filter`]: which names are meant.
+//! [`Filter`]: selects names by include and exclude patterns.
 
-/// Names that count: those that a pattern includes, or all if there is none, without those that one excludes. `*`
-/// stands for anything, slashes too, and `?` for one character. An excluding pattern that ends with a slash matches
-/// everything below that folder, except `*/`, which matches the markers of folders.
+/// Selects the names that match an include pattern, or all names if there is none, except those that match an exclude
+/// pattern. `*` matches any text, including slashes, and `?` matches one character. An exclude pattern that ends with a
+/// slash matches everything below that folder, except `*/`, which matches folder markers.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
-    /// Patterns of names that count.
+    /// The include patterns.
     pub include: Vec<String>,
-    /// Patterns of names that do not.
+    /// The exclude patterns.
     pub exclude: Vec<String>,
     /// The scope of a pattern without a slash.
     pub scope: PatternScope,
@@ -40,7 +40,7 @@ impl Filter {
     }
 }
 
-/// Whether a name is what `pattern` describes.
+/// Returns whether `name` matches `pattern`. A pattern without a slash is matched against the last path component.
 pub(crate) fn is_match(pattern: &str, name: &str) -> bool {
     let name = if pattern.contains('/') { name } else { name.trim_end_matches('/').rsplit('/').next().unwrap_or(name) };
     matches_whole(pattern, name)
@@ -49,7 +49,7 @@ pub(crate) fn is_match(pattern: &str, name: &str) -> bool {
 fn matches_whole(pattern: &str, name: &str) -> bool {
     let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
     let (mut at, mut seen) = (0, 0);
-    // Where to go on when the last star has to stand for one character more.
+    // The backtracking point, at which the last `*` consumes one more character.
     let mut star = None;
     while seen < name.len() {
         if pattern.get(at) == Some(&'*') {

@@ -1,4 +1,4 @@
-//! [`Place`]: what people name on the command line, a file here or something in a bucket.
+//! [`Place`]: a location given on the command line, either a local path or a bucket or key in an S3 service.
 
 use std::path::{Path, PathBuf};
 
@@ -8,33 +8,33 @@ use s3_client::{Object, ObjectName, Service};
 use crate::services::Services;
 use crate::{Error, Result};
 
-/// A file or folder on this machine, or something in an S3 service.
+/// A local file or folder, or a location in an S3 service.
 #[derive(Clone)]
 pub(crate) enum Place {
     Local(PathBuf),
     Remote(Remote),
 }
 
-/// A service, a bucket in it, or a key there, which may stand for one object or for all that begin with it.
+/// A service, a bucket or a key. A key may denote one object or a prefix.
 #[derive(Clone)]
 pub(crate) struct Remote {
     pub(crate) service: Service,
-    /// What stands before the bucket: `s3://`, or an alias and a slash.
+    /// The text before the bucket name: `s3://`, or an alias and a slash.
     pub(crate) start: String,
     /// Empty for the service itself.
     pub(crate) bucket: String,
     /// Empty for the bucket itself.
     pub(crate) key: String,
-    /// One version of the object; `None` for the newest.
+    /// The version ID, or `None` for the current version.
     version: Option<String>,
 }
 
 impl Place {
-    /// What `text` means: `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY`, or a path.
+    /// Parses `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY` or a local path.
     ///
     /// # Errors
     ///
-    /// What is wrong with the files that say where an alias leads.
+    /// Fails if the configuration of the service is missing or invalid.
     pub(crate) fn parse(services: &Services, text: &str) -> Result<Self> {
         if let Some(rest) = text.strip_prefix("s3://") {
             return Ok(Self::Remote(Remote::new(services.main()?, "s3://".to_owned(), rest)));
@@ -44,7 +44,7 @@ impl Place {
         }
         let (name, rest) = text.split_once('/').unwrap_or((text, ""));
         let service = match services.named(name) {
-            // A broken file of aliases is no reason not to copy a file.
+            // An invalid alias file must not prevent copying a local file.
             Err(_) if UserFiles.stat(Path::new(text)).is_ok() => None,
             named => named?,
         };
@@ -54,7 +54,7 @@ impl Place {
         })
     }
 
-    /// As it is written in messages.
+    /// Formats the location for messages.
     pub(crate) fn shown(&self) -> String {
         match self {
             Self::Local(path) => path.to_string_lossy().into_owned(),
@@ -69,11 +69,11 @@ impl Remote {
         Self { service, start, bucket: bucket.to_owned(), key: key.to_owned(), version: None }
     }
 
-    /// What `text` means if it is no path.
+    /// Parses a location that must not be a local path.
     ///
     /// # Errors
     ///
-    /// [`Error::NoPlace`] for a path, and as [`Place::parse`].
+    /// Returns [`Error::NoPlace`] for a path. Also fails like [`Place::parse`].
     pub(crate) fn parse(services: &Services, text: &str) -> Result<Self> {
         match Place::parse(services, text)? {
             Place::Remote(remote) => Ok(remote),
@@ -81,37 +81,37 @@ impl Remote {
         }
     }
 
-    /// As people write it.
+    /// Formats the location in command line syntax.
     pub(crate) fn shown(&self) -> String {
         if self.key.is_empty() { format!("{}{}", self.start, self.bucket) } else { self.shown_key(&self.key) }
     }
 
-    /// Another key of its bucket as people write it.
+    /// Formats another key of the same bucket in command line syntax.
     pub(crate) fn shown_key(&self, key: &str) -> String {
         format!("{}{}/{key}", self.start, self.bucket)
     }
 
-    /// Another key of its bucket.
+    /// Returns the location of another key in the same bucket.
     pub(crate) fn at(&self, key: impl Into<String>) -> Self {
         Self { key: key.into(), ..self.clone() }
     }
 
-    /// A version that was listed in its bucket.
+    /// Returns the location of a listed version in the same bucket.
     pub(crate) fn at_version(&self, listed: &Object) -> Self {
         Self { version: listed.version_id().map(str::to_owned), ..self.at(&listed.key) }
     }
 
-    /// A bucket of its service.
+    /// Returns the location of another bucket in the same service.
     pub(crate) fn with_bucket(&self, bucket: &str) -> Self {
         Self { bucket: bucket.to_owned(), key: String::new(), ..self.clone() }
     }
 
-    /// Its object.
+    /// Returns the object name for requests.
     pub(crate) fn name(&self) -> ObjectName<'_> {
         ObjectName { bucket: &self.bucket, key: &self.key, version: self.version.as_deref() }
     }
 
-    /// The same, if it names a bucket.
+    /// Returns `self` if it includes a bucket.
     ///
     /// # Errors
     ///
@@ -120,7 +120,7 @@ impl Remote {
         if self.bucket.is_empty() { Err(Error::Usage("name a bucket, too, as in s3://BUCKET")) } else { Ok(self) }
     }
 
-    /// The same, if it names an object.
+    /// Returns `self` if it includes a key.
     ///
     /// # Errors
     ///
@@ -134,19 +134,19 @@ impl Remote {
         self.key.is_empty() || self.key.ends_with('/')
     }
 
-    /// The same with a key that ends in a slash, if it has one: all that is below it, and not beside it.
+    /// Appends a slash to a non-empty key that lacks one, so that the prefix excludes siblings such as `photos2`.
     pub(crate) fn as_folder(&self) -> Self {
         self.at(if self.is_folder() { self.key.clone() } else { format!("{}/", self.key) })
     }
 
-    /// Makes an error of what the service says about it.
+    /// Returns a function that wraps the error of a request for this location.
     pub(crate) fn error(&self) -> impl FnOnce(s3_client::Error) -> Error + use<> {
         let place = if self.bucket.is_empty() { self.service.endpoint().to_string() } else { self.shown() };
         move |source| Error::Service { place, source }
     }
 }
 
-/// The last part of a path or key, which is the name that a copy gets in a folder.
+/// Returns the last component of a path or key, which is the name of its copy in a folder.
 pub(crate) fn last_part(place: &Place) -> Result<String> {
     let no_name = Error::Usage("what is copied into a folder needs a name");
     match place {
@@ -162,7 +162,7 @@ pub(crate) fn last_part(place: &Place) -> Result<String> {
     }
 }
 
-/// Why a file has no key.
+/// Returns the error for a file whose name is not UTF-8 and therefore cannot be a key.
 pub(crate) fn not_utf8(path: &Path) -> Error {
     let reason = std::io::Error::other("its name is not UTF-8, which keys are");
     Error::file("copy", path)(reason)

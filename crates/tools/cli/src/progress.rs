@@ -1,4 +1,4 @@
-//! [`Progress`]: how far a command is, and when it will be done.
+//! [`Progress`]: the progress counters of a command, and its estimated remaining time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -9,60 +9,60 @@ use s3_client::{count, number, size};
 
 use crate::output::Output;
 
-/// How often a person sees something new.
+/// The refresh interval of the progress bar.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// How much the last interval counts for the rate that is shown.
+/// The weight of the last interval in the exponential moving average of the rate.
 const NEWEST_SHARE: f64 = 0.05;
 
-/// What there is to copy, and what has been.
+/// The planned and the completed work of a command.
 #[derive(Default)]
 pub(crate) struct Progress {
     planned_files: AtomicU64,
     planned_bytes: AtomicU64,
-    /// Whether everything is known that there is to do.
+    /// Whether the planned totals are final.
     is_planned: AtomicBool,
     done_files: AtomicU64,
     moved_bytes: AtomicU64,
-    /// What was there already.
+    /// The bytes that an earlier run has transferred.
     skipped_bytes: AtomicU64,
     /// Objects that were read from a service that reports no usable digest.
     pub(crate) unverified: AtomicU64,
 }
 
 impl Progress {
-    /// There is one more file, with so many bytes.
+    /// Adds a file of this size to the planned work.
     pub(crate) fn plan(&self, bytes: u64) {
         self.planned_files.fetch_add(1, Relaxed);
         self.planned_bytes.fetch_add(bytes, Relaxed);
     }
 
-    /// There will be no more files.
+    /// Marks the planned totals as final.
     pub(crate) fn plan_ends(&self) {
         self.is_planned.store(true, Relaxed);
     }
 
-    /// So many bytes have arrived.
+    /// Counts transferred bytes.
     pub(crate) fn advance(&self, bytes: u64) {
         self.moved_bytes.fetch_add(bytes, Relaxed);
     }
 
-    /// So many bytes need not be sent again after a kill.
+    /// Counts bytes that an interrupted run has already transferred.
     pub(crate) fn skip(&self, bytes: u64) {
         self.skipped_bytes.fetch_add(bytes, Relaxed);
     }
 
-    /// A file is done, one way or the other.
+    /// Counts a file as finished, whether it succeeded or failed.
     pub(crate) fn end_file(&self) {
         self.done_files.fetch_add(1, Relaxed);
     }
 
-    /// Bytes that were moved, and those that were there already.
+    /// Returns the numbers of transferred and skipped bytes.
     pub(crate) fn bytes(&self) -> (u64, u64) {
         (self.moved_bytes.load(Relaxed), self.skipped_bytes.load(Relaxed))
     }
 
-    /// One line for people; `rate` is in bytes a second.
+    /// Formats the progress as one line. `rate` is in bytes per second.
     fn line(&self, rate: f64) -> String {
         let (moved, skipped) = self.bytes();
         let (done, planned) = (moved + skipped, self.planned_bytes.load(Relaxed));
@@ -103,7 +103,7 @@ impl Progress {
     }
 }
 
-/// A time span in its two largest units.
+/// Formats a duration with its two largest units.
 pub(crate) fn span(span: Duration) -> String {
     let seconds = span.as_secs();
     match (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60, seconds % 60) {

@@ -1,4 +1,4 @@
-//! `mc ready`: waits until a Stonecrop or a MinIO serves.
+//! `mc ready`: waits until a Stonecrop or MinIO server passes its health check.
 
 use std::time::Duration;
 
@@ -10,18 +10,18 @@ use serde_json::json;
 use crate::services::Alias;
 use crate::{Error, Result, Shell};
 
-/// The alias that `mc` has from the start.
+/// The default alias of `mc`.
 const LOCAL: (&str, &str) = ("local", "http://localhost:9000");
 
 const PAUSE: Duration = Duration::from_secs(1);
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 
 impl Shell {
-    /// Asks the health check at `path` of the service `name` until it succeeds, however long that takes.
+    /// Polls the health check at `path` of the service `name` until it succeeds. There is no overall timeout.
     ///
     /// # Errors
     ///
-    /// That there is no such alias.
+    /// Fails if the alias does not exist or is invalid.
     pub async fn wait_until_ready(&self, name: &str, path: &str) -> Result<()> {
         let name = name.trim_end_matches('/');
         let url = self.services.aliases()?.remove(name).map(|(alias, _)| alias.url);

@@ -1,4 +1,4 @@
-//! `rm`, and all other deletions.
+//! The `rm` command, and the batched deletion that other commands use.
 
 use s3_client::{Histories, KeyRange, Object, Scope, Undeleted, count};
 use s3_wire::xml::is_writable;
@@ -9,23 +9,23 @@ use crate::place::{Place, Remote};
 use crate::run::Mode;
 use crate::{Error, Result, Shell};
 
-/// What one request deletes at most.
+/// The maximum number of keys in one DeleteObjects request.
 const BATCH_SIZE: usize = 1000;
 
-/// What to delete.
+/// The options of a deletion.
 #[derive(Clone, Debug)]
 pub struct RemoveOptions {
-    /// Whether everything below a name is meant.
+    /// Whether all keys below a name are deleted.
     pub is_recursive: bool,
     /// Whether a recursive deletion includes the object that has exactly this name, as in `mc`.
     pub includes_named_object: bool,
-    /// Whether all versions are deleted, and not only hidden where the bucket keeps them.
+    /// Whether all versions are deleted permanently. Otherwise a versioned bucket only adds delete markers.
     pub with_versions: bool,
     /// Whether a whole bucket may be emptied.
     pub is_forced: bool,
-    /// Whether anything is deleted at all.
+    /// Whether this is a dry run.
     pub mode: Mode,
-    /// Which objects below a name are meant.
+    /// Selects the objects in a recursive deletion.
     pub filter: Filter,
 }
 
@@ -46,7 +46,7 @@ impl RemoveOptions {
     }
 }
 
-/// Deletes objects of one bucket, many in a request.
+/// Deletes objects of one bucket in batches.
 pub(crate) struct Deleter<'a> {
     shell: &'a Shell,
     bucket: Remote,
@@ -60,13 +60,13 @@ impl<'a> Deleter<'a> {
         Self { shell, bucket, mode, batch: Vec::new(), deleted: 0 }
     }
 
-    /// Deletes an object or a version of it, now or with others.
+    /// Adds an object or a version to the batch, and sends the batch if it is full.
     pub(crate) async fn delete(&mut self, key: String, version: Option<String>) -> Result<()> {
         self.batch.push((key, version));
         if self.batch.len() == BATCH_SIZE { self.send().await } else { Ok(()) }
     }
 
-    /// Deletes what is left; returns how much was deleted in all.
+    /// Sends the last batch, and returns the total number of deletions.
     pub(crate) async fn finish(mut self) -> Result<u64> {
         self.send().await?;
         Ok(self.deleted)
@@ -79,7 +79,7 @@ impl<'a> Deleter<'a> {
             batch.iter().for_each(|(key, _)| self.shell.tell_deletion("would", &self.bucket.shown_key(key)));
             return Ok(());
         }
-        // Keys that XML cannot write are deleted by a request of their own, which has them in its path.
+        // A key that XML cannot represent is deleted by a separate request, which has the key in its path.
         let (listed, single): (Vec<_>, Vec<_>) = batch.into_iter().partition(|(key, _)| key.chars().all(is_writable));
         let mut left = Vec::new();
         if !listed.is_empty() {
@@ -90,7 +90,7 @@ impl<'a> Deleter<'a> {
             self.shell.output.fail(&Error::Undeleted { name: self.bucket.shown_key(key), message: message.clone() });
         }
         for (key, _) in &listed {
-            // Each refusal stands for one version of its key.
+            // Each error in the response corresponds to one version of its key.
             match left.iter().position(|undeleted| undeleted.key == *key) {
                 Some(at) => drop(left.swap_remove(at)),
                 None => self.tell(key),
@@ -120,7 +120,8 @@ impl Shell {
     ///
     /// # Errors
     ///
-    /// What is wrong with the command, and what the service says. Single objects that remain are told.
+    /// Fails if the arguments are invalid or a request fails. Objects that cannot be deleted are reported, and the
+    /// command continues.
     pub async fn remove(&self, targets: &[String], options: &RemoveOptions) -> Result<()> {
         if !options.is_recursive && !options.filter.is_empty() {
             return Err(Error::Usage("--include and --exclude need --recursive"));
@@ -159,7 +160,7 @@ impl Shell {
     }
 
     async fn remove_one(&self, target: Remote, mode: Mode) -> Result<u64> {
-        // S3 says yes to the deletion of what is not there, which is a slip of the keyboard most of the time.
+        // S3 reports success when a missing key is deleted, which would hide a typing mistake.
         target.service.head_explained(target.name()).await.map_err(target.error())?;
         let mut deleter = Deleter::new(self, target.clone(), mode);
         deleter.delete(target.key, None).await?;
@@ -191,10 +192,10 @@ impl Shell {
         Ok(deleted)
     }
 
-    /// Deletes what is below `target`, or the one object.
+    /// Deletes the objects below `target`, or only that object if the deletion is not recursive.
     ///
-    /// The delete markers of a key go last, and only if no other version is left. Otherwise a deleted object would
-    /// reappear when a version is locked or the command is killed.
+    /// The delete markers of a key are deleted last, and only if no other version remains. Otherwise a deleted object
+    /// would reappear when a version is locked or the command is killed.
     pub(crate) async fn remove_all(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
         let start = if options.is_recursive { target.as_folder() } else { target.clone() };
         let mut deleter = Deleter::new(self, start.clone(), options.mode);

@@ -1,4 +1,4 @@
-//! The warnings about its objects that precede the promotion of a replica.
+//! Warnings about missing or unreadable objects, which are shown before a replica is promoted.
 
 use http::Method;
 use replication_client::{Peer, Verdict};
@@ -11,7 +11,7 @@ use crate::place::Remote;
 
 const NO_ROUND: &str = "the bucket has no snapshot of a complete round, so it may lack objects of its source";
 
-/// Returns one line for each finding. A check that fails is a finding too: it must not prevent a failover.
+/// Returns one line for each warning. A failed check also becomes a warning, because it must not prevent a failover.
 pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Binding) -> Vec<String> {
     let mut lines = Vec::from_iter(match peer.verdict().await {
         Ok(Verdict::Readable | Verdict::Unknown) => None,

@@ -1,4 +1,4 @@
-//! [`Run`]: many files and objects copied or deleted by one command, and what came of it.
+//! [`Run`]: executes the copies and deletions of one command, and reports their totals.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -25,41 +25,41 @@ use crate::{Error, Result, Shell};
 /// The maximum number of upload attempts for a file that keeps changing.
 const UPLOADS_MAX: usize = 3;
 
-/// Where a copy goes.
+/// The destination of a copy.
 #[derive(Clone)]
 pub(crate) enum Target {
     Object(Remote),
     File(PathBuf),
-    /// The file that a key is below a folder.
+    /// The file for a key in a local folder.
     InFolder(Arc<Folder>, String),
 }
 
-/// What becomes of that which was copied.
+/// What happens to the source after a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Afterwards {
-    /// It stays.
+    /// The source is kept.
     Keep,
-    /// It is deleted: it was moved.
+    /// The source is deleted, which makes the copy a move.
     Delete,
 }
 
-/// Whether a command does what it says.
+/// Whether a command makes changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// It does it.
+    /// Make the changes.
     Act,
-    /// It only tells what it would do.
+    /// Only print the changes that would be made.
     DryRun,
 }
 
 /// One copy to make.
 pub(crate) struct Job {
     pub(crate) source: Place,
-    /// What is known of the original.
+    /// The listed metadata of the source.
     pub(crate) leaf: Leaf,
     pub(crate) target: Target,
     pub(crate) afterwards: Afterwards,
-    /// What is in its place: if it has the same bytes, no copy is needed.
+    /// The existing target. The copy is skipped if it has the same content.
     pub(crate) twin: Option<Twin>,
 }
 
@@ -70,13 +70,13 @@ pub(crate) struct Twin {
     pub(crate) is_presumed_same: bool,
 }
 
-/// What came of a copy.
+/// The outcome of a job.
 enum Made {
     Copy,
     Nothing,
 }
 
-/// Copies and deletes side by side. What fails is reported, and the rest goes on.
+/// Runs copies concurrently, then deletions. A failed job is reported, and the other jobs continue.
 pub(crate) struct Run {
     shell: Shell,
     mover: Mover,
@@ -84,12 +84,12 @@ pub(crate) struct Run {
     mode: Mode,
     tally: Arc<Tally>,
     begun: Duration,
-    /// What had failed before.
+    /// The number of failures before this run.
     failures_before: u64,
-    /// Whether there is something to tell when nothing was done.
+    /// Whether this is one of repeated runs. Such a run prints no summary if it did nothing.
     is_repeated: bool,
     bar: Option<Task>,
-    /// Deletions wait until all copies are made.
+    /// The files and objects to delete after all copies have finished.
     unwanted: Mutex<Vec<Place>>,
 }
 
@@ -100,7 +100,7 @@ struct Tally {
     same: AtomicU64,
     /// Copies that failed.
     uncopied: AtomicU64,
-    /// The folders of the downloads that were refused for their names. A file with such a path is in the way.
+    /// The ancestor folders of downloads that were refused for their names. A file at such a path blocks the download.
     needed_folders: Mutex<BTreeSet<PathBuf>>,
 }
 
@@ -113,7 +113,7 @@ impl Tally {
     }
 }
 
-/// One result for programs.
+/// One result in the JSON output.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Event<'a> {
@@ -126,7 +126,7 @@ struct Event<'a> {
     size: Option<u64>,
 }
 
-/// The last result.
+/// The totals of a run, which are printed last.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Summary {
@@ -162,17 +162,17 @@ impl Run {
         }
     }
 
-    /// The same as one of many, of which only those are told that do something.
+    /// Marks this as one of repeated runs, which prints a summary only if it did something.
     pub(crate) fn repeated(self) -> Self {
         Self { is_repeated: true, ..self }
     }
 
-    /// Counts something that needs no copy.
+    /// Counts a file that is already up to date.
     pub(crate) fn keep(&self) {
         self.tally.same.fetch_add(1, Relaxed);
     }
 
-    /// Makes a copy as soon as there is a place for it.
+    /// Starts a copy as soon as the task pool has a free slot.
     pub(crate) async fn copy(&self, job: Job) {
         if self.mode == Mode::DryRun {
             if let Target::InFolder(_, key) = &job.target
@@ -206,14 +206,14 @@ impl Run {
         self.crew.begin(work).await;
     }
 
-    /// Copies what comes through a pipe.
+    /// Uploads a stream, such as standard input.
     pub(crate) async fn copy_stream(&self, read: fn(u64) -> io::Result<Bytes>, target: &Remote) -> Result<()> {
         self.mover.upload_stream(read, target).await?;
         self.tally.copied.fetch_add(1, Relaxed);
         Ok(())
     }
 
-    /// Deletes these once everything is copied.
+    /// Schedules deletions for the end of the run.
     pub(crate) fn delete_later(&self, places: Vec<Place>) {
         self.unwanted.lock().extend(places);
     }
@@ -227,21 +227,21 @@ impl Run {
         }
     }
 
-    /// Waits for the copies that have begun, and fails.
+    /// Cancels the deletions, waits for the running copies, and returns `error`.
     pub(crate) async fn abandon(self, error: Error) -> Result<()> {
         self.unwanted.lock().clear();
         self.finish().await?;
         Err(error)
     }
 
-    /// Waits for all copies, then deletes what was to be deleted.
+    /// Waits for all copies, then runs the scheduled deletions.
     pub(crate) async fn finish(mut self) -> Result<()> {
         self.mover.progress.plan_ends();
         self.crew.finish().await;
         let mut unwanted = std::mem::take(&mut *self.unwanted.lock());
         if 0 < self.tally.uncopied.load(Relaxed) && !unwanted.is_empty() {
-            // A file may have been renamed, so its old name holds the only copy in the target.
-            // A file that is in the way of a folder must go, or no later run could succeed.
+            // A file may have been renamed, so its old name holds the only copy in the target. A file that blocks a
+            // folder must still be deleted, or no later run could succeed.
             let needed = self.tally.needed_folders.lock();
             unwanted.retain(|place| matches!(place, Place::Local(path) if needed.contains(path)));
             self.shell.output.notice(if unwanted.is_empty() {
@@ -310,7 +310,7 @@ impl Target {
 }
 
 impl Shell {
-    /// Tells of one copy, made or planned. Who does not listen to results still wants the copies.
+    /// Prints one completed or planned copy. Output errors are ignored, so that copying continues.
     fn tell_copy(&self, status: &'static str, job: &Job) {
         let action = if job.afterwards == Afterwards::Delete { "move" } else { "copy" };
         let (source, target) = (job.source.shown(), job.target.shown());
@@ -325,7 +325,7 @@ impl Shell {
         }
     }
 
-    /// Tells of one deletion.
+    /// Prints one deletion.
     pub(crate) fn tell_deletion(&self, status: &'static str, target: &str) {
         let event = Event { status, action: "delete", source: None, target, size: None };
         let _ = self.output.tell(&event, || format!("delete {}", printable(target)));
@@ -333,7 +333,7 @@ impl Shell {
 }
 
 impl Job {
-    /// A copy whose original stays.
+    /// Creates a job that keeps its source.
     pub(crate) fn new(source: Place, leaf: Leaf, target: Target) -> Self {
         Self { source, leaf, target, afterwards: Afterwards::Keep, twin: None }
     }
@@ -374,8 +374,8 @@ impl Job {
         }
     }
 
-    /// Uploads a file again if it was overwritten meanwhile with the same size. Its object would have the later date,
-    /// so no later `sync` would notice the change.
+    /// Uploads a file, and repeats the upload if the file was overwritten with the same size meanwhile. The object
+    /// would have the later timestamp, so no later `sync` would notice the change.
     async fn upload(&self, mover: &Mover, path: &Path, target: &Remote) -> Result<()> {
         let mut modified = self.leaf.modified;
         for _ in 0..UPLOADS_MAX {
@@ -388,7 +388,7 @@ impl Job {
         Err(Error::Changed { name: self.source.shown() })
     }
 
-    /// Deletes what was moved, unless it has changed since it was looked at.
+    /// Deletes the source of a move, unless it has changed since it was listed.
     async fn delete_source(&self, mover: &Mover) -> Result<()> {
         let changed = || Error::Changed { name: self.source.shown() };
         match &self.source {

@@ -1,4 +1,4 @@
-//! `cat`, `head` and `put`: the bytes of objects on standard output, and those of standard input in one.
+//! The `cat`, `head` and `put` commands, which stream objects to standard output and from standard input.
 
 use std::io::{self, Read, stdin};
 use std::path::PathBuf;
@@ -11,12 +11,12 @@ use crate::run::{Job, Mode, Run, Target};
 use crate::{Error, Result, Shell};
 
 impl Shell {
-    /// Writes objects to standard output, one after the other.
+    /// Writes objects to standard output, in order.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says; [`Error::Damaged`] after the bytes, if they are not those
-    /// that were stored.
+    /// Fails if a name is invalid or a request fails. Returns [`Error::Damaged`] after writing the content if it does
+    /// not match its digest.
     pub async fn cat(&self, targets: &[String], version: Option<&str>) -> Result<()> {
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
@@ -34,11 +34,11 @@ impl Shell {
         Ok(())
     }
 
-    /// Writes the first lines of objects to standard output, and reads little more than these.
+    /// Writes the first lines of objects to standard output, and stops each download after them.
     ///
     /// # Errors
     ///
-    /// As [`Shell::cat`].
+    /// Fails like [`Shell::cat`].
     pub async fn head(&self, targets: &[String], line_count: u64, version: Option<&str>) -> Result<()> {
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
@@ -60,7 +60,7 @@ impl Shell {
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, the file, and what the service says.
+    /// Fails if a name is invalid, the input cannot be read, or a request fails.
     pub async fn put(&self, source: Option<&str>, target: &str) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         let run = Run::new(self, Mode::Act);
@@ -82,7 +82,7 @@ impl Shell {
     }
 }
 
-/// The bytes of `piece` up to the end of its line number `count`, and how many lines end in them.
+/// Returns at most the first `count` lines of `piece`, and the number of newlines in them.
 fn first_lines(piece: &[u8], count: u64) -> (&[u8], u64) {
     let mut seen = 0;
     for (at, _) in piece.iter().enumerate().filter(|(_, byte)| **byte == b'\n') {
@@ -94,7 +94,7 @@ fn first_lines(piece: &[u8], count: u64) -> (&[u8], u64) {
     (piece, seen)
 }
 
-/// The next bytes of standard input, fewer than asked for only at its end. Blocks.
+/// Reads `size` bytes from standard input, or fewer at its end. Blocks.
 fn read_input(size: u64) -> io::Result<Bytes> {
     let mut bytes = Vec::new();
     stdin().lock().take(size).read_to_end(&mut bytes)?;

@@ -1,4 +1,4 @@
-//! How the replication of a bucket stands, in words.
+//! Formats the replication status of a bucket as text.
 
 use replication_wire::Digest;
 use replication_wire::settings::{DENIALS_MISSING, Difference};
@@ -77,7 +77,7 @@ fn arrived_line(side: &str, Arrived { taken, checked, digest, versions, bytes, s
     format!("  {side} at {}: {all}, digest {digest:.16}; arrived {}", shown_time(taken), shown_time(checked))
 }
 
-/// One setting of a promotion. `verb` says when a pending one takes effect.
+/// Formats one setting that differs at a promotion. `verb` describes the state of a pending setting.
 pub(crate) fn difference_line(Difference { setting, is_pending, note }: &Difference, verb: &str) -> String {
     let state = if *is_pending { verb } else { "differs from the source" };
     let note = if note.is_empty() { String::new() } else { format!(" ({note})") };

@@ -1,4 +1,4 @@
-//! [`Replication`]: `site`, `replicate` and `digest`.
+//! [`Replication`]: the `site`, `replicate` and `digest` commands.
 
 use std::time::Duration;
 
@@ -20,29 +20,29 @@ use crate::site_texts::{conflicts_text, difference_line, status_text};
 use crate::{Consent, Error, Output, Result, Shell, alias};
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
-/// How long the snapshot of a `digest` stays if the command is killed.
+/// The lifetime of the pinned snapshot of a `digest`, in case the command is killed.
 const DIGEST_HOLD_TIME: Duration = Duration::from_secs(24 * 3600);
 
-/// The commands for sites.
+/// The commands for sites and replication.
 pub struct Replication<'a>(&'a Shell);
 
-/// How a bucket is replicated.
+/// The options for replicating a bucket.
 #[derive(Clone, Debug)]
 pub struct ReplicateOptions {
     /// The bucket at the site, if it has another name.
     pub to: Option<String>,
-    /// Whether what is deleted here stays there.
+    /// Whether objects that are deleted in the source are kept at the site.
     pub keeps_deleted: bool,
     /// Set to take over a bucket that has other objects.
     pub overwrite: Option<Consent>,
-    /// Whether what is written there comes here too.
+    /// Whether writes at the site are also replicated back.
     pub is_two_way: bool,
-    /// Whether that is allowed without versioning.
+    /// Whether two-way replication is allowed without versioning.
     pub last_writer_wins: bool,
 }
 
 impl Shell {
-    /// The commands for sites.
+    /// Returns the commands for sites and replication.
     pub fn replication(&self) -> Replication<'_> {
         Replication(self)
     }
@@ -50,7 +50,7 @@ impl Shell {
 
 #[expect(clippy::missing_errors_doc, reason = "all fail alike: as a name is wrong, or the service refuses")]
 impl Replication<'_> {
-    /// Adds a site. Its address may be an alias; keys that are not known are asked for.
+    /// Adds a site. Its address may be an alias. Missing credentials are read from the terminal or standard input.
     pub async fn add_site(&self, name: String, mut options: SiteOptions, access_key: Option<String>) -> Result<()> {
         let mut keys = None;
         if !options.url.contains("://") {
@@ -68,12 +68,12 @@ impl Replication<'_> {
         self.tell_site(&self.ask_sites(Method::POST, "", body).await?)
     }
 
-    /// Lists the sites, each as it answers now.
+    /// Lists the sites with their current status.
     pub async fn list_sites(&self) -> Result<()> {
         self.ask_sites::<Vec<_>>(Method::GET, "", Vec::new()).await?.iter().try_for_each(|site| self.tell_site(site))
     }
 
-    /// Forgets a site.
+    /// Removes a site.
     pub async fn remove_site(&self, name: &str) -> Result<()> {
         self.ask_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
         self.0.output.tell(&json!({ "status": "success", "site": name }), || {
@@ -83,7 +83,7 @@ impl Replication<'_> {
         })
     }
 
-    /// Has a bucket replicated.
+    /// Starts replicating a bucket to a site.
     pub async fn start(&self, bucket: &str, site: &str, options: ReplicateOptions) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let (name, to) = (&bucket.bucket, options.to.unwrap_or_else(|| bucket.bucket.clone()));
@@ -111,7 +111,7 @@ impl Replication<'_> {
         })
     }
 
-    /// Ends that.
+    /// Stops replicating a bucket to a site.
     pub async fn stop(&self, bucket: &str, site: &str) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         ask::<()>(&bucket, Method::POST, "replication", &[("site", site.to_owned()), ("stop", String::new())]).await?;
@@ -158,7 +158,8 @@ impl Replication<'_> {
         })
     }
 
-    /// Tells how replication stands, once all targets have everything or `patience` is over. Returns whether they have.
+    /// Waits until no target is behind or failing, or until the timeout `patience` expires, and prints the status.
+    /// Returns whether there are targets and all of them are up to date.
     pub async fn status(&self, bucket: &str, patience: Duration) -> Result<bool> {
         let (bucket, clock) = (self.0.past().bucket_named(bucket)?, &self.0.env.clock);
         let deadline = clock.monotonic().saturating_add(patience);
@@ -175,14 +176,14 @@ impl Replication<'_> {
         }
     }
 
-    /// Lists the writes that have lost against one of the other side.
+    /// Lists the writes that lost a conflict in two-way replication.
     pub async fn conflicts(&self, bucket: &str) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let list: ConflictList = ask(&bucket, Method::GET, "replication", &[("conflicts", String::new())]).await?;
         self.0.output.tell(&list, || conflicts_text(&list))
     }
 
-    /// Tells the digest of a bucket or a snapshot.
+    /// Prints the digest of a bucket or a snapshot.
     pub async fn digest(&self, bucket: &str) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let digest = self.digest_of(peer_of(&bucket)).await.map_err(refused(&bucket))?;
@@ -198,7 +199,7 @@ impl Replication<'_> {
                 .await?
                 .digest());
         }
-        // A sum takes several requests, which must all see one state.
+        // A digest takes several requests. A pinned snapshot gives all of them the same state.
         let hold = Hold::new((self.0.env.random_u128() >> 64) as u64, 0);
         peer.hold(hold, DIGEST_HOLD_TIME).await?;
         let sum = peer.sum(all_of(hold.name())).await;
@@ -240,7 +241,7 @@ pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: 
     if !snapshots.iter().any(|name| Hold::is_name(name)) {
         return;
     }
-    // A user who may not ask is warned about every pinned snapshot.
+    // If the pairing cannot be queried, every pinned snapshot causes a warning.
     let pairing = peer_of(bucket).pairing().await.ok();
     let is_base = |name: &str| match &pairing {
         Some(Pairing { description, is_paired, .. }) => {
@@ -258,7 +259,7 @@ pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: 
     }
 }
 
-/// How many versions and bytes a digest covers.
+/// Formats the numbers of versions and bytes that a digest covers.
 pub(crate) fn contents(Digest { versions, bytes, skipped, .. }: &Digest) -> String {
     let without = (0 < *skipped).then(|| format!(", without {} under customers' keys", count(*skipped, "version")));
     format!("{}, {}{}", count(*versions, "version"), size(*bytes), without.unwrap_or_default())

@@ -1,4 +1,4 @@
-//! `stat`: what is known of an object or a bucket.
+//! The `stat` command, which shows the metadata of an object or a bucket.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ struct ObjectFacts<'a> {
     size: u64,
     last_modified: String,
     etag: &'a str,
-    /// All headers that are about the object and not about the connection.
+    /// The response headers that describe the object.
     metadata: &'a BTreeMap<String, String>,
 }
 
@@ -33,7 +33,7 @@ struct BucketFacts<'a> {
     versioning: &'a str,
 }
 
-/// Headers that say nothing of the object, or what is told already.
+/// Headers that do not describe the object, or that are printed separately.
 const OF_CONNECTION: [&str; 11] = [
     "content-length",
     "last-modified",
@@ -49,11 +49,11 @@ const OF_CONNECTION: [&str; 11] = [
 ];
 
 impl Shell {
-    /// Tells what is known of objects and buckets.
+    /// Prints the metadata of objects and buckets.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn stat(&self, targets: &[String], version: Option<&str>) -> Result<()> {
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?;

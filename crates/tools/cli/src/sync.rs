@@ -1,4 +1,4 @@
-//! `sync` and `mirror`: copy what is new or has changed, and delete what is gone.
+//! The `sync` and `mirror` commands. They copy new and changed files, and can delete files that the source lacks.
 
 use std::time::Duration;
 
@@ -16,19 +16,19 @@ use crate::transfer::needs_service;
 use crate::tree::{Leaf, Leaves, is_behind_link};
 use crate::{Error, Result, Shell};
 
-/// Looking for changes takes at most this part of the time.
+/// In watch mode, the interval is at least this many times the duration of the last pass.
 const WATCH_SHARE: u32 = 10;
 
-/// What becomes of files that are in both places and differ.
+/// How files that differ between the source and the target are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Existing {
-    /// They are replaced.
+    /// Replace them.
     Overwrite,
-    /// They stay, and are told.
+    /// Keep them, and report each as a failure.
     Keep,
 }
 
-/// Limits on the deletion of what is only in the target.
+/// Limits on the deletion of files that only the target has.
 #[derive(Clone, Copy, Debug)]
 pub struct DeletionLimits {
     /// Whether a source without files may empty the target. A mistyped prefix and an unmounted disk look like that.
@@ -37,30 +37,31 @@ pub struct DeletionLimits {
     pub count_max: Option<u64>,
 }
 
-/// How to compare and copy.
+/// The options of `sync` and `mirror`.
 #[derive(Clone, Debug)]
 pub struct SyncOptions {
-    /// `None` keeps what is only in the target.
+    /// The limits on deletions. `None` keeps the files that only the target has.
     pub deletes: Option<DeletionLimits>,
-    /// What becomes of files that differ.
+    /// How files that differ are handled.
     pub existing: Existing,
-    /// Whether files of one size are compared by their content, not by their dates.
+    /// Whether files of equal size are compared by content instead of modification time.
     pub by_content: bool,
-    /// Whether anything is copied or deleted at all.
+    /// Whether this is a dry run.
     pub mode: Mode,
-    /// Which files are meant; all others are neither copied nor deleted.
+    /// Selects the files. Other files are neither copied nor deleted.
     pub filter: Filter,
-    /// How long to wait before looking again; `None` looks once.
+    /// The interval between passes. `None` runs one pass.
     pub watch: Option<Duration>,
 }
 
 impl Shell {
-    /// Makes the folder `target` like the folder `source`, or a whole service like another one. With `watch` it does
-    /// not end by itself.
+    /// Synchronizes the folder `target` with the folder `source`, or all buckets of two services. With `watch`, it runs
+    /// until it is stopped.
     ///
     /// # Errors
     ///
-    /// What is wrong with the command, or with a whole folder. Single files that fail are told.
+    /// Fails if the arguments are invalid or a whole folder cannot be listed. Failures of single files are reported,
+    /// and the command continues.
     pub async fn sync(&self, source: &str, target: &str, options: &SyncOptions) -> Result<()> {
         let (source, target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
         needs_service(&source, &target)?;
@@ -69,7 +70,7 @@ impl Shell {
         loop {
             let begun = self.env.clock.monotonic();
             match self.sync_once(&source, &target, options).await {
-                // The service may be back soon.
+                // The outage may be temporary.
                 Err(error @ Error::Service { .. }) => self.output.fail(&error),
                 done => done?,
             }
@@ -104,7 +105,7 @@ impl Shell {
         }
     }
 
-    /// Copies all buckets of a service, and makes those that are missing.
+    /// Synchronizes all buckets of a service, and creates the missing ones.
     async fn sync_buckets(&self, run: &Run, source: &Remote, target: &Remote, options: &SyncOptions) -> Result<()> {
         for bucket in source.service.buckets().await.map_err(source.error())? {
             let [source, target] = [source, target].map(|service| service.with_bucket(&bucket.name));
@@ -120,7 +121,7 @@ impl Shell {
         Ok(())
     }
 
-    /// Copies what is below `source`. `there` is what is below `target`, unless that is still to be made.
+    /// Synchronizes one folder. `there` is the listing of `target`, or `None` if the target does not exist yet.
     async fn sync_folder(
         &self,
         run: &Run,
@@ -166,7 +167,7 @@ impl Shell {
             self.tell_linked(linked);
         }
         if !is_complete {
-            // What could not be read only seems to be gone.
+            // An unreadable source file would look like a deleted one.
             self.output.notice("nothing is deleted, as not all of the source could be read");
         } else if is_source_empty && !unwanted.is_empty() && !limits.allows_empty_source {
             self.output.fail(&Error::EmptySource { name: source.shown(), files: unwanted.len() as u64 });
@@ -176,7 +177,7 @@ impl Shell {
         Ok(())
     }
 
-    /// Copies a file that is in the target, too, if it differs from `twin` there, which `there` describes.
+    /// Copies a file if it differs from the existing target `twin`. `there` is the listed metadata of that target.
     async fn replace(&self, run: &Run, job: Job, twin: Place, there: &Leaf, options: &SyncOptions) {
         let may_replace = options.existing == Existing::Overwrite;
         let freshness = match job.leaf.size == there.size {
@@ -187,7 +188,7 @@ impl Shell {
         let is_same = match freshness {
             Freshness::Current => true,
             Freshness::Stale => false,
-            // Compared beside others, as the copies are made.
+            // The job compares the content, so that comparisons run concurrently.
             Freshness::Ambiguous | Freshness::Presumed if may_replace && options.mode == Mode::Act => {
                 let twin = Twin { place: twin, is_presumed_same: freshness == Freshness::Presumed };
                 return run.copy(Job { twin: Some(twin), ..job }).await;
@@ -197,7 +198,8 @@ impl Shell {
                     Mode::DryRun => compare_content(self, &job.source, &twin).await,
                     Mode::Act => compare_and_unmark(self, &job.source, &twin).await,
                 };
-                // What has no comparable digest is copied where that is allowed. Its date alone proves no difference.
+                // Without comparable digests, an ambiguous file is copied if that is allowed. Its timestamp alone does
+                // not prove a difference.
                 is_current(&compared)
                     .unwrap_or(freshness == Freshness::Presumed || (!may_replace && !options.by_content))
             }
@@ -221,13 +223,13 @@ async fn refuse_nested(source: &Place, target: &Place, options: &SyncOptions) ->
     if is_nested { Err(NESTED) } else { Ok(()) }
 }
 
-/// A folder that cannot be read must not look empty.
+/// Fails if a local folder is unreadable, so that it is not mistaken for an empty one.
 pub(crate) fn check_readable(place: &Place) -> Result<()> {
     let Place::Local(path) = place else { return Ok(()) };
     UserFiles.entries(path).map(drop).map_err(Error::file("read", path))
 }
 
-/// A place that can have something below it.
+/// Returns `place` if it is a local path or includes a bucket.
 pub(crate) fn bucket_or_folder(place: Place) -> Result<Place> {
     match place {
         Place::Remote(remote) => remote.in_bucket().map(Place::Remote),

@@ -3,7 +3,7 @@
 use env::UnixMillis;
 use s3_wire::timestamp;
 
-/// Date and time to the second, in UTC.
+/// Formats a timestamp as date and time in UTC, to the second.
 pub(crate) fn moment(moment: UnixMillis) -> String {
     let text = timestamp::iso_8601(moment);
     format!("{} {}", &text[..10], &text[11..19])

@@ -1,6 +1,6 @@
-//! [`Tree`]: all that lies below a folder or a key, in the order of the names.
+//! [`Leaves`]: a recursive listing of a local folder or a key prefix, sorted by name.
 //!
-//! Two trees are compared by walking both side by side, so that nobody holds either in memory.
+//! Two trees are compared by a merge join of their listings, so neither has to fit in memory.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -14,34 +14,34 @@ use crate::file_name::PARTIAL;
 use crate::place::{Place, Remote, not_utf8};
 use crate::{Error, Result};
 
-/// Names that are read ahead of whoever uses them: enough to tell early how much there is to do.
+/// The maximum number of entries that are listed ahead of the consumer. It is large so that the totals are known early.
 const AHEAD_MAX: usize = 100_000;
 
 /// A file or an object below a folder or key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Leaf {
-    /// Its name from there on.
+    /// The name relative to the listed folder.
     pub(crate) name: String,
     pub(crate) size: u64,
     pub(crate) modified: UnixMillis,
-    /// The entity tag of an object.
+    /// The ETag of an object, or `None` for a file.
     pub(crate) etag: Option<String>,
 }
 
-/// The leaves of a tree, as they are found.
+/// A stream of the files or objects in a tree.
 pub(crate) struct Leaves {
     found: mpsc::Receiver<Result<Leaf>>,
-    /// Ends with whoever reads.
+    /// The listing task. It stops when the stream is dropped.
     _search: Option<Task>,
 }
 
 impl Leaves {
-    /// The next leaf; `None` at the end. Errors are of single names, and others may follow.
+    /// Returns the next leaf, or `None` at the end. More leaves may follow an error about a single file.
     pub(crate) async fn next(&mut self) -> Option<Result<Leaf>> {
         self.found.recv().await
     }
 
-    /// All leaves below `place`.
+    /// Starts listing all leaves below `place`.
     pub(crate) fn of(env: &Env, place: &Place) -> Self {
         let (sender, found) = mpsc::channel(AHEAD_MAX);
         let search = match place {
@@ -53,7 +53,7 @@ impl Leaves {
                 let walk = Walk { root: path.clone(), sender };
                 env.spawn.blocking(Box::new(move || {
                     let mut above = Vec::from_iter(UserFiles.stat(&walk.root).ok().map(|root| root.identity));
-                    // It ends early once nobody reads.
+                    // The traversal stops early if the receiver is dropped.
                     let _ = walk.walk(Path::new(""), &mut above);
                 }));
                 None
@@ -82,19 +82,19 @@ pub(crate) fn is_behind_link(env: &Env, folder: &Place, name: &str) -> bool {
     }
 }
 
-/// Sends all objects below a folder; ends early once nobody reads.
+/// Sends all objects below a folder. Stops early if the receiver is dropped.
 async fn list(folder: &Remote, sender: &mpsc::Sender<Result<Leaf>>) {
     let mut next = None;
     loop {
         let scope = Scope { prefix: &folder.key, is_folded: false };
         let page = match folder.service.list(&folder.bucket, scope, next.as_ref()).await {
             Ok(page) => page,
-            // Who listens has gone: nobody wants to know.
+            // A send error only means that the receiver was dropped.
             Err(error) => return drop(sender.send(Err(folder.error()(error))).await),
         };
         for Object { key, size, modified, etag, .. } in page.objects {
             let name = key.strip_prefix(&folder.key).unwrap_or(&key).to_owned();
-            // The folder's own marker, which some tools make.
+            // An empty name is the folder's own marker, which some tools create.
             if !name.is_empty() && sender.send(Ok(Leaf { name, size, modified, etag: Some(etag) })).await.is_err() {
                 return;
             }
@@ -106,18 +106,18 @@ async fn list(folder: &Remote, sender: &mpsc::Sender<Result<Leaf>>) {
     }
 }
 
-/// A walk through a folder of this machine. Blocks.
+/// A blocking traversal of a local folder.
 struct Walk {
     root: PathBuf,
     sender: mpsc::Sender<Result<Leaf>>,
 }
 
-/// Nobody reads any more.
+/// The receiver was dropped.
 struct Unread;
 
 impl Walk {
-    /// Sends all files below `folder`, a path from the root on, in the order of their keys. `above` are the folders
-    /// that it is in, by which links that lead back are known.
+    /// Sends all files below `folder` in key order. `folder` is relative to the root. `above` identifies its ancestors,
+    /// and is used to detect symbolic link loops.
     fn walk(&self, folder: &Path, above: &mut Vec<(u64, u64)>) -> std::result::Result<(), Unread> {
         let path = self.root.join(folder);
         let entries = UserFiles.entries(&path);
@@ -125,7 +125,7 @@ impl Walk {
             Ok(entries) => entries,
             Err(error) => return self.send(Err(Error::file("read", path)(error))),
         };
-        // As keys are sorted: what is in a folder stands where its name with a slash does.
+        // To match key order, a folder sorts as its name with a trailing slash.
         entries.sort_by_cached_key(|(name, found)| {
             let is_folder = found.as_ref().is_ok_and(|found| found.kind == FileKind::Directory);
             [name.as_bytes(), if is_folder { b"/" } else { b"" }].concat()
@@ -174,7 +174,8 @@ impl Walk {
     }
 }
 
-/// `Path::join` takes a name that begins with a slash for a path of its own; no name does, and none is worth the risk.
+/// Appends `name` to `folder`. Unlike `Path::join`, this would not treat a name with a leading slash as an absolute
+/// path.
 fn joined(folder: &Path, name: OsString) -> PathBuf {
     let mut path = folder.as_os_str().as_bytes().to_vec();
     if !path.is_empty() {

@@ -1,4 +1,5 @@
-//! `undo`: objects as they were before their last changes. Nothing is lost by it: all versions stay.
+//! The `undo` command, which reverts the last changes of objects. It loses no data, because it removes only delete
+//! markers.
 
 use s3_client::{Object, ObjectName, Scope, Version, printable};
 use s3_wire::xml::Element;
@@ -11,27 +12,27 @@ use crate::text::moment;
 use crate::transfer::Mover;
 use crate::{Error, Result, Shell};
 
-/// What to undo.
+/// The options of `undo`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UndoOptions {
-    /// Whether everything below a name is meant.
+    /// Whether all keys below a name are included.
     pub is_recursive: bool,
     /// How many changes of each object are undone.
     pub steps: usize,
-    /// Whether anything changes at all.
+    /// Whether this is a dry run.
     pub mode: Mode,
 }
 
-/// What undoes the last changes of an object.
+/// The action that undoes the last changes of an object.
 #[derive(Debug, PartialEq, Eq)]
 enum Remedy<'a> {
-    /// It is as it was.
+    /// The object is already in the earlier state.
     Nothing,
-    /// It was not there.
+    /// Delete the object, because it did not exist.
     Delete,
-    /// It was only deleted: without these markers it is back.
+    /// Remove these delete markers, which are the only changes.
     Unmark(Vec<&'a str>),
-    /// It had this content.
+    /// Copy this version to make it current.
     Copy(&'a Object),
 }
 
@@ -46,11 +47,11 @@ struct Event<'a> {
 }
 
 impl Shell {
-    /// Undoes the last changes of an object, or of all below a name.
+    /// Undoes the last changes of an object, or of all objects below a name.
     ///
     /// # Errors
     ///
-    /// What is wrong with the name, a bucket without versions, and what the service says.
+    /// Fails if the name is invalid, versioning is not enabled, or a request fails.
     pub async fn undo(&self, target: &str, options: UndoOptions) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         if !options.is_recursive {
@@ -89,7 +90,7 @@ impl Shell {
         self.undo_one(&start, &versions, options).await
     }
 
-    /// Undoes the last changes of the object that has these versions, the newest first.
+    /// Undoes the last changes of one object. `versions` is sorted newest first.
     async fn undo_one(&self, bucket: &Remote, versions: &[Object], options: UndoOptions) -> Result<()> {
         let Some(newest) = versions.first() else { return Ok(()) };
         let target = bucket.at(&newest.key);
@@ -126,12 +127,12 @@ impl Shell {
     }
 }
 
-/// Identity of a version, and whether it only says that the object was deleted.
+/// Returns the version ID, and whether the version is a delete marker.
 fn version(object: &Object) -> (&str, bool) {
     object.version.as_ref().map_or(("null", false), |Version { id, is_marker, .. }| (id.as_str(), *is_marker))
 }
 
-/// What brings an object back to where it was before its last `steps` changes.
+/// Returns the action that undoes the last `steps` changes of an object.
 fn remedy(versions: &[Object], steps: usize) -> Remedy<'_> {
     let steps = steps.min(versions.len());
     let is_there = versions.first().is_some_and(|newest| !version(newest).1);
@@ -149,7 +150,7 @@ fn remedy(versions: &[Object], steps: usize) -> Remedy<'_> {
 mod tests {
     use super::*;
 
-    /// Versions named by letters, the newest first; those in upper case are deletions.
+    /// Builds versions with one letter as ID, newest first. Upper-case letters are delete markers.
     fn versions(names: &str) -> Vec<Object> {
         let version = |name: char| Version { id: name.to_string(), is_latest: false, is_marker: name.is_uppercase() };
         names.chars().map(|name| Object { version: Some(version(name)), ..Object::default() }).collect()

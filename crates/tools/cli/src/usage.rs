@@ -1,4 +1,4 @@
-//! `du`: how much there is below a name.
+//! The `du` command, which sums the sizes and counts the objects in a folder or prefix.
 
 use std::collections::BTreeMap;
 
@@ -20,11 +20,11 @@ struct Usage<'a> {
 }
 
 impl Shell {
-    /// Tells the size of all that is below each name, and of the folders in it that are up to `depth` deep.
+    /// Prints the total size of each folder, and of its subfolders down to `depth`.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn usage(&self, places: &[String], depth: usize) -> Result<()> {
         for place in places {
             let place = bucket_or_folder(Place::parse(&self.services, place)?)?;
@@ -43,7 +43,7 @@ impl Shell {
     }
 }
 
-/// Bytes and objects of a folder, and of those in it.
+/// The total bytes and objects of a folder and its subfolders.
 pub(crate) struct FolderSizes {
     depth: usize,
     folders: BTreeMap<String, (u64, u64)>,
@@ -54,7 +54,7 @@ impl FolderSizes {
         Self { depth, folders: BTreeMap::from([(String::new(), (0, 0))]) }
     }
 
-    /// Counts an object by its name within the folder.
+    /// Adds an object. `name` is relative to the folder.
     pub(crate) fn add(&mut self, name: &str, size: u64) {
         for folder in above(name, self.depth) {
             let (bytes, objects) = self.folders.entry(folder.to_owned()).or_default();
@@ -63,7 +63,7 @@ impl FolderSizes {
     }
 
     pub(crate) fn tell(self, output: &Output, place: &Place) -> Result<()> {
-        // The whole comes last, as it does with `du`.
+        // The total comes last, as in `du`.
         for (folder, (bytes, objects)) in self.folders.into_iter().rev() {
             let shown = if folder.is_empty() { place.shown() } else { inside(place, &folder).shown() };
             let usage = Usage { status: "success", prefix: &shown, size: bytes, objects };
@@ -75,7 +75,7 @@ impl FolderSizes {
     }
 }
 
-/// The folders that a name is in, at most so deep; the first is the whole.
+/// Returns the ancestor folders of `name` down to `depth`, starting with the root.
 fn above(name: &str, depth: usize) -> impl Iterator<Item = &str> {
     let ends = name.match_indices('/').map(|(at, _)| at + 1);
     std::iter::once(0).chain(ends.take(depth)).map(|end| &name[..end])

@@ -1,4 +1,5 @@
-//! What only MinIO's exports have: identities with their secrets, and quotas. Both are set at the admin address.
+//! Imports identities with their secrets, and quotas. Only MinIO's exports contain them. Both are set through the admin
+//! API.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -22,20 +23,20 @@ use crate::{Error, Result};
 
 const NO_ADMIN: &str = "--admin-endpoint has to name the admin address of the new store";
 
-/// The exports of the old store, as far as there are any.
+/// The exports of the migration source, if there are any.
 pub(super) struct Exports {
     identities: Option<Identities>,
-    /// Whether the old store calls itself MinIO, or an export of one was given.
+    /// Whether the source identifies itself as MinIO, or a MinIO export was given.
     pub(super) is_minio: bool,
     buckets: Option<Archive>,
-    /// Whether `buckets` counts before what the old store answers by S3.
+    /// Whether `buckets` was given as a file. It then takes precedence over the source's S3 responses.
     is_given: bool,
-    /// The admin API of the new store.
+    /// The admin API of the target.
     admin: Option<Service>,
 }
 
 impl Exports {
-    /// Reads the files that were named, and asks a MinIO for the others.
+    /// Reads the given export files, and fetches the others if the source is MinIO.
     pub(super) async fn gather(import: &Import, asker: Option<&str>) -> Result<Self> {
         let Import { shell, options, source, .. } = import;
         let bucket = options.buckets.first().map(String::as_str);
@@ -68,14 +69,14 @@ impl Exports {
         })
     }
 
-    /// The file that was given for the settings of a bucket.
+    /// Returns the given export file, if it contains the settings of `bucket`.
     pub(super) fn of_bucket(&self, bucket: &str) -> Option<&Archive> {
         self.buckets.as_ref().filter(|archive| self.is_given && archive.has_bucket(bucket))
     }
 }
 
 impl Import {
-    /// Asks MinIO's admin API for an export. That it refuses is a difference.
+    /// Fetches an export from MinIO's admin API. A refusal is reported as a difference.
     async fn fetch(&self, export: &str, subject: &str) -> Result<Option<Archive>> {
         match self.source.service.administer(Method::GET, &format!("/minio/admin/v3/{export}"), Vec::new()).await {
             Ok(bytes) => Archive::unpack(&bytes).map(Some).map_err(unusable(export)),
@@ -87,7 +88,7 @@ impl Import {
         }
     }
 
-    /// Makes each identity of which all that it needs is here as it is there.
+    /// Creates each identity whose dependencies are identical in the source and the target.
     pub(super) async fn import_identities(&self, exports: &Exports) -> Result<()> {
         let Some(Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
         let mut present = BTreeSet::new();
@@ -95,7 +96,7 @@ impl Import {
         for (name, identity) in entries {
             let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
             let (subject, needs) = describe(name, identity);
-            // Two may have one name: then neither is relied on, unless they are the same.
+            // Two entries may have the same name. Neither then satisfies a dependency, unless they are identical.
             let is_repeated = present.remove(&subject);
             if let Some(lacking) = needs.iter().find(|needed| !present.contains(*needed)) {
                 self.report.row(Kind::Missing, &subject, &format!("left out for want of {lacking}"))?;
@@ -168,7 +169,7 @@ impl Import {
     }
 }
 
-/// What an identity is called in the table, and those that it needs.
+/// Returns the label of an identity in the report, and the labels of its dependencies.
 fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
     let policy = |name: &String| format!("policy {name}");
     let (kind, needs) = match identity {
@@ -183,7 +184,7 @@ fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
     (format!("{kind} {name}"), needs)
 }
 
-/// Asks the admin API. The inner error is why it refuses this one request.
+/// Sends a request to the admin API. The inner error is the reason for a refusal of only this request.
 async fn ask<T: DeserializeOwned>(
     admin: &Service,
     method: Method,

@@ -1,8 +1,9 @@
-//! `stonecrop import`: buckets, settings, versions and identities of another store (decision 0023).
+//! `stonecrop import`: migrates the buckets, settings, versions and identities of another store (decision 0023).
 //!
-//! Nothing is remembered between runs: each compares both stores and does what is left. `objects` walks two buckets,
-//! `plan` says what a key needs, `verify` compares what listings do not show. `settings` brings configurations, `minio`
-//! what only MinIO's exports have. Whatever differs in the end is a row of the `report`.
+//! An import keeps no state between runs. Each run compares both stores and does the remaining work. `objects` compares
+//! the listings of two buckets, `plan` computes the changes for one key, and `verify` compares the properties that
+//! listings omit. `settings` copies bucket configurations, and `minio` imports the data that only MinIO's exports
+//! contain. Each remaining difference is a row of the `report`.
 
 mod minio;
 mod objects;
@@ -28,34 +29,34 @@ use crate::services::Alias;
 use crate::transfer::Mover;
 use crate::{Error, Mode, OldStore, Result, Shell};
 
-/// What is imported, and how.
+/// The options of an import.
 #[derive(Clone, Debug)]
 pub struct ImportOptions {
-    /// The buckets; none is all of them, with the identities of a MinIO.
+    /// The buckets to import. An empty list selects all buckets and, from MinIO, also the identities.
     pub buckets: Vec<String>,
-    /// Whether anything is changed.
+    /// Whether this is a dry run.
     pub mode: Mode,
-    /// Whether objects are copied, and not only buckets, settings and identities.
+    /// Whether objects are copied in addition to buckets, settings and identities.
     pub with_objects: bool,
-    /// Whether what is only here is deleted, and what differs is replaced.
+    /// Whether versions that only the target has are deleted, and differing settings are replaced.
     pub is_exact: bool,
-    /// Whether an exact import may empty a bucket because the old one is empty.
+    /// Whether an exact import may empty a bucket because the source bucket is empty.
     pub allows_empty_source: bool,
-    /// Whether bytes, metadata and tags are compared in the end. Locks always are.
+    /// Whether content, metadata and tags are compared at the end. Locks are always compared.
     pub verifies: bool,
-    /// Goes on until it is stopped, with so long between two passes.
+    /// If set, the import repeats with this interval between passes until it is stopped.
     pub follow: Option<Duration>,
-    /// Most bytes a second that are read from the old store.
+    /// The maximum read rate from the source, in bytes per second.
     pub rate: Option<u64>,
-    /// MinIO's export of its IAM.
+    /// The path of MinIO's IAM export.
     pub iam: Option<PathBuf>,
-    /// MinIO's export of the metadata of its buckets.
+    /// The path of MinIO's bucket metadata export.
     pub bucket_metadata: Option<PathBuf>,
-    /// The admin address of the new store.
+    /// The admin endpoint of the target.
     pub admin_url: Option<String>,
 }
 
-/// One import.
+/// The state of a running import.
 struct Import {
     shell: Shell,
     options: ImportOptions,
@@ -66,11 +67,11 @@ struct Import {
 }
 
 impl Shell {
-    /// Brings what the store `from` has into that behind `s3://`. Returns how many differences are left.
+    /// Imports the store `from` into the service `s3://`. Returns the number of remaining differences.
     ///
     /// # Errors
     ///
-    /// When either store cannot be asked, or an export cannot be read. What fails for one object is only reported.
+    /// Fails if a store is unavailable or an export cannot be read. Failures of single objects are only reported.
     pub async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
         let OldStore { url, bucket, keys, region } = self.old_store(from)?;
         options.buckets.extend(bucket);
@@ -117,7 +118,7 @@ impl Import {
         Ok(())
     }
 
-    /// Copies what is new, again and again. A store that is away for a while does not end it.
+    /// Copies new versions in an endless loop. A temporary outage of a store does not end it.
     async fn follow(self: &Arc<Self>, exports: &Exports, interval: Duration) -> Result<()> {
         let mut told = None;
         loop {
@@ -130,7 +131,7 @@ impl Import {
         }
     }
 
-    /// Makes the buckets, with the settings that decide how objects are stored.
+    /// Creates the buckets, with the settings that determine how objects are stored.
     async fn prepare(&self, exports: &Exports) -> Result<Vec<Arc<Pair>>> {
         let mut names = self.options.buckets.clone();
         if names.is_empty() {

@@ -1,4 +1,4 @@
-//! One pass over a bucket in both stores, key by key.
+//! One pass over a bucket in both stores, which copies or compares the versions of each key.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,20 +21,20 @@ pub(super) struct Pair {
     pub(super) is_versioned: bool,
     /// Whether the source has object lock.
     pub(super) has_lock: bool,
-    /// Whether the target is there: a dry run makes none.
+    /// Whether the target bucket exists. A dry run does not create it.
     pub(super) exists: bool,
 }
 
-/// What a pass does about a difference.
+/// How a pass handles differences.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pass {
-    /// Removes it where it may.
+    /// Resolve them where that is allowed.
     Copy,
-    /// Reports it.
+    /// Report them.
     Compare,
 }
 
-/// The listing of one side, with a look at its next key.
+/// The listing of one store, with one key of lookahead.
 struct Side<'a> {
     bucket: &'a Remote,
     listing: Histories,
@@ -51,7 +51,7 @@ impl<'a> Side<'a> {
         Ok(())
     }
 
-    /// The versions of `key`, which is not behind the next one.
+    /// Returns the versions of `key`, which must not sort after the next listed key.
     async fn take(&mut self, key: &str) -> Result<Vec<Object>> {
         let Some(history) = self.next.take_if(|next| next.key == key) else { return Ok(Vec::new()) };
         self.advance().await.map(|()| history.versions)
@@ -80,7 +80,7 @@ impl Import {
         if pair.exists {
             here.advance().await?;
         }
-        // A mistyped address and an unmounted disk look like an empty bucket.
+        // A mistyped address or an unmounted disk looks like an empty bucket.
         let is_unproven = there.next.is_none() && self.options.is_exact && !self.options.allows_empty_source;
         let mut spared = 0;
         while let Some(key) = there.next.iter().chain(&here.next).map(|history| &history.key).min().cloned() {
@@ -120,7 +120,7 @@ impl Import {
         }
     }
 
-    /// Carries a plan out; `newest` is the newest version here.
+    /// Executes a plan. `newest` is the newest version in the target.
     async fn copy<'a>(&self, pair: &Pair, plan: &Plan<'a>, mut newest: Option<&'a Object>) -> Result<()> {
         plan.missing.iter().for_each(|version| self.mover.progress.plan(version.size));
         for version in plan.missing {
@@ -129,7 +129,8 @@ impl Import {
             self.report.copied.fetch_add(1, Relaxed);
             newest = Some(version);
         }
-        // Last, so that nothing is deleted for a copy that fails. Without versions the copy has replaced it.
+        // Deletions come last, so that a failed copy deletes nothing. Without versioning, the copy has already replaced
+        // the extra object.
         let deletes = self.options.is_exact && (pair.is_versioned || plan.missing.is_empty());
         for extra in if deletes { &plan.extra[..] } else { &[] } {
             let (target, etag) = (pair.target.at_version(extra), (!extra.is_marker()).then_some(extra.etag.as_str()));
@@ -150,7 +151,7 @@ impl Import {
     }
 }
 
-/// Whether somebody has written the key, in either store, since it was listed.
+/// Returns whether the key was modified in either store after it was listed.
 fn is_overtaken(error: &Error) -> bool {
     match error {
         Error::Service { source, .. } => source.has_code(&["PreconditionFailed", "NoSuchKey", "NoSuchVersion"]),

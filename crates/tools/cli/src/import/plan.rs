@@ -1,18 +1,19 @@
-//! [`Plan`]: what makes the versions of a key here those that it has in the old store.
+//! [`Plan`]: the changes that make a key's versions in the target equal to those in the migration source.
 //!
-//! Ids differ between stores, so a version is known by its date, entity tag and size. New ones can only go on top.
+//! Version IDs differ between stores, so a version is identified by its timestamp, ETag and size. Versions can only be
+//! appended after the newest one.
 
 use env::UnixMillis;
 use s3_client::Object;
 
-/// How the versions of one key differ. All lists have the oldest first.
+/// The differences between the versions of one key. All lists are sorted oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Plan<'a> {
-    /// The oldest versions there, and the same ones here.
+    /// The oldest versions in the source, paired with the matching versions in the target.
     pub(super) same: Vec<(&'a Object, &'a Object)>,
-    /// The other versions there.
+    /// The remaining versions in the source.
     pub(super) missing: &'a [Object],
-    /// The other versions here.
+    /// The remaining versions in the target.
     pub(super) extra: Vec<&'a Object>,
 }
 
@@ -31,7 +32,7 @@ impl<'a> Plan<'a> {
         plan
     }
 
-    /// Whether what is missing can go on top without hiding anything newer.
+    /// Returns whether there are missing versions that can be appended without hiding a newer version.
     pub(super) fn can_append(&self) -> bool {
         self.missing.first().is_some_and(|first| self.extra.iter().all(|extra| extra.modified < first.modified))
     }
@@ -49,7 +50,7 @@ fn identity(version: &Object) -> (UnixMillis, Option<(&str, u64)>) {
 mod tests {
     use super::*;
 
-    /// Those of six versions whose bit is set.
+    /// Returns the subset of six versions that `bits` selects.
     fn history(bits: u64) -> Vec<Object> {
         let dates = (0..6).filter(|date| bits & (1 << date) != 0);
         dates.map(|date| Object { modified: UnixMillis(date), ..Object::default() }).collect()

@@ -1,4 +1,4 @@
-//! [`Report`]: the table of differences, written row by row, and what was done.
+//! [`Report`]: the table of differences, which is printed row by row, and the counters of an import.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -11,28 +11,28 @@ use serde::Serialize;
 use crate::progress::Progress;
 use crate::{ImportOptions, Mode, Result, Shell};
 
-/// How something differs.
+/// The kind of a difference.
 #[derive(Clone, Copy)]
 pub(super) enum Kind {
-    /// Only the old store has it.
+    /// Only the source has the item.
     Missing,
-    /// Only the new store has it.
+    /// Only the target has the item.
     Extra,
-    /// Both have it.
+    /// Both stores have the item, with different values.
     Differs,
 }
 
-/// What an import tells.
+/// The output and the counters of an import.
 pub(super) struct Report {
     shell: Shell,
     progress: Arc<Progress>,
     begun: Duration,
     rows: Mutex<u64>,
-    /// Versions that were written, that were deleted, and that both stores have in the end.
+    /// The numbers of versions that were copied, that were deleted, and that both stores have at the end.
     pub(super) copied: AtomicU64,
     pub(super) deleted: AtomicU64,
     pub(super) same: AtomicU64,
-    /// Identities that both have in the end.
+    /// The number of identities that both stores have at the end.
     pub(super) identities: AtomicU64,
     /// Whether a key has changed while it was copied.
     pub(super) was_overtaken: AtomicBool,
@@ -84,14 +84,14 @@ impl Report {
         })
     }
 
-    /// Tells what was done so far, unless that is what was `told` last.
+    /// Prints the progress, unless the count still equals `told`, the last count printed.
     pub(super) fn tell_news(&self, told: &mut Option<u64>) -> Result<()> {
         let summary = self.summary("progress");
         let done = summary.copied + summary.deleted;
         if told.replace(done) == Some(done) { Ok(()) } else { self.shell.output.tell(&summary, || summary.work()) }
     }
 
-    /// Ends the table; returns how many rows it has.
+    /// Prints the summary, and returns the number of differences.
     pub(super) fn finish(&self, options: &ImportOptions) -> Result<u64> {
         let summary = self.summary("summary");
         self.shell.output.tell(&summary, || {

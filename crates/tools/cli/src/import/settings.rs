@@ -1,4 +1,5 @@
-//! Buckets and their configurations. Each is read back, so that what the new store passes over is a difference, too.
+//! Imports buckets and their configurations. Each configuration is read back, so a value that the target ignores is
+//! reported as a difference.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,19 +19,19 @@ use crate::{Error, Result};
 /// When a configuration is set.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// It decides how objects are stored, or protects them.
+    /// For configurations that determine how objects are stored, or that protect them.
     BeforeObjects,
-    /// It could expire objects that are half copied, or lock the import out.
+    /// For configurations that could expire partly copied objects, or deny the import access.
     AfterObjects,
 }
 
 /// A configuration of a bucket.
 struct Setting {
-    /// Its name in requests.
+    /// The subresource name in requests.
     name: &'static str,
-    /// The root of its document.
+    /// The root element of the XML document.
     root: &'static str,
-    /// Its file in MinIO's export, if that has it.
+    /// The file name in MinIO's export, if the export contains this configuration.
     file: Option<&'static str>,
 }
 
@@ -38,7 +39,7 @@ const fn setting(name: &'static str, root: &'static str, file: Option<&'static s
     Setting { name, root, file }
 }
 
-/// In the order in which they can be set; the first [`EARLY_COUNT`] before the objects.
+/// All configurations, in dependency order. The first [`EARLY_COUNT`] are set before objects are copied.
 const SETTINGS: [Setting; 15] = [
     setting("versioning", "VersioningConfiguration", Some("versioning.xml")),
     setting("object-lock", "ObjectLockConfiguration", Some("object-lock.xml")),
@@ -58,12 +59,13 @@ const SETTINGS: [Setting; 15] = [
 ];
 const EARLY_COUNT: usize = 4;
 
-/// ACLs grant nothing in MinIO. Without this block, anybody who may write an object here could publish it.
+/// ACLs grant nothing in MinIO. Without this block, any user who may write an object in the target could make it
+/// public.
 const IGNORE_PUBLIC_ACLS: &[u8] =
     b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>";
 
 impl Import {
-    /// Makes a bucket fit for the objects of the old one.
+    /// Creates and configures the target bucket, so that it can receive the objects of the source.
     pub(super) async fn prepare_bucket(&self, name: &str, exports: &Exports) -> Result<Pair> {
         let (source, target) = (self.source.with_bucket(name), self.target.with_bucket(name));
         let (is_versioned, has_lock) = source.service.versioning_and_lock(name).await.map_err(source.error())?;
@@ -76,7 +78,7 @@ impl Import {
         let pair = Pair { source, target, is_versioned, has_lock, exists: exists || self.acts() };
         if self.acts() {
             self.import_settings(&pair, exports, Stage::BeforeObjects).await?;
-            // Each version would replace the one before it.
+            // Without versioning, each version would replace the previous one.
             if is_versioned && !pair.target.service.versioning_and_lock(name).await.map_err(pair.target.error())?.0 {
                 let message = "it needs versioning as the old bucket has it: enable that".to_owned();
                 return Err(Error::Refused { place: pair.target.shown(), message });
@@ -85,8 +87,8 @@ impl Import {
         Ok(pair)
     }
 
-    /// Names the buckets that only this store has, in an import of all buckets. They may have been removed from the
-    /// old store or created here, so they are differences only in an exact import.
+    /// Reports the buckets that only the target has, in an import of all buckets. They may have been removed from the
+    /// source or created in the target, so they count as differences only in an exact import.
     pub(super) async fn tell_extra_buckets(&self, pairs: &[Arc<Pair>]) -> Result<()> {
         if !self.options.buckets.is_empty() {
             return Ok(());
@@ -110,7 +112,7 @@ impl Import {
         Ok(())
     }
 
-    /// Sets what the bucket lacks. What differs all the same is reported at the later stage.
+    /// Sets the configurations that the bucket lacks. Remaining differences are reported at the later stage.
     pub(super) async fn import_settings(&self, pair: &Pair, exports: &Exports, stage: Stage) -> Result<()> {
         let is_late = stage == Stage::AfterObjects;
         for setting in if is_late { &SETTINGS[..] } else { &SETTINGS[..EARLY_COUNT] } {
@@ -153,7 +155,7 @@ impl Import {
             Ok::<_, Error>(setting.content(found.as_deref()))
         };
         let mut found = if pair.exists { read().await? } else { Vec::new() };
-        // Rules of replication name the targets of the old store, which are not the sites of this one.
+        // Replication rules refer to the source's targets, which are not sites of this store.
         let may_set = self.acts() && setting.name != "replication";
         if found != wanted && may_set && (found.is_empty() || self.options.is_exact && !is_implied) {
             target.service.set_bucket_document(bucket, setting.name, document).await.map_err(target.error())?;
@@ -163,7 +165,7 @@ impl Import {
             Some(_) if found.is_empty() => Some((Kind::Missing, "the setting".to_owned())),
             Some(_) if is_implied => Some((Kind::Differs, "set IgnorePublicAcls: MinIO ignores ACLs".to_owned())),
             Some(value) => Some((Kind::Differs, format!("only the old store has {value}"))),
-            // Other documents get defaults, such as ids of rules.
+            // Other documents may gain default values, such as rule IDs.
             None if setting.name == "policy" && found != wanted => {
                 Some((Kind::Differs, "it says more here".to_owned()))
             }
@@ -171,7 +173,7 @@ impl Import {
         })
     }
 
-    /// Returns the bucket policy that allows no more here, and reports what it leaves out.
+    /// Translates a bucket policy so that it grants no additional access, and reports the omitted parts.
     fn translate_policy(&self, pair: &Pair, exports: &Exports, policy: Bytes) -> Result<Option<Bytes>> {
         let Some(BucketPolicy { document, left_out, denies }) =
             BucketPolicy::translate(&policy).filter(|_| exports.is_minio)
@@ -190,7 +192,7 @@ impl Import {
 }
 
 impl Setting {
-    /// What a document says, however it is written: its values, sorted.
+    /// Returns the sorted values of a document, so that documents can be compared regardless of formatting.
     fn content(&self, document: Option<&[u8]>) -> Vec<String> {
         let Some(document) = document.filter(|document| !document.is_empty()) else { return Vec::new() };
         let mut values = Vec::new();
@@ -209,13 +211,13 @@ impl Setting {
 
 fn collect_values(parent: &str, element: &Element, values: &mut Vec<String>) {
     let (name, text) = (element.name(), element.text().trim());
-    // What stores say unasked.
+    // Stores add these default values on their own.
     let is_default = matches!(
         (name, text),
         (_, "" | "false") | ("ExpiryUpdatedAt", _) | ("Payer", "BucketOwner") | ("MfaDelete", "Disabled")
     );
     if !is_default {
-        // The prefix of a rule may stand within its filter or beside it.
+        // The prefix of a rule may be inside or outside its filter.
         let parent = if name == "Prefix" { "Filter" } else { parent };
         values.push(format!("{parent}/{name} {}", text.replace(".000Z", "Z")));
     }

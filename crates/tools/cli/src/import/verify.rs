@@ -1,4 +1,5 @@
-//! What listings do not show: the locks of each version, and on request its bytes, metadata and tags.
+//! Compares the properties that listings omit: the locks of each version and, on request, its content, metadata and
+//! tags.
 
 use s3_client::{Checksum, Details};
 use s3_wire::timestamp;
@@ -24,7 +25,7 @@ impl Import {
             let target = pair.target.at_version(here);
             let ((their_sum, theirs), (our_sum, ours)) =
                 (self.read(&pair.source.at_version(there)).await?, self.read(&target).await?);
-            // An object without a type gets one.
+            // The target adds a default content type, so it may have more attributes.
             let has_attributes = theirs.attributes.iter().all(|(name, value)| ours.attributes.get(name) == Some(value));
             let fixed = [("content", their_sum == our_sum), ("metadata", has_attributes)];
             let mut differing: Vec<_> = fixed.into_iter().filter(|(_, same)| !same).map(|(name, _)| name).collect();
@@ -45,7 +46,7 @@ impl Import {
         Ok(())
     }
 
-    /// Returns what is compared of a version. Without `verifies` that is only its locks.
+    /// Returns the properties of a version that are compared. Without `verifies`, these are only its locks.
     async fn read(&self, version: &Remote) -> Result<(Option<Checksum>, Details)> {
         let Remote { service, .. } = version;
         if self.options.verifies {
@@ -59,7 +60,7 @@ impl Import {
     }
 }
 
-/// What can change about a version, as it is set.
+/// Returns the XML documents that set the mutable properties of a version.
 fn documents(details: &Details) -> [(&'static str, String); 3] {
     let [mut tagging, mut retention, mut hold] = ["Tagging", "Retention", "LegalHold"].map(Writer::new);
     tagging.open("TagSet");

@@ -1,4 +1,4 @@
-//! [`Archive`]: the files of an export, in memory.
+//! [`Archive`]: the files of a MinIO export, unpacked in memory.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,13 +10,13 @@ use serde::de::DeserializeOwned;
 
 use super::{Error, Result};
 
-/// The files of an export. None of them is ever written to a disk.
+/// The files of an export. They are never written to disk.
 pub(crate) struct Archive {
-    /// By folder and name.
+    /// The content of each file, keyed by `folder/name`.
     files: BTreeMap<String, Vec<u8>>,
 }
 
-/// Newer releases say `size`.
+/// A bucket quota. Newer MinIO releases use the field `size`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Quota {
@@ -25,20 +25,20 @@ struct Quota {
 }
 
 impl Archive {
-    /// Most bytes of an archive, and of all its files together.
+    /// The maximum size of an archive, and of all its unpacked files together, in bytes.
     pub(crate) const SIZE_MAX: usize = 256 << 20;
 
     /// Unpacks a ZIP archive.
     ///
     /// # Errors
     ///
-    /// [`Error::Zip`], [`Error::Unreadable`].
+    /// Returns [`Error::Zip`] for an invalid archive, and [`Error::Unreadable`] for a file that cannot be unpacked.
     pub(crate) fn unpack(bytes: &[u8]) -> Result<Self> {
         let zip = ZipArchive::from_slice(bytes)?;
         let (mut files, mut left) = (BTreeMap::new(), Self::SIZE_MAX);
         for entry in zip.entries() {
             let entry = entry?;
-            // Who has edited an export packs it again with a folder around it, or on Windows.
+            // An edited export may have been repacked with an enclosing folder, or with Windows path separators.
             let path = String::from_utf8_lossy(entry.file_path().as_ref()).replace('\\', "/");
             let name = path.rmatch_indices('/').nth(1).map_or(path.as_str(), |(at, _)| &path[at + 1..]);
             let file = zip.get_entry(entry.wayfinder())?;
@@ -55,21 +55,21 @@ impl Archive {
         Ok(Self { files })
     }
 
-    /// Whether it has any file of a bucket.
+    /// Returns whether the archive contains any file of `bucket`.
     pub(crate) fn has_bucket(&self, bucket: &str) -> bool {
         self.files.keys().any(|name| name.split('/').next() == Some(bucket))
     }
 
-    /// A file of a bucket, such as `policy.json`, in UTF-8 if it is text.
+    /// Returns a file of a bucket, such as `policy.json`. Text is converted to UTF-8.
     pub(crate) fn bucket_file(&self, bucket: &str, file: &str) -> Option<Vec<u8>> {
         self.file(&format!("{bucket}/{file}"))
     }
 
-    /// How many bytes a bucket may hold, if that is limited.
+    /// Returns the quota of a bucket in bytes, if it has one.
     ///
     /// # Errors
     ///
-    /// [`Error::Malformed`].
+    /// Returns [`Error::Malformed`] if the quota file is invalid.
     pub(crate) fn quota(&self, bucket: &str) -> Result<Option<u64>> {
         let Quota { quota, size } = self.json(&format!("{bucket}/quota.json"))?.unwrap_or_default();
         Ok([size, quota].into_iter().find(|limit| 0 < *limit))

@@ -1,4 +1,4 @@
-//! Bucket policies of another store, as policies that allow no more here.
+//! Translates the bucket policies of a migration source, so that they grant no additional access in Stonecrop.
 
 use std::collections::BTreeSet;
 
@@ -9,13 +9,13 @@ use serde_json::{Map, Value, json};
 use super::condition;
 use super::policy::{actions_beside, allows, also_denied, list, translate_requests};
 
-/// A bucket policy of MinIO in the terms of this store.
+/// A MinIO bucket policy, translated for Stonecrop.
 pub(crate) struct BucketPolicy {
-    /// `None` if no statement is left.
+    /// The translated policy, or `None` if no statement remains.
     pub(crate) document: Option<Vec<u8>>,
     /// The reasons for which statements or actions are left out.
     pub(crate) left_out: BTreeSet<String>,
-    /// Whether it has a `Deny`, which also applies to signed requests here.
+    /// Whether the policy has a `Deny`, which in Stonecrop also applies to signed requests.
     pub(crate) denies: bool,
 }
 

@@ -1,4 +1,5 @@
-//! Conditions whose keys have other values in MinIO (`getConditionValues` in its `cmd/bucket-policy.go`).
+//! Translates the policy conditions whose keys have different values in MinIO (`getConditionValues` in its
+//! `cmd/bucket-policy.go`).
 
 use iam::condition::ConditionKey;
 use serde_json::{Map, Value, json};

@@ -1,34 +1,34 @@
-//! Why an export cannot be read.
+//! The errors of reading a MinIO export.
 
-/// Why an export cannot be read. Export it again.
+/// Why an export cannot be read. The remedy is a new export.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// The archive itself.
+    /// The archive is not a valid ZIP file.
     #[error("it is no intact ZIP archive ({0})")]
     Zip(#[from] rawzip::Error),
-    /// One of its files.
+    /// A file in the archive cannot be unpacked.
     #[error("{file:?} is damaged or encrypted, or the archive unpacks to more than 256 MiB")]
     Unreadable {
         /// The file in the archive.
         file: String,
     },
-    /// It is an export of something else.
+    /// A required file is missing, so this is probably another kind of export.
     #[error("it has no {file}")]
     Missing {
         /// The file in the archive.
         file: String,
     },
-    /// What the parser says is left out: it may quote a secret.
+    /// A file cannot be parsed. The parser's message is omitted, because it may quote a secret.
     #[error("{file:?} is not as MinIO writes it, at line {line}, column {column}")]
     Malformed {
         /// The file in the archive.
         file: String,
-        /// Counted from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// Counted from 1.
+        /// The column number, starting at 1.
         column: usize,
     },
 }
 
-/// Result of this crate.
+/// The result type of this module.
 pub(crate) type Result<T> = std::result::Result<T, Error>;

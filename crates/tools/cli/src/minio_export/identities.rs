@@ -1,7 +1,8 @@
-//! The export of MinIO's IAM as identities of this store.
+//! Converts MinIO's IAM export to Stonecrop identities.
 //!
-//! A user becomes a user with one key of the same name. A service account becomes a further key of its parent; one with
-//! a policy of its own, or of the root user, becomes a user with its parent's policies and its own as boundary.
+//! A user becomes a user with one access key of the same name. A service account becomes an additional key of its
+//! parent. A service account that has its own policy, or belongs to the root user, becomes a separate user instead.
+//! That user has the parent's policies, and the account's own policy as its permissions boundary.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,23 +15,24 @@ use serde_json::{Value, json};
 use super::policy::{self, Translated};
 use super::{Archive, Error, Result};
 
-/// The policy that stands for the rights of MinIO's root user.
+/// The name of the policy that represents the permissions of MinIO's root user.
 const ROOT_POLICY: &str = "minio-root";
 
-/// What an export comes to.
+/// The result of translating an IAM export.
 #[derive(Default)]
 pub(crate) struct Identities {
-    /// What to make, by name, each behind what it needs. That may be missing: then it must not be made.
+    /// The identities to create, with their names, in dependency order. An identity must not be created if one of its
+    /// dependencies is missing.
     pub(crate) entries: Vec<(String, Identity)>,
-    /// What does not come along as it was.
+    /// The items that cannot be imported unchanged.
     pub(crate) remarks: Vec<Remark>,
 }
 
-/// Something that does not come along as it was.
+/// An item that cannot be imported unchanged.
 pub(crate) struct Remark {
-    /// What it is about, such as `policy readers`.
+    /// The affected item, such as `policy readers`.
     pub(crate) subject: String,
-    /// What is left out, and why.
+    /// The omitted part and the reason.
     pub(crate) text: String,
 }
 
@@ -60,7 +62,7 @@ struct ServiceAccount {
 
 #[derive(Deserialize)]
 struct Mapping {
-    /// Names between commas.
+    /// A comma-separated list of policy names.
     policy: String,
 }
 
@@ -74,11 +76,12 @@ struct Export {
 }
 
 impl Identities {
-    /// Reads an export of IAM. `asker` is an access key of that store: if it is no user's, it is taken for the root's.
+    /// Reads an IAM export. `asker` is an access key of the source. If it belongs to no user, it is assumed to be the
+    /// root key.
     ///
     /// # Errors
     ///
-    /// [`Error::Missing`], [`Error::Malformed`].
+    /// Returns [`Error::Missing`] or [`Error::Malformed`] if a file is absent or invalid.
     pub(crate) fn read(archive: &Archive, asker: Option<&str>) -> Result<Self> {
         let export = Export {
             policies: asset(archive, "policies")?,
@@ -141,7 +144,7 @@ impl Identities {
         if owner.is_none() && root != Some(&parent) {
             return Err("its parent is neither a user of the export nor the root user that asks");
         }
-        // Two ways to say never.
+        // Both dates mean that the key never expires.
         let expiration = expiration.filter(|date| !date.starts_with("0001-") && !date.starts_with("1970-01-01"));
         let expires = expiration.map(|date| timestamp::parse_rfc_3339(&date).ok_or("its expiration is no date"));
         let expires = expires.transpose()?.map(|expires| expires.0);
@@ -159,7 +162,7 @@ impl Identities {
         Ok(())
     }
 
-    /// Adds a user who may do what `parent` may, within `limit`.
+    /// Adds a user that has the permissions of `parent`, with `limit` as its permissions boundary.
     fn add_deputy(
         &mut self,
         export: &Export,
@@ -192,7 +195,7 @@ impl Identities {
 }
 
 impl Export {
-    /// Names of policies that were removed mean nothing.
+    /// Returns the policy names of a mapping, without those of removed policies.
     fn mapped(&self, mapping: Option<&Mapping>) -> BTreeSet<String> {
         let names = mapping.into_iter().flat_map(|mapping| mapping.policy.split(',')).map(str::trim);
         names.filter(|name| self.policies.contains_key(*name)).map(str::to_owned).collect()
@@ -202,7 +205,8 @@ impl Export {
         self.mapped(self.of_groups.get(group))
     }
 
-    /// MinIO denies all requests of the members of a disabled group (`policyDBGet` in its `cmd/iam-store.go`).
+    /// Returns whether a user is enabled. MinIO denies all requests of the members of a disabled group (`policyDBGet`
+    /// in its `cmd/iam-store.go`).
     fn is_enabled(&self, user: &str) -> bool {
         is_on(&self.users[user].status) && self.disabled_group_of(user).is_none()
     }
@@ -217,7 +221,7 @@ impl Export {
     }
 }
 
-/// A policy as it holds for `user`, for somebody of another name.
+/// Substitutes `user` for `${aws:username}`, so that the policy has the same effect for a user with another name.
 fn for_user(policy: &Value, user: &str) -> std::result::Result<Value, &'static str> {
     let mut text = policy.to_string();
     if !user.contains(['"', '\\', '*', '?', '$']) {
@@ -227,7 +231,7 @@ fn for_user(policy: &Value, user: &str) -> std::result::Result<Value, &'static s
     personal.ok_or("it has a policy of its own, and a condition on the name of its parent")
 }
 
-/// No file may be missing: it might have what denies.
+/// Reads one file of the IAM export. A missing file is an error, because it might contain denials.
 fn asset<T: DeserializeOwned>(archive: &Archive, name: &str) -> Result<BTreeMap<String, T>> {
     let file = format!("iam-assets/{name}.json");
     let found: Option<Option<_>> = archive.json(&file)?;

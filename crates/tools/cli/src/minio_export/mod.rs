@@ -1,11 +1,11 @@
-//! What MinIO exports of itself, in the terms of this store.
+//! Reads MinIO's exports and translates them for Stonecrop.
 //!
-//! An [`Archive`] is what `mc admin cluster iam export` or `mc admin cluster bucket export` writes. `identities` turns
-//! the first into policies, groups, users and keys, with `policy` and `condition` for the words that mean something
-//! else here. A [`BucketPolicy`] is translated by the same rules.
+//! An [`Archive`] is the output of `mc admin cluster iam export` or `mc admin cluster bucket export`. `identities`
+//! converts the IAM export to policies, groups, users and keys. `policy` and `condition` translate the policy elements
+//! that have a different meaning in Stonecrop. A [`BucketPolicy`] is translated by the same rules.
 //!
-//! Invariants: nobody may do more here than there; what is left out for that is said. No secret is part of any message.
-//! This module does no I/O.
+//! Invariants: no identity gains a permission that it lacks in MinIO. Everything that is omitted for that reason is
+//! reported. No message contains a secret. This module does no I/O.
 
 mod archive;
 mod bucket_policy;

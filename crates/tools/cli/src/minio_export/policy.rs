@@ -1,7 +1,7 @@
-//! A policy of MinIO as one that allows no more here.
+//! Translates a MinIO policy, so that it grants no additional access in Stonecrop.
 //!
-//! What is not understood of an `Allow` is left out. What is not understood of a `Deny` cannot be: then the whole
-//! policy is refused, and with it everybody who has it.
+//! Unsupported parts of an `Allow` are omitted. Omitting part of a `Deny` would widen access, so the whole policy is
+//! rejected in that case, together with every identity that has it.
 
 use std::collections::BTreeSet;
 
@@ -40,16 +40,16 @@ const PREREQUISITES: [(&str, &str); 4] = [
     ("s3:DeleteObjectVersionTagging", "s3:DeleteObjectTagging"),
 ];
 
-/// A policy in the words of this store.
+/// A policy that was translated for Stonecrop.
 #[derive(Clone, Debug)]
 pub(super) struct Translated {
-    /// The same text for the same policy, though MinIO writes its sets in any order.
+    /// The policy in canonical form. MinIO writes its sets in arbitrary order.
     pub(super) document: String,
-    /// What is unknown here, and is not allowed therefore.
+    /// The elements that Stonecrop does not support, and therefore does not allow.
     pub(super) left_out: BTreeSet<String>,
 }
 
-/// The error says what keeps the policy from being taken over.
+/// Translates a policy. The error explains why it cannot be imported.
 pub(super) fn translate(policy: &Value) -> Result<Translated, String> {
     let (mut statements, mut left_out) = (Vec::new(), BTreeSet::new());
     let all = list(&policy["Statement"]);
@@ -86,13 +86,13 @@ pub(super) fn actions_beside(statement: &Map<String, Value>, all: &[Value]) -> V
     covered_by(alike.flat_map(|other| list(&other["Action"])).filter_map(Value::as_str))
 }
 
-/// What is left of a statement.
+/// Translates a statement. Returns `None` if nothing remains of it.
 fn translate_statement(
     mut statement: Map<String, Value>,
     beside: &[&str],
     unknown: &mut BTreeSet<String>,
 ) -> Option<Value> {
-    // Names of statements need not be unique there.
+    // Statement IDs need not be unique in MinIO.
     statement.retain(|name, value| name != "Sid" && !list(value).is_empty());
     translate_requests(&mut statement, beside, unknown)?;
     if allows(&statement) && statement.contains_key("Resource") {
@@ -179,7 +179,7 @@ fn buckets_matched_by(resource: &str) -> Option<&str> {
         .filter(|buckets| !buckets.contains('/') && !buckets.ends_with(':'))
 }
 
-/// The actions of S3 among those `named`. Those of MinIO's own APIs are about nothing that exists here.
+/// Returns the S3 actions among `named`. MinIO's `admin:` and `kms:` actions do not apply to Stonecrop and are dropped.
 fn actions<'a>(named: &'a Value, unknown: &mut BTreeSet<String>) -> BTreeSet<&'a str> {
     let mut known = BTreeSet::new();
     for action in list(named).iter().map(|action| action.as_str().unwrap_or_default()) {
@@ -193,7 +193,7 @@ fn actions<'a>(named: &'a Value, unknown: &mut BTreeSet<String>) -> BTreeSet<&'a
     known
 }
 
-/// The elements of a list, or of one without brackets.
+/// Returns the elements of a JSON array. A single value is treated as an array of one.
 pub(super) fn list(value: &Value) -> &[Value] {
     match value {
         Value::Null => &[],
@@ -202,7 +202,7 @@ pub(super) fn list(value: &Value) -> &[Value] {
     }
 }
 
-/// A part of a policy with all its sets in order.
+/// Returns a policy element with all its arrays and objects sorted.
 pub(crate) fn sorted(value: Value) -> Value {
     match value {
         Value::Array(elements) => {

@@ -1,4 +1,4 @@
-//! Changes page by page, as diffs, restores and merges answer them; and `diff --changes`.
+//! Pagination of the changes that diffs, restores and merges return, and the `diff --changes` command.
 
 use std::path::Path;
 
@@ -12,24 +12,24 @@ use super::{Parameters, Past, ask};
 use crate::place::{Place, Remote};
 use crate::{Error, Result};
 
-/// A request that is repeated until its last page.
+/// A paginated request for changes.
 pub(super) struct Pages<'a> {
     bucket: &'a Remote,
     method: Method,
     name: &'static str,
     parameters: Parameters,
     pub(super) has_ended: bool,
-    /// Of the pages so far.
+    /// The totals of the pages so far.
     pub(super) tally: Tally,
-    /// The snapshot that undoes them, if the server has named one.
+    /// The snapshot that undoes the changes, if the server has returned one.
     pub(super) undo: Option<String>,
     /// The last warning of the server.
     pub(super) warning: Option<String>,
-    /// What the dry run of an atomic restore has counted.
+    /// The versions that an atomic restore would remove, as counted by its dry run.
     pub(super) removed_versions: Option<RemovedVersions>,
 }
 
-/// Numbers of keys.
+/// The number of keys with each outcome.
 #[derive(Clone, Copy, Default, Serialize)]
 pub(super) struct Tally {
     added: u64,
@@ -55,7 +55,7 @@ impl<'a> Pages<'a> {
         }
     }
 
-    /// What turns the bucket `from` into `to`, among the keys that `to` names.
+    /// Creates the request for the changes from the bucket `from` to `to`, limited to the keys that `to` selects.
     pub(super) fn diff(from: &str, to: &'a Remote) -> Self {
         Self::new(to, Method::GET, "diff", [("from", from.to_owned())].into_iter().chain(selection(to)).collect())
     }
@@ -68,7 +68,7 @@ impl<'a> Pages<'a> {
         Ok(Some(self.take(page)))
     }
 
-    /// Counts a page, and goes on behind it.
+    /// Adds a page to the totals, advances the cursor, and returns the page's changes.
     pub(super) fn take(&mut self, page: ChangePage) -> Vec<Change> {
         self.has_ended = page.next.is_none() && page.checked.is_none();
         self.undo = page.undo.or(self.undo.take());
@@ -102,7 +102,7 @@ impl Tally {
         format!("{} added, {} replaced, {} deleted", number(self.added), number(self.replaced), number(self.deleted))
     }
 
-    /// Fails if keys were left alone that should have changed.
+    /// Fails if keys were skipped or had conflicts.
     pub(super) fn check_complete(&self) -> Result<()> {
         match self.skipped + self.conflicts {
             0 => Ok(()),
@@ -111,17 +111,17 @@ impl Tally {
     }
 }
 
-/// The parameter for the keys that a name stands for: all below it if it ends in a slash, otherwise one.
+/// Returns the query parameter that selects the keys: a prefix if the name ends in a slash, otherwise a single key.
 pub(super) fn selection(keys: &Remote) -> Option<(&'static str, String)> {
     (!keys.key.is_empty()).then(|| (if keys.key.ends_with('/') { "prefix" } else { "key" }, keys.key.clone()))
 }
 
-/// Whether a restore or a merge has left a key alone without being told to.
+/// Returns whether a restore or a merge has left a key unchanged because of a conflict or a concurrent write.
 pub(super) fn is_left(change: &Change) -> bool {
     matches!(change.outcome, Some(Outcome::Conflict | Outcome::Skipped))
 }
 
-/// What has happened to a key.
+/// Returns the label for the outcome of a change.
 pub(super) fn word(change: &Change) -> &'static str {
     match (change.outcome, change.change) {
         (Some(Outcome::Kept), _) => "kept",
@@ -134,17 +134,17 @@ pub(super) fn word(change: &Change) -> &'static str {
 }
 
 impl Past {
-    /// Tells what has changed from one state of a bucket to another; returns how many keys have.
+    /// Prints the changes between two states of a bucket, and returns the number of changed keys.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn diff_changes(&self, first: &str, second: &str) -> Result<u64> {
         let (first, second) = self.folders_named(first, second)?;
         Ok(self.tell_changes(&mut Pages::diff(&first.bucket, &second), |_| true).await?.changed())
     }
 
-    /// Whether `text` is the bare name of a snapshot, and no path that exists.
+    /// Returns whether `text` is a snapshot name without `s3://`, and is not an existing local path.
     pub fn names_snapshot(&self, text: &str) -> bool {
         let first = text.split('/').next().unwrap_or_default();
         let is_path = matches!(Place::parse(&self.services, text), Ok(Place::Local(_)));
@@ -159,7 +159,7 @@ impl Past {
         Ok((first, second))
     }
 
-    /// Goes through all pages, and tells the changes that are `wanted`.
+    /// Fetches all pages, and prints the changes that `wanted` selects.
     pub(super) async fn tell_changes(&self, pages: &mut Pages<'_>, wanted: fn(&Change) -> bool) -> Result<Tally> {
         while let Some(changes) = pages.next().await? {
             changes.iter().filter(|change| wanted(change)).try_for_each(|change| self.tell_change(change))?;

@@ -1,4 +1,4 @@
-//! `snapshot list --deleted` and `fork --deleted`: the snapshots that deleted buckets have left.
+//! `snapshot list --deleted` and `fork --deleted`: access to the remaining snapshots of deleted buckets.
 
 use s3_client::printable;
 
@@ -11,7 +11,7 @@ impl Past {
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn list_deleted(&self, bucket: Option<&str>) -> Result<()> {
         let former = match Remote::parse(&self.services, bucket.unwrap_or("s3://")) {
             Ok(service) if service.bucket.is_empty() => service,
@@ -30,11 +30,11 @@ impl Past {
         Ok(())
     }
 
-    /// Forks the newest snapshot that a deleted bucket of this name has left, or the newest one called `at`.
+    /// Forks the newest snapshot of a deleted bucket with this name, or the newest snapshot called `at`.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn fork_deleted(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
         let former = self.bucket_named(source)?;
         for bucket in deleted_as(&former).await?.iter().rev() {
@@ -61,7 +61,7 @@ async fn unless_gone<T: Default>(bucket: &Remote, result: Result<T>) -> Result<T
     if is_gone { Ok(T::default()) } else { result }
 }
 
-/// The deleted buckets that were called `former`, or all of a service; the oldest first.
+/// Returns the deleted buckets that were called `former`, oldest first. An empty name selects all of the service.
 async fn deleted_as(former: &Remote) -> Result<Vec<Remote>> {
     let prefix = if former.bucket.is_empty() { "deleted_".to_owned() } else { format!("deleted_{}_", former.bucket) };
     let mut buckets = former.service.buckets_starting(&prefix).await.map_err(former.error())?;

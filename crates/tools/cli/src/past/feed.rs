@@ -10,16 +10,16 @@ use super::{Past, ask, shown_time};
 use crate::place::Remote;
 use crate::{Error, Result};
 
-/// How often somebody who follows asks; and while the service is away.
+/// The polling interval when following the feed. The next constant is the retry interval during an outage.
 const LOOK_PERIOD: Duration = Duration::from_millis(250);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
 impl Past {
-    /// Tells the changes behind a cursor, or all that the feed has.
+    /// Prints the changes after a cursor, or all changes in the feed.
     ///
     /// # Errors
     ///
-    /// What is wrong with the name, and what the service says.
+    /// Fails if the name is invalid or a request fails.
     pub async fn list_changes(&self, name: &str, after: Option<String>) -> Result<()> {
         let keys = self.keys_named(name)?;
         let mut page = self.tell_page(&keys, after).await?;
@@ -29,11 +29,11 @@ impl Past {
         Ok(())
     }
 
-    /// Tells the changes behind a cursor, or from now on, as they happen. Waits for a service that has gone away.
+    /// Prints changes as they happen, starting after a cursor or now. Retries while the service is unavailable.
     ///
     /// # Errors
     ///
-    /// As [`Past::list_changes`].
+    /// Fails like [`Past::list_changes`].
     pub async fn follow_changes(&self, name: &str, after: Option<String>) -> Result<()> {
         let keys = self.keys_named(name)?;
         let mut page = self.tell_page(&keys, after.or_else(|| Some("now".to_owned()))).await?;

@@ -1,4 +1,4 @@
-//! `fork`, `merge`, `du --own` and `rb --with-objects`.
+//! The `fork`, `merge`, `du --own` and `rb --with-objects` commands.
 
 use http::Method;
 use s3_client::{count, number, printable};
@@ -18,16 +18,16 @@ pub struct MergeOptions {
     pub conflicts: Option<String>,
     /// Whether objects are merged although their encryption key or too many shards are missing.
     pub allows_unreadable: bool,
-    /// Whether anything changes at all.
+    /// Whether this is a dry run.
     pub mode: Mode,
 }
 
 impl Past {
-    /// Makes a bucket with all that `source` has, or had in its snapshot `at`.
+    /// Creates a fork of `source`, or of its snapshot `at`.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn fork(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
         let (mut source, fork) = self.buckets_named(source, fork)?;
         if let Some(name) = at {
@@ -38,17 +38,17 @@ impl Past {
         self.output.tell(&event, || format!("made {} as a fork of {}", fork.shown(), source.shown()))
     }
 
-    /// As `du`, of the current objects that forks have not inherited.
+    /// Prints the usage like `du`, but only of the current objects that each fork has not inherited.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says: also that there is no snapshot `forked`.
+    /// Fails if a name is invalid, the snapshot `forked` does not exist, or a request fails.
     pub async fn own_usage(&self, forks: &[String], depth: usize) -> Result<()> {
         for fork in forks {
             let (fork, mut folders) = (self.keys_named(fork)?.as_folder(), FolderSizes::new(depth));
             let mut pages = Pages::diff(&format!("{}--at-forked", fork.bucket), &fork);
             while let Some(changes) = pages.next().await? {
-                // Sides are equal where only tags, or the like, have changed.
+                // `before` and `after` are equal if only tags or similar attributes have changed.
                 for change in changes.iter().filter(|change| change.before != change.after) {
                     if let (Some(object), Some(name)) = (&change.after, change.key.strip_prefix(&fork.key)) {
                         folders.add(name, object.size);
@@ -60,11 +60,12 @@ impl Past {
         Ok(())
     }
 
-    /// Gives `target` what has changed in a fork.
+    /// Merges the changes of a fork into `target`.
     ///
     /// # Errors
     ///
-    /// [`Error::Conflicts`] if there are any and no side wins; what is wrong with a name, and what the service says.
+    /// Returns [`Error::Conflicts`] if there are conflicts and no winning side was chosen. Also fails if a name is
+    /// invalid or a request fails.
     pub async fn merge(&self, fork: &str, target: &str, options: MergeOptions) -> Result<()> {
         let MergeOptions { conflicts, allows_unreadable, mode } = options;
         let (fork, target) = self.buckets_named(fork, target)?;
@@ -82,7 +83,7 @@ impl Past {
         };
         let (what, mut trial) =
             (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
-        // The dry run also has the server check all pages against policies, the quota, keys and shards.
+        // In the dry run, the server also checks all pages against policies, the quota, encryption keys and shards.
         let tally = self.tell_changes(&mut trial, if mode == Mode::DryRun { |_| true } else { is_left }).await?;
         if let Some(warning) = &trial.warning {
             self.output.notice(&printable(warning));
@@ -111,11 +112,11 @@ impl Past {
         tally.check_complete()
     }
 
-    /// Removes buckets with all their objects, each in one step.
+    /// Removes buckets with all their objects. Each removal is atomic.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn remove_with_objects(&self, buckets: &[String], consent: Consent) -> Result<()> {
         let buckets: Result<Vec<_>> = buckets.iter().map(|bucket| self.bucket_named(bucket)).collect();
         for bucket in buckets? {

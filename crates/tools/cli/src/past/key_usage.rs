@@ -10,11 +10,11 @@ use crate::place::Remote;
 use crate::{Error, Result};
 
 impl Past {
-    /// Lists what needs the key called `name`, or any key.
+    /// Lists the buckets, forks and snapshots that need the encryption key `name`, or any key.
     ///
     /// # Errors
     ///
-    /// Fails if the service refuses or does not know the request.
+    /// Fails if the service refuses or does not support the request.
     pub async fn key_usage(&self, name: Option<&str>) -> Result<()> {
         let service = Remote::parse(&self.services, "s3://")?;
         let mut rows = KeyUsagePage::sum_all(|after| page(&service, after)).await?;

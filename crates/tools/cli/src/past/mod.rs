@@ -1,4 +1,5 @@
-//! [`Past`]: `snapshot`, `restore`, `fork`, `merge`, `changes` and `diff --changes`, which only Stonecrop answers.
+//! [`Past`]: the snapshot commands `snapshot`, `restore`, `fork`, `merge`, `changes` and `diff --changes`. They use S3
+//! extensions that only Stonecrop implements.
 
 mod changes;
 mod deleted;
@@ -28,17 +29,17 @@ use crate::services::Services;
 use crate::text::moment;
 use crate::{Error, Output, Result, Shell};
 
-/// The query of a request.
+/// The query parameters of a request.
 type Parameters = Vec<(&'static str, String)>;
 
-/// Whether a command may do what needs a second thought.
+/// Whether a destructive command prompts for confirmation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Consent {
-    /// It asks.
+    /// Always prompt.
     Ask,
-    /// It asks if there is a terminal: scripts have always done this without `--yes`.
+    /// Prompt only on a terminal, because existing scripts run the command without `--yes`.
     AskOnTerminal,
-    /// It may.
+    /// Proceed without a prompt.
     Given,
 }
 
@@ -50,14 +51,14 @@ pub struct Past {
 }
 
 impl Shell {
-    /// The commands for snapshots and forks.
+    /// Returns the commands for snapshots and forks.
     pub fn past(&self) -> Past {
         Past { env: self.env.clone(), services: self.services.clone(), output: self.output.clone() }
     }
 }
 
 impl Past {
-    /// A bucket, or keys in it. As no file can be meant, `s3://` may be left out.
+    /// Parses a bucket with an optional key. `s3://` may be omitted, because the argument cannot be a local path.
     pub(crate) fn keys_named(&self, text: &str) -> Result<Remote> {
         match Place::parse(&self.services, text)? {
             Place::Remote(remote) => remote.in_bucket(),
@@ -74,7 +75,7 @@ impl Past {
         }
     }
 
-    /// Two buckets of one service.
+    /// Parses two bucket names, which must be in the same service.
     fn buckets_named(&self, first: &str, second: &str) -> Result<(Remote, Remote)> {
         let (first, second) = (self.bucket_named(first)?, self.bucket_named(second)?);
         if first.service.is_same(&second.service) {
@@ -84,14 +85,14 @@ impl Past {
         }
     }
 
-    /// A name for the snapshot before a restore or a merge that no other command uses.
+    /// Returns a unique name for the undo snapshot of a restore or a merge.
     fn undo_name(&self, command: &str) -> String {
         format!("before-{command}-{:012x}", self.env.random_u128() >> 80)
     }
 }
 
 impl Consent {
-    /// Goes on only if the answer to `question` is yes.
+    /// Prompts with `question` if confirmation is required, and succeeds only if the user agrees.
     ///
     /// # Errors
     ///
@@ -110,7 +111,7 @@ impl Consent {
     }
 }
 
-/// Sends the request `name` about a bucket, and reads its answer. An empty one is `()`.
+/// Sends the S3 extension request `name` for a bucket, and decodes the response. An empty body decodes as `()`.
 pub(crate) async fn ask<T: DeserializeOwned>(
     bucket: &Remote,
     method: Method,
@@ -126,7 +127,7 @@ fn decode<T: DeserializeOwned>(bucket: &Remote, answer: s3_client::Result<bytes:
         .map_err(|_| Error::NoPast { place: bucket.shown() })
 }
 
-/// These codes have several meanings here, and only the server's words tell which.
+/// Converts the error of an extension request. Some codes have several meanings here, so the server's message is kept.
 fn refused(bucket: &Remote, error: s3_client::Error) -> Error {
     const CODES: [&str; 3] = ["AccessDenied", "NoSuchBucket", "BucketAlreadyOwnedByYou"];
     match error.refusal().filter(|refusal| CODES.contains(&refusal.code.as_str())) {
@@ -139,7 +140,7 @@ async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
     ask(bucket, Method::GET, "snapshots", &[]).await
 }
 
-/// A time of an answer as people read it.
+/// Formats a timestamp from a response for display.
 pub(crate) fn shown_time(time: &str) -> String {
     timestamp::parse_any(time).map(moment).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! `diff --renames`: a key that was deleted and one that was added with the same content are one change.
+//! `diff --renames`: reports a deleted key and an added key with the same content as one rename.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -10,15 +10,15 @@ use super::Past;
 use super::changes::Pages;
 use crate::Result;
 
-/// Changes among which both keys of a rename must be.
+/// The number of changes in a window. A rename is detected only if both keys are in the same window.
 const WINDOW_SIZE: usize = 100_000;
 
 impl Past {
-    /// As [`Past::diff_changes`], with renames.
+    /// Prints the changes like [`Past::diff_changes`], and detects renames.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn diff_with_renames(&self, first: &str, second: &str) -> Result<u64> {
         let (first, second) = self.folders_named(first, second)?;
         let (mut pages, mut window) = (Pages::diff(&first.bucket, &second), Vec::new());
@@ -47,7 +47,7 @@ impl Past {
     }
 }
 
-/// For added keys, the deletion of the same content. Empty objects have none.
+/// Maps each added key to a deletion with the same size and ETag. Empty objects are not matched.
 fn renames(changes: &[Change]) -> BTreeMap<&String, &Change> {
     let mut deleted: BTreeMap<_, VecDeque<&Change>> = BTreeMap::new();
     for change in changes.iter().filter(|change| change.after.is_none()) {

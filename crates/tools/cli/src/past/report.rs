@@ -1,4 +1,4 @@
-//! `diff --inventory`: the changes as a report of S3 Inventory.
+//! `diff --inventory`: writes the changes as an S3 Inventory report.
 
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue};
@@ -15,11 +15,11 @@ use crate::place::Remote;
 const COLUMNS: [&str; 4] = ["Size", "LastModifiedDate", "ETag", "Change"];
 
 impl Past {
-    /// Writes what [`Past::diff_changes`] tells into the folder `target`, which may be in another service.
+    /// Writes the changes that [`Past::diff_changes`] lists into the folder `target`, which may be in another service.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the services say.
+    /// Fails if a name is invalid or a request fails.
     pub async fn diff_into_inventory(&self, first: &str, second: &str, target: &str) -> Result<()> {
         let (first, second) = self.folders_named(first, second)?;
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
@@ -48,7 +48,7 @@ impl Past {
     }
 }
 
-/// A deleted object is described as it was.
+/// Returns the report columns of a change. A deleted object is described by its former state.
 fn row(change: &Change) -> [String; COLUMNS.len()] {
     let side = change.after.clone().or_else(|| change.before.clone());
     let (size, modified, etag) = side.map(|side| (side.size.to_string(), side.modified, side.etag)).unwrap_or_default();

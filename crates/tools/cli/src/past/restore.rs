@@ -1,4 +1,4 @@
-//! `restore`: a bucket, a folder or a key as it was in a snapshot.
+//! The `restore` command, which returns a bucket, a folder or a key to its state in a snapshot.
 
 use std::time::Duration;
 
@@ -15,21 +15,21 @@ use crate::place::Remote;
 use crate::text::moment;
 use crate::{Error, Mode, Result};
 
-/// How long changes are counted for the question.
+/// The time limit for counting changes for the confirmation prompt.
 const COUNTING_TIME: Duration = Duration::from_secs(1);
 
-/// What to restore to, and how.
+/// The options of a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestoreOptions {
-    /// The name of a snapshot, or a time in UTC; `None` is the state before the last restore or merge.
+    /// The name of a snapshot, or a time in UTC. `None` selects the state before the last restore or merge.
     pub to: Option<String>,
     /// Whether lifecycle rules stay enabled.
     pub keeps_lifecycle: bool,
     /// Whether objects are restored although their encryption key or too many shards are missing.
     pub allows_unreadable: bool,
-    /// Whether anything changes at all.
+    /// Whether this is a dry run.
     pub mode: Mode,
-    /// Whether to ask first.
+    /// Whether to prompt for confirmation.
     pub consent: Consent,
 }
 
@@ -38,7 +38,7 @@ impl Past {
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
         let target = self.keys_named(target)?;
         let snapshot = match &options.to {
@@ -102,7 +102,7 @@ impl Past {
         choose(target, snapshots, undo.as_deref())
     }
 
-    /// Has the server check all pages, so that no later page is refused after an earlier one has changed keys.
+    /// Runs a dry run of all pages on the server, so that no page is refused after an earlier one has changed keys.
     async fn check_restore(&self, target: &Remote, mut parameters: Parameters) -> Result<Option<RemovedVersions>> {
         parameters.push(("dry-run", String::new()));
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
@@ -119,7 +119,8 @@ impl Past {
         let undo = self.undo_name("restore");
         parameters.push(("undo", undo.clone()));
         let first = match target.service.extension(Method::POST, &target.bucket, "restore", &parameters).await {
-            // Only this command knows the name: the request was sent again after its answer was lost.
+            // Only this command knows the undo name, so the request succeeded and was retried after its response was
+            // lost.
             Err(error) if error.refusal().is_some_and(|refusal| refusal.code == "BucketAlreadyOwnedByYou") => {
                 self.output.notice("the answer was lost: look whether lifecycle rules were disabled");
                 ChangePage { atomic: true, ..ChangePage::default() }
@@ -154,12 +155,13 @@ impl Past {
     }
 }
 
-/// Returns the line that says how to undo a restore or a merge. It names the snapshot, so it stays right after others.
+/// Returns the line that explains how to undo a restore or a merge. It names the snapshot, so it stays valid after
+/// later restores.
 pub(super) fn undo_advice(target: &Remote, undo: &str) -> String {
     format!("\nto undo it within 7 days: stonecrop restore {} --to {}", printable(&target.shown()), printable(undo))
 }
 
-/// Returns what follows the numbers of keys if a restore would also remove versions.
+/// Returns the text that follows the key counts if a restore would also remove versions.
 fn removal(removed: Option<RemovedVersions>) -> String {
     match removed {
         None | Some(RemovedVersions { count: 0, exact: true }) => String::new(),
@@ -169,12 +171,13 @@ fn removal(removed: Option<RemovedVersions>) -> String {
     }
 }
 
-/// Whether a request was refused as release 0.6 refuses a parameter that it does not know.
+/// Returns whether this is the error with which release 0.6 rejects an unknown parameter.
 fn is_unknown_parameter(error: &Error) -> bool {
     matches!(error, Error::Service { source, .. } if source.refusal().is_some_and(|it| it.code == "InvalidArgument"))
 }
 
-/// The snapshot that is called `to`, or the last one up to that time. Release 0.6 names none for `--undo`.
+/// Returns the snapshot called `to`, or the last one up to that time. Without `to`, returns the newest undo snapshot,
+/// because release 0.6 does not name one for `--undo`.
 fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result<Snapshot> {
     let mut snapshots = snapshots.into_iter().rev();
     let (found, wanted) = match (to, to.and_then(read_time)) {
@@ -183,7 +186,7 @@ fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result
             (snapshots.find(|snapshot| snapshot.name == name || snapshot.bucket == name), name.to_owned())
         }
         (_, Some(time)) => {
-            // Lists show whole seconds.
+            // Listings show whole seconds.
             let is_earlier = |taken: UnixMillis| taken.0 / 1000 <= time.0 / 1000;
             let found = snapshots.find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(is_earlier));
             (found, format!("from {} UTC or earlier", moment(time)))
@@ -192,7 +195,7 @@ fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result
     found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.at("").shown(), wanted })
 }
 
-/// Reads `2026-12-18 14:55`, the same with seconds, and ISO 8601. No snapshot has such a name.
+/// Parses `2026-12-18 14:55`, the same with seconds, or ISO 8601. No snapshot name has one of these forms.
 pub(crate) fn read_time(text: &str) -> Option<UnixMillis> {
     ["", "Z", ":00Z"].into_iter().find_map(|rest| timestamp::parse_any(&format!("{}{rest}", text.replace(' ', "T"))))
 }

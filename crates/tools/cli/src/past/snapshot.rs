@@ -1,4 +1,4 @@
-//! `snapshot`: create, list, lock, expire, schedule, delete.
+//! The `snapshot` commands: create, list, lock, expire, schedule and delete.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ use crate::{Error, Mode, Result};
 const LOCK_QUESTION: &str = "Nobody can delete a locked snapshot or free its space before the lock ends. Lock?";
 
 impl Past {
-    /// Takes a snapshot, which is called after its time unless it has a `name`.
+    /// Takes a snapshot. Its name defaults to its timestamp.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn take_snapshot(
         &self,
         bucket: &str,
@@ -41,7 +41,7 @@ impl Past {
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn list_snapshots(&self, bucket: &str) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         let SnapshotList { snapshots, .. } =
@@ -65,22 +65,22 @@ impl Past {
         Ok(())
     }
 
-    /// Keeps everybody from deleting a snapshot for so long from now.
+    /// Locks a snapshot against deletion for `span` from now.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn lock_snapshot(&self, bucket: &str, name: String, span: Duration, consent: Consent) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         consent.confirm(LOCK_QUESTION)?;
         self.tell_snapshot(&ask(&bucket, Method::POST, "lock", &[("name", name), ("seconds", seconds(span))]).await?)
     }
 
-    /// Has a snapshot deleted so long from now, or never.
+    /// Sets a snapshot to expire after `span` from now. `None` removes the expiry.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn expire_snapshot(
         &self,
         bucket: &str,
@@ -98,11 +98,11 @@ impl Past {
         self.tell_snapshot(&ask(&bucket, Method::POST, "expiry", &parameters).await?)
     }
 
-    /// Sets the schedule of a bucket if there are `rules`, and tells it.
+    /// Sets the snapshot schedule of a bucket if `rules` is not empty, and prints the schedule.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn schedule_snapshots(&self, bucket: &str, rules: &[String], consent: Consent) -> Result<()> {
         let (bucket, rules) = (self.bucket_named(bucket)?, rules.join(" "));
         let SnapshotList { snapshots, mut schedule, .. } = snapshots_of(&bucket).await?;
@@ -122,11 +122,11 @@ impl Past {
         })
     }
 
-    /// Deletes the snapshots with these names, or else those of at least this age that are not locked.
+    /// Deletes the snapshots with these names, and the unlocked snapshots of at least this age.
     ///
     /// # Errors
     ///
-    /// What is wrong with a name, and what the service says.
+    /// Fails if a name is invalid or a request fails.
     pub async fn delete_snapshots(
         &self,
         bucket: &str,
@@ -197,7 +197,7 @@ fn seconds(span: Duration) -> String {
     span.as_secs().to_string()
 }
 
-/// How long a snapshot is kept.
+/// Describes how long a snapshot is kept.
 fn term(snapshot: &Snapshot) -> String {
     let kept = match (&snapshot.expires, snapshot.kind.as_str()) {
         (Some(expires), _) => format!("until {}", shown_time(expires)),

@@ -1,4 +1,4 @@
-//! `public none`: withdraws anonymous access, whoever granted it, and checks the result.
+//! `public none`: revokes anonymous access, including grants made with other tools, and verifies the result.
 
 use bytes::Bytes;
 use s3_client::printable;
@@ -68,7 +68,7 @@ pub(super) async fn check_closed(target: &Remote, policy: &Value) -> Result<()> 
     Err(Error::StillPublic { name: target.shown(), reason })
 }
 
-/// What a bucket's public access block does to the grants that are shown.
+/// The effects of a bucket's public access block on the listed grants.
 pub(super) struct Block {
     /// Public ACLs of objects may be in force.
     pub(super) admits_acls: bool,
@@ -98,8 +98,8 @@ async fn has_no_acls(target: &Remote) -> Result<bool> {
     Ok(controls.is_some_and(|controls| controls.children("Rule").any(is_enforced)))
 }
 
-/// Returns the service's own verdict, GetBucketPolicyStatus. Stonecrop's covers the policy and the ACL, and is the one
-/// that its console and admin API show. `None` if the service does not tell this user.
+/// Returns the result of GetBucketPolicyStatus. In Stonecrop it covers the policy and the ACL, and matches the console
+/// and the admin API. Returns `None` if the operation is not available to this user.
 pub(crate) async fn is_public(target: &Remote) -> Result<Option<bool>> {
     Ok(optional_document(target, "policyStatus", "PolicyStatus").await?.map(|status| is_true(&status, "IsPublic")))
 }
@@ -113,7 +113,7 @@ pub(super) async fn public_permissions(target: &Remote) -> Result<Vec<String>> {
     Ok(grants.filter(is_public).map(|grant| text(grant, "Permission")).collect())
 }
 
-/// Returns `None` also if the service lacks the operation, or if the user may read the policy but not this document.
+/// Reads a bucket configuration. Also returns `None` if the service lacks the operation or denies access to it.
 async fn optional_document(target: &Remote, name: &str, root: &str) -> Result<Option<Element>> {
     match target.service.bucket_document(&target.bucket, name).await {
         Ok(document) => Ok(document.and_then(|document| Element::parse(&document, root).ok())),
@@ -130,7 +130,7 @@ fn is_true(element: &Element, name: &str) -> bool {
     element.child_text(name).ok().flatten().is_some_and(|text| text.eq_ignore_ascii_case("true"))
 }
 
-/// A condition on the listed prefix limits what anybody sees, not who sees it.
+/// Returns whether a statement has no conditions other than `s3:prefix`, which limits the keys but not the callers.
 fn is_unconditional(statement: &Value) -> bool {
     conditions(statement).all(|(key, _)| key == "s3:prefix")
 }

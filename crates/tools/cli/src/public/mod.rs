@@ -1,4 +1,4 @@
-//! `public`: what anybody may do with a bucket or a part of it, as statements of its policy.
+//! The `public` command, which manages anonymous access to a bucket or prefix through bucket policy statements.
 
 pub(crate) mod closing;
 
@@ -10,28 +10,28 @@ use serde_json::{Value, json};
 use crate::place::Remote;
 use crate::{Error, Result, Shell};
 
-/// How the statements that we write are called, so that we change no others.
+/// The `Sid` prefix of the statements that this command writes. It distinguishes them from other statements.
 const OWN: &str = "StonecropPublic";
 
-/// What `mc anonymous` counts as writing.
+/// The write actions of `mc anonymous`.
 const WRITES: [&str; 4] = ["s3:AbortMultipartUpload", "s3:DeleteObject", "s3:ListMultipartUploadParts", "s3:PutObject"];
 
-/// What anybody may do, also without credentials.
+/// The access that anonymous users have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Openness {
-    /// Nothing.
+    /// No access.
     Private,
-    /// Read what they know the name of.
+    /// Read objects, without listing.
     Download,
-    /// Write, and overwrite.
+    /// Write and overwrite objects.
     Upload,
     /// List, read and write.
     Public,
     /// List and read: `download` of `mc anonymous`.
     ReadOnly,
-    /// Write and delete: its `upload`.
+    /// Write and delete: `upload` of `mc anonymous`.
     WriteOnly,
-    /// Both: its `public`.
+    /// List, read, write and delete: `public` of `mc anonymous`.
     ReadWrite,
 }
 
@@ -44,11 +44,11 @@ struct Grant<'a> {
 }
 
 impl Shell {
-    /// Sets what anybody may do with all that begins with a name.
+    /// Sets the anonymous access to a bucket or prefix.
     ///
     /// # Errors
     ///
-    /// What is wrong with the name, and what the service says.
+    /// Fails if the name is invalid or a request fails.
     pub async fn set_public(&self, target: &str, openness: Openness) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         let mut policy = policy_of(&target).await?;
@@ -70,11 +70,11 @@ impl Shell {
         self.tell_public(&target, &policy).await
     }
 
-    /// Tells what anybody may do with a bucket.
+    /// Prints the anonymous access to a bucket.
     ///
     /// # Errors
     ///
-    /// As [`Shell::set_public`].
+    /// Fails like [`Shell::set_public`].
     pub async fn public(&self, target: &str) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         self.tell_public(&target, &policy_of(&target).await?).await
@@ -122,14 +122,14 @@ async fn policy_of(target: &Remote) -> Result<Value> {
     let Some(document) = document else { return Ok(json!({ "Version": "2012-10-17", "Statement": [] })) };
     let unreadable = |_| Error::Policy { name: target.shown() };
     let mut policy: Value = serde_json::from_slice(&document).map_err(unreadable)?;
-    // A single statement may stand without a list.
+    // A single statement need not be in an array.
     if policy["Statement"].is_object() {
         policy["Statement"] = Value::Array(vec![policy["Statement"].take()]);
     }
     if policy["Statement"].is_array() { Ok(policy) } else { Err(Error::Policy { name: target.shown() }) }
 }
 
-/// Replaces what we have written for this prefix before.
+/// Replaces the statements that this command has written for `prefix`.
 fn change(policy: &mut Value, bucket: &str, prefix: &str, openness: Openness) {
     let name = format!("{OWN}{}", hex_md5(prefix.as_bytes()));
     let own = |statement: &Value| statement["Sid"].as_str().is_some_and(|sid| sid.starts_with(&name));
@@ -167,7 +167,7 @@ fn change(policy: &mut Value, bucket: &str, prefix: &str, openness: Openness) {
     }
 }
 
-/// A prefix as policies write it where it means nothing but itself.
+/// Escapes the wildcards and `$` in a prefix, so that a policy matches it literally.
 fn literal(prefix: &str) -> String {
     let mut text = String::new();
     for letter in prefix.chars() {
@@ -197,7 +197,7 @@ fn named(statement: &Value, field: &str, negated: &str) -> Vec<String> {
     }
 }
 
-/// One text or a list of them.
+/// Returns the strings of a value that is a string or an array.
 fn texts(value: &Value) -> Vec<&str> {
     match value {
         Value::String(text) => vec![text],

@@ -1,4 +1,4 @@
-//! Our own file of aliases, which `stonecrop alias` writes and people may edit.
+//! Stonecrop's alias file. `stonecrop alias` writes it, and users may edit it.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{Alias, read_text, settings_error};
 use crate::{Error, Result};
 
-/// `aliases.toml`: a table for each alias.
+/// The file `aliases.toml`, which has one table for each alias.
 pub(crate) struct AliasFile {
     pub(crate) path: PathBuf,
 }
@@ -34,10 +34,10 @@ impl AliasFile {
         Self { path: folder.join("aliases.toml") }
     }
 
-    /// All aliases in it; none if there is no file.
+    /// Returns all aliases in the file. A missing file has none.
     pub(crate) fn read(&self) -> Result<BTreeMap<String, Alias>> {
         let Some(text) = read_text(&self.path)? else { return Ok(BTreeMap::new()) };
-        // The message of the parser shows the line, which may have the secret in it.
+        // The parser's full message quotes the line, which may contain a secret.
         let wrong = |error: toml::de::Error| {
             let line = error.span().map_or(1, |span| 1 + text[..span.start.min(text.len())].matches('\n').count());
             settings_error(&self.path, &format!("line {line}: {}", error.message()))
@@ -52,7 +52,7 @@ impl AliasFile {
         entries.into_iter().map(alias).collect()
     }
 
-    /// Writes `aliases` in the place of the file. Nobody else may read it, and a crash leaves the former one.
+    /// Replaces the file atomically with `aliases`. Only the owner can read it.
     pub(crate) fn write(&self, env: &Env, aliases: BTreeMap<String, Alias>) -> Result<()> {
         let entry = |(name, Alias { url, keys, region }): (String, Alias)| {
             let (access_key, secret_key, session_token) = keys

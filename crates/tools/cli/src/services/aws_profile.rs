@@ -8,7 +8,7 @@ use s3_client::Keys;
 use super::{Surroundings, read_text, settings_error};
 use crate::Result;
 
-/// What a profile says.
+/// The settings of a profile.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Profile {
     pub(super) keys: Option<Keys>,
@@ -16,18 +16,18 @@ pub(super) struct Profile {
     pub(super) endpoint: Option<String>,
 }
 
-/// The profile called `name`, or the one that counts without a name.
+/// Returns the profile called `name`, or the default profile.
 ///
 /// # Errors
 ///
-/// Who names a profile gets that one or none.
+/// Fails if a file cannot be read, or if a named profile does not exist. There is no fallback to the default.
 pub(super) fn read(around: &Surroundings, name: Option<&str>) -> Result<Profile> {
     let path = |variable: &str, file: &str| {
         around.variable(variable).map_or_else(|| around.home().join(".aws").join(file), PathBuf::from)
     };
     let (credentials, config) = (path("AWS_SHARED_CREDENTIALS_FILE", "credentials"), path("AWS_CONFIG_FILE", "config"));
     let wanted = name.unwrap_or("default");
-    // In `config` all profiles but the default one are called so.
+    // In `config`, the section of every profile except the default is called `profile NAME`.
     let titles = [wanted.to_owned(), format!("profile {wanted}")];
     let mut found: Option<BTreeMap<String, String>> = None;
     for path in [&config, &credentials] {
@@ -52,8 +52,8 @@ pub(super) fn read(around: &Surroundings, name: Option<&str>) -> Result<Profile>
     })
 }
 
-/// Titles and settings, as `configparser` of Python reads them, in whose form these files are. Lines that are indented
-/// further than a setting before them belong to it, and mean nothing to us.
+/// Parses the sections of an INI file like Python's `configparser`. A line that is indented further than the preceding
+/// setting continues it, and is ignored.
 fn sections(text: &str) -> Vec<(String, BTreeMap<String, String>)> {
     let mut sections: Vec<(String, BTreeMap<String, String>)> = Vec::new();
     let mut setting_indent = usize::MAX;
@@ -72,7 +72,7 @@ fn sections(text: &str) -> Vec<(String, BTreeMap<String, String>)> {
             && indent <= setting_indent
         {
             setting_indent = indent;
-            // Quotes are no part of any value here: who writes them means none.
+            // No valid value contains quotes, so surrounding quotes are removed.
             let value = value.trim().trim_matches(['"', '\'']);
             settings.insert(name.trim().to_lowercase(), value.to_owned());
         }

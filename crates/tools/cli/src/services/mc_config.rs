@@ -12,7 +12,7 @@ use crate::Result;
 
 #[derive(Deserialize)]
 struct Config {
-    /// Older versions call them hosts.
+    /// Older versions of `mc` call this field `hosts`.
     #[serde(default, alias = "hosts")]
     aliases: BTreeMap<String, Host>,
 }
@@ -46,7 +46,7 @@ pub(super) fn trust(around: &Surroundings, endpoint: Endpoint) -> Endpoint {
     files.fold(endpoint, |endpoint, certificates| endpoint.clone().trust(&certificates).unwrap_or(endpoint))
 }
 
-/// The file of `mc`, and the aliases in it.
+/// Returns the path of the configuration file of `mc`, and the aliases in it.
 pub(super) fn read(around: &Surroundings) -> Result<(PathBuf, BTreeMap<String, Alias>)> {
     let path = folder(around).join("config.json");
     let Some(text) = read_text(&path)? else { return Ok((path, BTreeMap::new())) };
@@ -60,7 +60,8 @@ pub(super) fn read(around: &Surroundings) -> Result<(PathBuf, BTreeMap<String, A
     Ok((path, aliases))
 }
 
-/// `http://ACCESS_KEY:SECRET_KEY@HOST:PORT`, perhaps with `:TOKEN` behind the secret; nothing in it is escaped.
+/// Parses `http://ACCESS_KEY:SECRET_KEY@HOST:PORT`, with an optional `:TOKEN` after the secret. The value is not
+/// percent-decoded.
 pub(super) fn read_host(value: &str) -> Option<Alias> {
     let (scheme, rest) = value.split_once("://")?;
     let Some((keys, authority)) = rest.rsplit_once('@') else {

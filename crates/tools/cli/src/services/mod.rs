@@ -1,8 +1,8 @@
-//! [`Services`]: which S3 services can be named, and as whom each of them is asked.
+//! [`Services`]: resolves service names to endpoints and credentials.
 //!
-//! `s3://` is the one that environment variables, options and `~/.aws` describe; without any of them it is the server
-//! on this machine, asked with the credentials in its storage directory. Others have an alias: in `MC_HOST_…`, in our
-//! own file, or in that of `mc`.
+//! `s3://` is the service that options, environment variables and `~/.aws` configure. By default it is the local
+//! server, with the credentials from its storage directory. Other services have an alias, which is defined in
+//! `MC_HOST_…`, in Stonecrop's alias file or in the configuration of `mc`.
 
 mod alias_file;
 mod aws_profile;
@@ -21,36 +21,36 @@ use crate::{Error, Result};
 use alias_file::AliasFile;
 pub use source::OldStore;
 
-/// Where the server on this machine is, unless it was told to be elsewhere.
+/// The default address of the local server.
 const OWN_SERVER: &str = "http://127.0.0.1:9000";
 
 const REGION: &str = "us-east-1";
 
-/// No sensible file of settings is larger, in bytes.
+/// The maximum size of a configuration file, in bytes.
 const FILE_SIZE_MAX: u64 = 4 << 20;
 
-/// What the command line says of the service behind `s3://`, and what it can be known from.
+/// The client configuration: the options and environment variables that define the service `s3://`.
 #[derive(Clone, Default)]
 pub struct Surroundings {
     /// Environment variables.
     pub variables: BTreeMap<String, String>,
     /// Address of the service.
     pub endpoint: Option<String>,
-    /// Region to sign for.
+    /// The signing region.
     pub region: Option<String>,
-    /// Which profile of `~/.aws` is meant.
+    /// The profile in `~/.aws` to use.
     pub profile: Option<String>,
-    /// Authorities (PEM) that may vouch for any service, besides those of the machine.
+    /// A PEM file of CA certificates that are trusted in addition to those of the system.
     pub ca_bundle: Option<PathBuf>,
     /// Whether any certificate is accepted.
     pub is_insecure: bool,
     /// Whether the program runs as `mc`, so that `MC_INSECURE` and the certificates of `mc` apply.
     pub is_mc: bool,
-    /// Whether ETags are never taken for digests.
+    /// Whether ETags are never treated as digests.
     pub has_opaque_etags: bool,
-    /// Ask without credentials.
+    /// Whether requests are sent without credentials.
     pub is_anonymous: bool,
-    /// The credentials that the server on this machine keeps, if there are some that this user may read.
+    /// The stored credentials of the local server, if this user can read them.
     pub kept: Option<Keys>,
 }
 
@@ -58,32 +58,32 @@ pub struct Surroundings {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Alias {
     pub(crate) url: String,
-    /// `None` asks without credentials.
+    /// The credentials, or `None` for anonymous requests.
     pub(crate) keys: Option<Keys>,
-    /// Region to sign for; `us-east-1` if nothing is said.
+    /// The signing region. The default is `us-east-1`.
     pub(crate) region: Option<String>,
 }
 
-/// All services that can be named.
+/// Resolves service names, and caches their clients.
 pub(crate) struct Services {
     env: Env,
     surroundings: Surroundings,
-    /// Those in use, by their alias; the one of `s3://` has none.
+    /// The open clients by alias. The client for `s3://` has the empty name.
     open: Mutex<BTreeMap<String, Service>>,
 }
 
 impl Surroundings {
-    /// A variable, unless it is empty.
+    /// Returns an environment variable, unless it is empty.
     fn variable(&self, name: &str) -> Option<&str> {
         self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// Services without a home of their own live at the root.
+    /// Returns the home directory. The default is `/`, because system services may have no `HOME`.
     fn home(&self) -> PathBuf {
         PathBuf::from(self.variable("HOME").unwrap_or("/"))
     }
 
-    /// A folder of the XDG base directory specification, or where it is without the variable.
+    /// Returns Stonecrop's folder in an XDG base directory. `otherwise` is the default, relative to the home directory.
     pub(crate) fn folder(&self, variable: &str, otherwise: &str) -> PathBuf {
         let chosen = self.variable(variable).map(PathBuf::from).filter(|path| path.is_absolute());
         chosen.unwrap_or_else(|| self.home().join(otherwise)).join("stonecrop")
@@ -95,32 +95,32 @@ impl Services {
         Self { env: env.clone(), surroundings, open: Mutex::default() }
     }
 
-    /// Where it is kept which uploads are under way.
+    /// Returns the folder that records unfinished multipart uploads.
     pub(crate) fn upload_records(&self) -> PathBuf {
         self.surroundings.folder("XDG_STATE_HOME", ".local/state").join("uploads")
     }
 
-    /// Our own file of aliases.
+    /// Returns Stonecrop's alias file.
     pub(crate) fn alias_file(&self) -> AliasFile {
         AliasFile::new(&self.surroundings.folder("XDG_CONFIG_HOME", ".config"))
     }
 
-    /// The service behind `s3://`.
+    /// Returns the service `s3://`.
     ///
     /// # Errors
     ///
-    /// What is missing, or wrong with the files that say it.
+    /// Fails if credentials are missing or a configuration file is invalid.
     pub(crate) fn main(&self) -> Result<Service> {
         self.open("", || self.main_alias().map(Some))?.ok_or(Error::Usage("s3:// is always there"))
     }
 
-    /// The service called `name`, if there is one.
+    /// Returns the service with the alias `name`, if there is one.
     ///
     /// # Errors
     ///
-    /// What is wrong with the files that say it.
+    /// Fails if an alias file is invalid.
     pub(crate) fn named(&self, name: &str) -> Result<Option<Service>> {
-        // Nothing else can be one: no need to read files for `/photos` or `./photos`.
+        // Paths such as `/photos` and `./photos` cannot be aliases, so no file has to be read.
         if is_alias(name) {
             self.open(name, || Ok(self.aliases()?.remove(name).map(|(alias, _)| alias)))
         } else {
@@ -128,7 +128,8 @@ impl Services {
         }
     }
 
-    /// All aliases with where they come from, each name once.
+    /// Returns all aliases with their sources. Variables take precedence over Stonecrop's file, which takes precedence
+    /// over that of `mc`.
     pub(crate) fn aliases(&self) -> Result<BTreeMap<String, (Alias, String)>> {
         let mut all = BTreeMap::new();
         let (path, aliases) = mc_config::read(&self.surroundings)?;
@@ -153,7 +154,7 @@ impl Services {
         Ok(Some(service))
     }
 
-    /// Where an alias leads.
+    /// Builds the endpoint of an alias, with its credentials and TLS settings.
     pub(crate) fn endpoint(&self, alias: &Alias) -> Result<Endpoint> {
         let Alias { url, keys, region } = alias;
         let region = region.as_deref().unwrap_or(REGION);
@@ -180,7 +181,7 @@ impl Services {
         endpoint.trust(&read(path)?.unwrap_or_default()).map_err(|source| settings_error(path, &source))
     }
 
-    /// What variables, options and `~/.aws` say of `s3://`.
+    /// Resolves `s3://` from options, environment variables and `~/.aws`.
     fn main_alias(&self) -> Result<Alias> {
         let around = &self.surroundings;
         let variable = |names: &[&str]| names.iter().find_map(|name| around.variable(name)).map(str::to_owned);
@@ -201,9 +202,9 @@ impl Services {
         let kept = around.kept.clone().filter(|_| is_own_server);
         let keys = match (around.is_anonymous, around.profile.is_some()) {
             (true, _) => None,
-            // Whoever names a profile means its keys.
+            // An explicit profile takes precedence over other credentials.
             (false, true) => profile.keys,
-            // A profile that names no endpoint has keys of Amazon, not of the server on this machine.
+            // A profile without an endpoint has credentials for Amazon S3, not for the local server.
             (false, false) if url.is_none() => from_variables().or(kept).or(profile.keys),
             (false, false) => from_variables().or(profile.keys).or(kept),
         };
@@ -215,7 +216,7 @@ impl Services {
     }
 }
 
-/// Whether `name` can be an alias: letters, digits, `-` and `_` after a letter, as `mc` has it.
+/// Returns whether `name` is a valid alias. As in `mc`, that is a letter followed by letters, digits, `-` and `_`.
 pub(crate) fn is_alias(name: &str) -> bool {
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
     name.starts_with(|first: char| first.is_ascii_alphabetic()) && name.chars().all(is_allowed)
@@ -228,7 +229,7 @@ fn is_on_this_machine(url: &str) -> bool {
         .any(|host| authority.strip_prefix(host).is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/'])))
 }
 
-/// A small file whole; `None` if there is none.
+/// Reads a small file. Returns `None` if it does not exist.
 fn read(path: &Path) -> Result<Option<Vec<u8>>> {
     let file = match UserFiles.open(path) {
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
@@ -244,7 +245,7 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>> {
     Ok(Some(bytes))
 }
 
-/// A small file of text, however an editor has encoded it; `None` if there is none.
+/// Reads a small text file and detects its encoding. Returns `None` if it does not exist.
 fn read_text(path: &Path) -> Result<Option<String>> {
     let Some(bytes) = read(path)? else { return Ok(None) };
     let text = s3_wire::read_text(&bytes).ok_or_else(|| settings_error(path, &"it is not text"))?;

@@ -1,29 +1,29 @@
-//! [`OldStore`]: the service that is moved away from, and as whom it is asked.
+//! [`OldStore`]: the endpoint and credentials of a migration source.
 
 use s3_client::Keys;
 
 use super::{Alias, Services};
 use crate::{Error, Result, Shell};
 
-/// The service that is moved away from.
+/// A migration source.
 pub struct OldStore {
     /// Scheme, host and port.
     pub url: String,
     /// The bucket, if one was named.
     pub bucket: Option<String>,
-    /// `None` asks without credentials.
+    /// The credentials, or `None` for anonymous requests.
     pub keys: Option<Keys>,
-    /// Region to sign for, if one is known.
+    /// The signing region, if it is known.
     pub region: Option<String>,
 }
 
 impl Shell {
-    /// What `text` means: an address or an alias, perhaps with a bucket behind it. The keys for an address are those in
-    /// `STONECROP_SOURCE_…`, or of an alias that leads there; never those of the new store.
+    /// Parses a URL or an alias, optionally followed by a bucket. The credentials for a URL come from
+    /// `STONECROP_SOURCE_…`, or from an alias with that URL. Those of `s3://` are never used.
     ///
     /// # Errors
     ///
-    /// [`Error::Usage`], which does not repeat `text`; what is wrong with the files of aliases.
+    /// Returns [`Error::Usage`] for invalid input, without quoting `text`. Also fails if an alias file is invalid.
     pub fn old_store(&self, text: &str) -> Result<OldStore> {
         if text.contains('@') {
             return Err(Error::Usage(
@@ -59,7 +59,7 @@ impl Services {
         Ok(aliases.find(|alias| alias.url.trim_end_matches('/') == url).unwrap_or(own))
     }
 
-    /// The admin address of the service behind `s3://`. It is guessed only for the server on this machine.
+    /// Returns the admin endpoint of the service `s3://`. Only the local server has a default.
     pub(crate) fn admin(&self, url: Option<&str>) -> Result<Option<s3_client::Endpoint>> {
         let main = self.main_alias()?;
         let url = url.or((main.url == super::OWN_SERVER).then_some("http://127.0.0.1:9001"));

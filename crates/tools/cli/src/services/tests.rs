@@ -1,4 +1,4 @@
-//! Which service is asked, and as whom.
+//! Tests of the resolution of endpoints and credentials.
 
 use std::io::Write;
 
@@ -8,7 +8,7 @@ fn keys(name: &str) -> Keys {
     Keys { access_key: name.to_owned(), secret_key: format!("{name}-secret"), session_token: None }
 }
 
-/// Surroundings with these variables, whose home is a folder with these files.
+/// Returns a client configuration with these variables and a home directory that contains these files.
 fn around(home: &Path, files: &[(&str, &str)], variables: &[(&str, &str)]) -> Surroundings {
     for (name, text) in files {
         let path = home.join(name);
@@ -41,7 +41,7 @@ fn keys_come_from_where_the_endpoint_is_known_from() {
     let found = main_alias(plain.clone()).unwrap();
     assert_eq!((found.url.as_str(), found.keys), (OWN_SERVER, Some(keys("D"))));
 
-    // On the machine of the server its own keys are likelier than those of an account at Amazon.
+    // On the server's machine, its own credentials take precedence over those of an Amazon account.
     let beside_server = Surroundings { kept: Some(keys("K")), ..plain.clone() };
     assert_eq!(main_alias(beside_server.clone()).unwrap().keys, Some(keys("K")));
 
@@ -50,7 +50,7 @@ fn keys_come_from_where_the_endpoint_is_known_from() {
     assert_eq!((found.url.as_str(), found.keys), ("https://far.example", Some(keys("F"))));
     assert_eq!(found.region.as_deref(), Some("eu-west-1"));
 
-    // Nobody else is ever asked with the keys of the server on this machine.
+    // The credentials of the local server are never used for another host.
     let empty = tempfile::tempdir().unwrap();
     let elsewhere = around(empty.path(), &[], &[("AWS_ENDPOINT_URL", "https://localhost.far.example")]);
     let elsewhere = Surroundings { kept: Some(keys("K")), ..elsewhere };

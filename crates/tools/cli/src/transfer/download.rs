@@ -1,4 +1,4 @@
-//! Objects on their way to a file.
+//! Downloads objects to files.
 
 use std::ops::Range;
 use std::path::Path;
@@ -17,17 +17,17 @@ use crate::{Error, Result};
 
 type Fetched<'a> = Pin<Box<dyn Future<Output = Result<Checksum>> + Send + 'a>>;
 
-/// So many bytes of a part are written at a time: they are still in the cache of the processor then.
+/// The size of one write, in bytes. It is small enough that the data is still in the CPU cache.
 const WRITE_SIZE: usize = 512 << 10;
 
 impl Mover {
-    /// Writes an object of about this size to a file, which is there only once it has all bytes.
+    /// Downloads an object of about `size` bytes. The file appears only when it is complete.
     pub(crate) async fn download(&self, source: &Remote, size: u64, target: &Path) -> Result<()> {
         if size <= PART_SIZE {
             let _memory = self.reserve(size).await;
             let got = source.service.get(source.name(), None, None).await;
             let (description, mut download) = got.map_err(source.error())?;
-            // It may have become larger since it was listed.
+            // The object may have grown since it was listed.
             if description.size <= PART_SIZE {
                 let mut pieces = Vec::new();
                 while let Some(piece) = download.next().await.map_err(source.error())? {
@@ -45,7 +45,7 @@ impl Mover {
             fetched => fetched.map(|()| false)?,
         };
         if is_damaged {
-            // Somebody has written to what an earlier run has left. A second time it is no accident.
+            // The partial file of an earlier run may have been modified. Retry once from the start.
             partial.clear().map_err(Error::file("write", target))?;
             self.fetch_all(source, &description, &partial).await?;
         }
@@ -54,7 +54,7 @@ impl Mover {
         finished.map_err(Error::file("write", target))
     }
 
-    /// Writes a small object.
+    /// Verifies a small object and writes it to its file.
     async fn store(&self, source: &Remote, found: Description, pieces: Vec<Bytes>, target: &Path) -> Result<()> {
         let (env, path, size, name) = (self.env.clone(), target.to_owned(), found.size, source.shown());
         let verifier = verifier_of(source, &found).await?;
@@ -74,7 +74,7 @@ impl Mover {
         Ok(())
     }
 
-    /// Fetches all parts but those that are there, and compares the checksum of everything.
+    /// Downloads the missing parts, and verifies the checksum of the whole object.
     async fn fetch_all(&self, source: &Remote, found: &Description, partial: &Arc<Partial>) -> Result<()> {
         let size = found.size;
         let parts: Vec<Range<u64>> = ranges(size, part_size(size)).collect();
@@ -124,7 +124,7 @@ impl Mover {
         matches.await.map_err(Error::file("read", source.shown()))
     }
 
-    /// Writes a part as it arrives; returns its checksum.
+    /// Writes a part as it arrives, and returns its checksum.
     async fn receive(
         &self,
         mut reader: RangeReader<'_>,
@@ -144,16 +144,16 @@ impl Mover {
     }
 }
 
-/// A range of an object on its way.
+/// A running download of a byte range.
 pub(super) struct RangeReader<'a> {
     source: &'a Remote,
     download: Download,
-    /// What has not arrived yet.
+    /// The range that has not been received yet.
     left: Range<u64>,
 }
 
 impl<'a> RangeReader<'a> {
-    /// Begins to read a range of an object, if it still has this entity tag.
+    /// Starts to download a range of an object, if the object still has this ETag.
     pub(super) async fn open(source: &'a Remote, range: Range<u64>, etag: &str) -> Result<Self> {
         match source.service.get(source.name(), Some(range.clone()), Some(etag)).await {
             Ok((_, download)) => Ok(Self { source, download, left: range }),
@@ -162,7 +162,7 @@ impl<'a> RangeReader<'a> {
         }
     }
 
-    /// At least `size_min` bytes, or all that are left.
+    /// Reads at least `size_min` bytes, or all remaining bytes.
     pub(super) async fn read(&mut self, size_min: usize) -> Result<Vec<Bytes>> {
         let (mut pieces, mut size) = (Vec::new(), 0);
         while size < size_min || self.left.is_empty() {
@@ -173,7 +173,7 @@ impl<'a> RangeReader<'a> {
                     pieces.push(piece);
                 }
                 None if self.left.is_empty() => break,
-                // A server that knows no ranges sends everything.
+                // A server without range support sends the whole object.
                 _ => return Err(Error::Damaged { name: self.source.shown() }),
             }
         }
@@ -181,7 +181,7 @@ impl<'a> RangeReader<'a> {
     }
 }
 
-/// Returns what verifies the bytes of `source`, if its service reports a digest.
+/// Returns a verifier for the content of `source`, if its service reports a digest.
 pub(super) async fn verifier_of(source: &Remote, found: &Description) -> Result<Option<Verifier>> {
     Verifier::of(&source.service, source.name(), found).await.map_err(|error| {
         if error.has_code(&["PreconditionFailed"]) {
@@ -192,7 +192,7 @@ pub(super) async fn verifier_of(source: &Remote, found: &Description) -> Result<
     })
 }
 
-/// Compares a whole object with the digest that its service reports. Returns whether there is one.
+/// Compares a whole object with the digest that its service reports. Returns whether there is such a digest.
 pub(super) async fn verify(source: &Remote, found: &Description, body: &Bytes) -> Result<bool> {
     let verifier = verifier_of(source, found).await?;
     let has_digest = verifier.is_some();

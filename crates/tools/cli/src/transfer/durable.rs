@@ -1,4 +1,4 @@
-//! Makes the name of a downloaded file durable, so that `mv` may delete the object.
+//! Makes the directory entry of a downloaded file durable, so that `mv` may delete the object.
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
@@ -11,7 +11,7 @@ use super::Mover;
 use crate::{Error, Result};
 
 impl Mover {
-    /// Syncs the directory of `file`, and once each directory above it: the download may have created them.
+    /// Syncs the directory of `file`. Also syncs each ancestor once, because the download may have created it.
     pub(crate) async fn sync_name(&self, file: &Path) -> Result<()> {
         let (env, path, durable) = (self.env.clone(), file.to_owned(), self.durable_folders.clone());
         let synced = self.env.blocking(move || sync_name(&env, &path, &durable)).await;
@@ -26,7 +26,7 @@ fn sync_name(env: &Env, file: &Path, durable: &Mutex<BTreeSet<PathBuf>>) -> io::
     let pending: Vec<&Path> = folder.ancestors().take_while(|folder| !durable.lock().contains(*folder)).collect();
     for parent in pending.iter().filter_map(|folder| folder.parent()) {
         match env.files.sync_directory(parent) {
-            // Such a directory lies above those that the download has created.
+            // The download cannot have created an entry in such a directory.
             Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {}
             synced => synced?,
         }

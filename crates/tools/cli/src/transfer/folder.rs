@@ -1,4 +1,4 @@
-//! [`Folder`]: where downloads go, and the guard that keeps them there.
+//! [`Folder`]: the target directory of downloads, with protection against path traversal.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -11,15 +11,15 @@ use parking_lot::Mutex;
 use crate::file_name::{PARTIAL, relative};
 use crate::{Error, Result};
 
-/// A folder of this machine that objects are copied into.
+/// A local folder that objects are downloaded into.
 pub(crate) struct Folder {
     env: Env,
     root: PathBuf,
-    /// The root without links, once it is there.
+    /// The canonical path of the root, once it exists.
     real_root: OnceLock<PathBuf>,
-    /// Folders below the root, of which it is known that they lie there.
+    /// The subfolders that are known to resolve inside the root.
     checked: Mutex<BTreeSet<PathBuf>>,
-    /// Whether the file system takes `a` and `A` for one name.
+    /// Whether the file system is case-insensitive.
     is_blind_to_case: OnceLock<bool>,
 }
 
@@ -30,16 +30,16 @@ impl Folder {
         Self { env: env.clone(), root: root.to_owned(), real_root, checked, is_blind_to_case }
     }
 
-    /// The file for `key` as it is written in messages.
+    /// Formats the path of `key` for messages.
     pub(crate) fn shown(&self, key: &str) -> String {
         format!("{}/{key}", self.root.to_string_lossy().trim_end_matches('/'))
     }
 
-    /// Where the object called `key` from here on belongs. Makes the folders that it is in. Blocks.
+    /// Returns the path for the relative key `key`, and creates its parent folders. Blocks.
     ///
     /// # Errors
     ///
-    /// [`Error::Unnameable`] for a key that would lie elsewhere, or in the place of another one.
+    /// Returns [`Error::Unnameable`] if the path would be outside the folder or collide with another key.
     pub(crate) fn place(&self, key: &str) -> Result<PathBuf> {
         let path = relative(key)?;
         let refuse = |reason| Error::Unnameable { key: key.to_owned(), reason };
@@ -66,7 +66,7 @@ impl Folder {
         Ok(target)
     }
 
-    /// Makes a folder below the root, one by one: a link on the way is followed only if it stays within.
+    /// Creates a subfolder one level at a time. A symbolic link is followed only if it resolves inside the root.
     fn make(&self, folder: &Path) -> io::Result<()> {
         if self.checked.lock().contains(folder) {
             return Ok(());
@@ -89,14 +89,14 @@ impl Folder {
             let name = |letter| self.root.join(format!("{PARTIAL}{letter}{:x}", std::process::id()));
             let is_blind =
                 UserFiles.create_new(&name('a')).is_ok() && self.env.files.exists(&name('A')).unwrap_or(false);
-            // It was made to be looked at once.
+            // The probe file is no longer needed.
             let _ = self.env.files.remove(&name('a'));
             is_blind
         })
     }
 }
 
-/// Whether the folder of `path` has a file of exactly this name.
+/// Returns whether the parent of `path` has an entry with exactly this name, including case.
 fn has_exactly(path: &Path) -> bool {
     let entries = UserFiles.entries(path.parent().unwrap_or(path)).unwrap_or_default();
     entries.iter().any(|(name, _)| Some(name.as_os_str()) == path.file_name())

@@ -1,8 +1,9 @@
-//! [`Mover`]: copies single files and objects, between this machine and services and between services.
+//! [`Mover`]: copies single files and objects between the local machine and a service, or between services.
 //!
-//! What is small travels in one request. What is larger travels in parts, several at a time, and goes on where it was
-//! after a kill: `upload` asks the server for the parts that it has, `download` keeps them beside the file. Either way
-//! a name stands for nothing or for all of the bytes, and their checksum has been compared.
+//! A small object is transferred in one request. A large object is transferred in concurrent parts, and the transfer
+//! resumes after the command is killed. To resume, `upload` lists the parts on the server, and `download` keeps the
+//! parts in a temporary file. In both cases the target appears only when it is complete and its checksum has been
+//! compared.
 
 mod download;
 mod durable;
@@ -27,27 +28,27 @@ use crate::progress::Progress;
 use crate::{Error, Result};
 pub(crate) use folder::Folder;
 
-/// What is larger travels in parts of this size or more, in bytes.
+/// The multipart threshold and the minimum part size, in bytes.
 pub(crate) const PART_SIZE: u64 = 16 << 20;
 
-/// No upload has more parts.
+/// The maximum number of parts in an upload.
 const PARTS_MAX: u64 = 10_000;
 
-/// What bodies may take together, in units of [`MEMORY_UNIT`].
+/// The memory budget for all bodies together, in units of [`MEMORY_UNIT`].
 const MEMORY_MAX: u32 = 160;
 const MEMORY_UNIT: u64 = 1 << 20;
 
-/// Parts of one object that are under way at a time.
+/// The maximum number of concurrent part transfers for one object.
 const PARTS_AT_ONCE: usize = 8;
 
-/// Copies files and objects. Clones share their memory and tell the same progress.
+/// Copies files and objects. Clones share the memory budget and the progress counters.
 #[derive(Clone)]
 pub(crate) struct Mover {
     pub(crate) env: Env,
     pub(crate) progress: Arc<Progress>,
     memory: Arc<Semaphore>,
     throttle: Option<Arc<Throttle>>,
-    /// Where it is kept which uploads are under way.
+    /// The folder that records unfinished multipart uploads.
     records: PathBuf,
     /// The folders whose own names are known to be durable.
     durable_folders: Arc<Mutex<BTreeSet<PathBuf>>>,
@@ -62,37 +63,37 @@ impl Mover {
         Self { env: env.clone(), progress, memory, throttle: None, records, durable_folders, encrypting_buckets }
     }
 
-    /// The same, which reads at most so many bytes a second for replicas.
+    /// Limits the read rate of replicated versions to `rate` bytes per second.
     pub(crate) fn limited(self, rate: Option<u64>) -> Self {
         Self { throttle: rate.map(|rate| Arc::new(Throttle::new(self.env.clock.clone(), rate))), ..self }
     }
 
-    /// Waits until so many bytes may be read.
+    /// Waits until the rate limit allows reading `size` bytes.
     pub(crate) async fn pace(&self, size: u64) {
         if let Some(throttle) = &self.throttle {
             throttle.pass(size).await;
         }
     }
 
-    /// Waits until there is memory for so many bytes.
+    /// Reserves `size` bytes of the memory budget, and waits if necessary.
     async fn reserve(&self, size: u64) -> OwnedSemaphorePermit {
         let units = u32::try_from(size.div_ceil(MEMORY_UNIT)).unwrap_or(u32::MAX).clamp(1, MEMORY_MAX);
         self.memory.clone().acquire_many_owned(units).await.expect("nobody closes it")
     }
 }
 
-/// Size of the parts of an object, in bytes: the last one may be smaller.
+/// Returns the part size for an object of `size` bytes. The last part may be smaller.
 fn part_size(size: u64) -> u64 {
     PART_SIZE.max(size.div_ceil(PARTS_MAX).next_multiple_of(MEMORY_UNIT))
 }
 
-/// The bytes of each part.
+/// Returns the byte range of each part.
 fn ranges(size: u64, part_size: u64) -> impl Iterator<Item = std::ops::Range<u64>> {
     let count = usize::try_from(size.div_ceil(part_size)).expect("at most 10 000 parts");
     (0..count as u64).map(move |number| number * part_size..size.min((number + 1) * part_size))
 }
 
-/// Refuses what neither begins nor ends in a service.
+/// Rejects a copy whose source and target are both local.
 pub(crate) fn needs_service(source: &Place, target: &Place) -> Result<()> {
     let is_here = |place: &Place| matches!(place, Place::Local(_));
     if is_here(source) && is_here(target) {

@@ -1,8 +1,8 @@
-//! [`Partial`]: a file that is being written, beside the one that it will be.
+//! [`Partial`]: the temporary file of a download, in the directory of its target.
 //!
-//! Behind its bytes it has a byte for each part that is there, so that the next run goes on with it after a kill.
-//! Before the file gets its name, this is cut off and everything is synced: a name never stands for half a file,
-//! whatever happens.
+//! A trailer after the content has one byte for each part, which records whether the part is written. The next run uses
+//! it to resume an interrupted download. The trailer is truncated and the file is synced before the rename, so the
+//! target is never incomplete, even after a crash.
 
 use std::fs::{File, Permissions, TryLockError};
 use std::io;
@@ -17,10 +17,10 @@ use s3_client::hex_md5;
 
 use crate::file_name::PARTIAL;
 
-/// Size of what tells whose parts these are, in bytes.
+/// The size of the object fingerprint in the trailer, in bytes.
 const IDENTITY_SIZE: usize = 32;
 
-/// A file that is being written. Other processes keep away from it.
+/// The temporary file of a download. A file lock excludes other processes.
 pub(super) struct Partial {
     file: File,
     path: PathBuf,
@@ -28,12 +28,12 @@ pub(super) struct Partial {
 }
 
 impl Partial {
-    /// What an earlier run has left beside `target`, or an empty file. Blocks.
+    /// Opens the temporary file that an earlier run has left for `target`, or creates an empty one. Blocks.
     ///
     /// # Errors
     ///
-    /// As `open(2)`, and [`io::ErrorKind::ResourceBusy`] while another process writes it. A target that is no
-    /// regular file is refused, because the rename would replace a device or a pipe.
+    /// Fails like `open(2)`, and with [`io::ErrorKind::ResourceBusy`] while another process writes the file. A target
+    /// that is not a regular file is refused, because the rename would replace a device or a pipe.
     pub(super) fn open(target: &Path) -> io::Result<Self> {
         let existing = UserFiles.stat(target).ok();
         if existing.is_some_and(|found| found.kind != FileKind::File) {
@@ -52,7 +52,7 @@ impl Partial {
                 // Some network file systems have no locks.
                 Err(TryLockError::Error(_)) => {}
             }
-            // Whoever had the lock until now may have given this very file its name, and it is not ours to write.
+            // The previous lock holder may have renamed this file to the target. It must not be written then.
             let own = FileStat::try_from(&file)?.identity;
             if UserFiles.stat(&path).is_ok_and(|found| found.identity == own) {
                 if existing.is_some() {
@@ -64,8 +64,8 @@ impl Partial {
         }
     }
 
-    /// Which of `count` parts are there of the object that `identity` tells from all others; it has `size` bytes.
-    /// Forgets all others.
+    /// Returns which of the `count` parts are already written. `identity` identifies the object, which has `size`
+    /// bytes. The parts of any other object are discarded.
     pub(super) fn resume(&self, identity: &str, size: u64, count: usize) -> io::Result<Vec<bool>> {
         let identity = hex_md5(format!("{identity}\n{count}").as_bytes());
         let mut kept = vec![0; IDENTITY_SIZE + count];
@@ -82,19 +82,19 @@ impl Partial {
         Ok(kept[IDENTITY_SIZE..].iter().map(|part| *part == 1).collect())
     }
 
-    /// Forgets all parts.
+    /// Discards all parts.
     pub(super) fn clear(&self) -> io::Result<()> {
         self.file.set_len(0)
     }
 
-    /// Notes that a part is written. It is synced at once, while others are under way: in the end there
-    /// would be everything to wait for.
+    /// Syncs the file and marks a part as written. The sync overlaps with the download of other parts, so little
+    /// remains to be synced at the end.
     pub(super) fn note_part(&self, number: usize, size: u64) -> io::Result<()> {
         self.file.sync_data()?;
         self.file.write_all_at(&[1], size + (IDENTITY_SIZE + number) as u64)
     }
 
-    /// Writes bytes from `offset` on.
+    /// Writes `pieces` starting at `offset`.
     pub(super) fn write(&self, pieces: &[Bytes], mut offset: u64) -> io::Result<()> {
         for piece in pieces {
             self.file.write_all_at(piece, offset)?;
@@ -103,17 +103,17 @@ impl Partial {
         Ok(())
     }
 
-    /// Some of the bytes.
+    /// Reads a byte range.
     pub(super) fn read(&self, range: &Range<u64>) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; usize::try_from(range.end - range.start).map_err(io::Error::other)?];
         self.file.read_exact_at(&mut bytes, range.start)?;
         Ok(bytes)
     }
 
-    /// Gives the file its name once its first `size` bytes are durable. It was changed when the object was.
-    /// It takes over the permissions of a file that it replaces.
+    /// Truncates the file to `size`, syncs it, and renames it to the target. The file gets the modification time
+    /// `modified`, and the permissions of any file that it replaces.
     pub(super) fn finish(&self, env: &Env, size: u64, modified: UnixMillis) -> io::Result<()> {
-        // Truncating costs a transaction of the file system, also where it changes nothing.
+        // Truncation costs a file system transaction, even if the size does not change.
         if self.file.metadata()?.len() != size {
             self.file.set_len(size)?;
         }
@@ -122,15 +122,15 @@ impl Partial {
         self.file.sync_data()?;
         let renamed = env.files.rename(&self.path, &self.target);
         if renamed.is_err() {
-            // There is a folder of this name, most likely: it will be in the way next time, too.
+            // The target is probably a directory, so a later run would fail too.
             self.discard(env);
         }
         renamed
     }
 
-    /// Leaves nothing behind of what cannot be finished.
+    /// Deletes the temporary file.
     pub(super) fn discard(&self, env: &Env) {
-        // Where even this fails, the next run overwrites it.
+        // If this fails, the next run overwrites the file.
         let _ = env.files.remove(&self.path);
     }
 }

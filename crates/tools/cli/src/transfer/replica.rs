@@ -1,4 +1,4 @@
-//! Versions on their way into another service, with all that belongs to them.
+//! Copies object versions to another service, with their metadata, tags and locks.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -11,7 +11,7 @@ use crate::place::Remote;
 use crate::{Error, Result};
 
 impl Mover {
-    /// Writes `version` of the bucket `from` into the bucket `to`, if the newest one there is still like `below`.
+    /// Copies `version` from the bucket `from` to the bucket `to`, if the newest version there still matches `below`.
     pub(crate) async fn replicate(
         &self,
         [from, to]: [&Remote; 2],
@@ -33,7 +33,7 @@ impl Mover {
         let details = source.service.details(source.name(), &description).await;
         let mut headers = details.and_then(|details| details.headers()).map_err(source.error())?;
         if PART_SIZE < version.size {
-            // Only the head was wanted: not every store tells a HEAD whether there are tags.
+            // Only the headers were needed. GET is used because some stores omit the tag count from a HEAD response.
             drop((memory, download));
             let source = Source::Object { remote: source, description: Box::new(description), headers };
             return self.send_large(&source, &target, stamp).await;

@@ -1,4 +1,4 @@
-//! [`Source`]: bytes that become an object, a part at a time.
+//! [`Source`]: the content of an upload, which is read one part at a time.
 
 use std::fs::File;
 use std::io::Read;
@@ -20,9 +20,9 @@ use crate::place::Remote;
 use crate::progress::Progress;
 use crate::{Error, Result};
 
-/// Where the bytes of an object come from.
+/// The content of an upload.
 pub(crate) enum Source {
-    /// All of them at once.
+    /// A small body that is in memory.
     Whole { body: Bytes, headers: HeaderMap },
     /// A large file.
     File { file: Arc<File>, path: PathBuf, stat: FileStat },
@@ -31,7 +31,7 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// A file of this machine. What is small is read at once.
+    /// Opens a local file. A small file is read immediately.
     pub(crate) async fn file(env: &Env, path: &Path) -> Result<Self> {
         let path = path.to_owned();
         env.blocking(move || {
@@ -51,7 +51,7 @@ impl Source {
         .await
     }
 
-    /// An object of another service, of about this size.
+    /// Opens an object of about `size` bytes in another service. A small object is read immediately.
     pub(super) async fn object(remote: &Remote, size: u64) -> Result<Self> {
         if size <= PART_SIZE {
             let (description, mut download) =
@@ -82,7 +82,7 @@ impl Source {
         }
     }
 
-    /// The headers that the object gets.
+    /// Returns the headers for the new object.
     pub(super) fn headers(&self) -> HeaderMap {
         match self {
             Self::Whole { headers, .. } | Self::Object { headers, .. } => headers.clone(),
@@ -90,7 +90,7 @@ impl Source {
         }
     }
 
-    /// What tells these bytes from others under the same name.
+    /// Returns a string that distinguishes this content from other versions of the same file or object.
     pub(super) fn identity(&self) -> String {
         match self {
             Self::Whole { .. } => String::new(),
@@ -105,7 +105,7 @@ impl Source {
         }
     }
 
-    /// Some of the bytes, with their checksum.
+    /// Reads a byte range, and returns it with its checksum.
     pub(super) async fn read(&self, env: &Env, range: Range<u64>) -> Result<(Bytes, Checksum)> {
         let size = usize::try_from(range.end - range.start).expect("a part fits the memory");
         let body = match self {
@@ -128,7 +128,8 @@ impl Source {
         Ok((body, sum))
     }
 
-    /// Returns what verifies the parts, in order. A CRC64NVME needs none: the upload computes that checksum anyway.
+    /// Returns a verifier that must receive the parts in order. CRC64NVME needs none, because the upload computes it
+    /// anyway.
     pub(super) async fn verifier(&self, progress: &Progress) -> Result<Option<Verifier>> {
         let Self::Object { remote, description, .. } = self else { return Ok(None) };
         match Checksum::in_headers(&description.headers) {
@@ -141,7 +142,7 @@ impl Source {
         }
     }
 
-    /// Checks that all parts, which have this checksum together, were of the same file or object.
+    /// Checks that all parts came from the same version of the source. `sum` is their combined checksum.
     pub(super) fn check(&self, sum: Checksum, verifier: Option<Verifier>) -> Result<()> {
         match self {
             Self::Whole { .. } => Ok(()),
@@ -160,7 +161,7 @@ impl Source {
     }
 }
 
-/// The type of a file, by its name: browsers go by it.
+/// Returns the `Content-Type` header for a file, based on its extension. Browsers depend on it.
 pub(super) fn headers_of(path: &Path) -> HeaderMap {
     let kind = mime_guess::from_path(path).first_raw().unwrap_or("application/octet-stream");
     HeaderMap::from_iter([(http::header::CONTENT_TYPE, HeaderValue::from_static(kind))])

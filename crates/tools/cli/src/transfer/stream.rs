@@ -1,4 +1,4 @@
-//! Bytes of which nobody knows how many there will be, on their way into a service.
+//! Uploads a stream of unknown length.
 
 use std::path::Path;
 use std::pin::Pin;
@@ -12,16 +12,16 @@ use super::{Mover, PART_SIZE, PARTS_AT_ONCE};
 use crate::place::Remote;
 use crate::{Error, Result};
 
-/// After so many parts they become twice as large: 10 000 parts hold a terabyte then.
+/// The part size doubles after this many parts, so that 10,000 parts hold about a terabyte.
 const PARTS_OF_ONE_SIZE: u32 = 2000;
 
-/// Reads up to so many bytes, fewer only at the end. Blocks.
+/// Reads the requested number of bytes, or fewer at the end of the stream. Blocks.
 type Read = fn(u64) -> std::io::Result<Bytes>;
 
 type Sent<'a> = Pin<Box<dyn Future<Output = Result<(Part, Checksum)>> + Send + 'a>>;
 
 impl Mover {
-    /// Writes everything that `read` gives as one object. It is there once all of it has arrived.
+    /// Uploads all data from `read` as one object. The object appears only when it is complete.
     pub(crate) async fn upload_stream(&self, read: Read, target: &Remote) -> Result<()> {
         let headers = headers_of(Path::new(&target.key));
         let first = self.env.blocking(move || read(PART_SIZE)).await.map_err(Error::Pipe)?;
@@ -61,7 +61,7 @@ impl Mover {
             Err(error) => Err(error),
         };
         if completed.is_err() {
-            // What came through a pipe does not come again. The first failure is what people need to know.
+            // A stream cannot be read again, so the upload cannot resume. The original error is the one to report.
             let _ = target.service.abort_upload(&upload).await;
         }
         completed

@@ -1,4 +1,4 @@
-//! Files and objects on their way into a service.
+//! Uploads files, and copies objects within or between services.
 
 use std::path::Path;
 use std::pin::Pin;
@@ -15,25 +15,25 @@ use super::{Mover, PART_SIZE, PARTS_AT_ONCE, part_size, ranges};
 use crate::place::Remote;
 use crate::{Error, Result};
 
-/// Services copy no larger object in one request, in bytes.
+/// The maximum object size for one CopyObject request, in bytes.
 const COPY_SIZE_MAX: u64 = 5 << 30;
 
-/// Size of the parts that a service copies by itself, in bytes: they cross no network.
+/// The part size of a server-side copy, in bytes. It is large because the data does not pass through the client.
 const COPY_PART_SIZE: u64 = 1 << 30;
 
-/// A part that is sent, with its bytes and their memory if they are still to be verified.
+/// A running part upload. The result keeps the bytes and their memory reservation if they still have to be verified.
 type Sent<'a> = Pin<Box<dyn Future<Output = Result<(Part, Checksum, Option<Unverified>)>> + Send + 'a>>;
 type Unverified = (Bytes, OwnedSemaphorePermit);
 
 impl Mover {
-    /// Writes a file of about this size as an object.
+    /// Uploads a file of about `size` bytes.
     pub(crate) async fn upload(&self, path: &Path, size: u64, target: &Remote) -> Result<()> {
         let memory = self.reserve(size.min(PART_SIZE)).await;
         let source = Source::file(&self.env, path).await?;
         self.send(source, memory, target).await
     }
 
-    /// Writes an object within its service, or in another one, with its metadata.
+    /// Copies an object with its metadata, within its service or to another one.
     pub(crate) async fn relay(&self, source: &Remote, size: u64, target: &Remote) -> Result<()> {
         if source.service.is_same(&target.service) {
             return self.copy_within(source.name(), target).await;
@@ -43,10 +43,10 @@ impl Mover {
         self.send(source, memory, target).await
     }
 
-    /// Writes all bytes of `source`, for which there is `memory` if it has them all.
+    /// Uploads `source`. `memory` is the reservation for a body that is already in memory.
     async fn send(&self, source: Source, memory: OwnedSemaphorePermit, target: &Remote) -> Result<()> {
         let Source::Whole { body, headers } = source else {
-            // Whoever waits for more must not keep others from it.
+            // Holding this reservation while waiting for more memory could deadlock.
             drop(memory);
             return self.send_large(&source, target, HeaderMap::new()).await;
         };
@@ -56,7 +56,7 @@ impl Mover {
         Ok(())
     }
 
-    /// Writes an object in parts, and goes on where an earlier run was stopped.
+    /// Runs a multipart upload, or resumes the one of an interrupted run.
     pub(super) async fn send_large(&self, source: &Source, target: &Remote, completion: HeaderMap) -> Result<()> {
         let record = UploadRecord::open(&self.env, &self.records, &source.identity(), target).await;
         let (upload, known) = self.begin_or_resume(source, target, record.as_ref()).await?;
@@ -68,7 +68,7 @@ impl Mover {
         };
         let is_hopeless = completed.as_ref().is_err_and(is_hopeless);
         if is_hopeless {
-            // The first failure is what people need to know.
+            // The original error is the one to report.
             let _ = target.service.abort_upload(&upload).await;
         }
         if let Some(record) = record.filter(|_| is_hopeless || completed.is_ok()) {
@@ -77,7 +77,7 @@ impl Mover {
         completed
     }
 
-    /// The upload of these bytes that an earlier run has left, with the parts that the server has; else a fresh one.
+    /// Returns the recorded upload of this content with its existing parts, or starts a new upload.
     async fn begin_or_resume(
         &self,
         source: &Source,
@@ -89,7 +89,7 @@ impl Mover {
                 Upload { bucket: target.bucket.clone(), key: target.key.clone(), id, completion: HeaderMap::new() };
             match target.service.parts(&upload).await {
                 Ok(parts) => return Ok((upload, parts)),
-                // It is over, or was ended by somebody.
+                // The upload was completed or aborted.
                 Err(error) if error.is_not_found() => {}
                 Err(error) => return Err(target.error()(error)),
             }
@@ -101,7 +101,7 @@ impl Mover {
         Ok((upload, Vec::new()))
     }
 
-    /// Sends all parts but those that the server has; returns all of them, and the checksum of everything.
+    /// Uploads the parts that the server lacks. Returns all parts and the checksum of the whole object.
     async fn send_parts(
         &self,
         source: &Source,
@@ -157,8 +157,8 @@ impl Mover {
         Ok((sent.into_iter().map(|(part, _)| part).collect(), whole))
     }
 
-    /// Has the service copy an object of its own, with its metadata. The copy is encrypted like its source, unless it
-    /// goes to another bucket that may have a default encryption.
+    /// Runs a server-side copy of an object with its metadata. The copy is encrypted like its source, unless it goes to
+    /// another bucket that may have a default encryption.
     pub(crate) async fn copy_within(&self, source: ObjectName<'_>, target: &Remote) -> Result<()> {
         let service = &target.service;
         let description =
@@ -181,14 +181,14 @@ impl Mover {
             Err(error) => Err(error),
         };
         if completed.is_err() {
-            // The first failure is what people need to know.
+            // The original error is the one to report.
             let _ = service.abort_upload(&upload).await;
         }
         completed.map_err(target.error())
     }
 
-    /// Returns whether the bucket of `target` has a default encryption, or does not tell this user. The headers of
-    /// the source would override that default, possibly with a weaker method.
+    /// Returns whether the bucket of `target` has a default encryption, or denies access to that setting. The headers
+    /// of the source would override that default, possibly with a weaker method.
     async fn may_encrypt_by_default(&self, target: &Remote) -> bool {
         let known = self.encrypting_buckets.lock().get(&target.bucket).copied();
         if let Some(encrypts) = known {
@@ -219,7 +219,7 @@ impl Mover {
     }
 }
 
-/// Whether an upload can never be completed. After all other failures the next run goes on with it.
+/// Returns whether an upload can never be completed. After any other failure, the next run resumes it.
 fn is_hopeless(error: &Error) -> bool {
     let Error::Service { source, .. } = error else {
         return matches!(error, Error::Changed { .. } | Error::Damaged { .. });
@@ -228,7 +228,8 @@ fn is_hopeless(error: &Error) -> bool {
     source.has_code(&codes) || source.has_code(&["PreconditionFailed"])
 }
 
-/// Makes the object. A completion whose answer was lost is found done when it is asked for again.
+/// Completes a multipart upload. A retry after a lost response finds no upload, so the object's checksum is checked
+/// instead.
 async fn complete(target: &Remote, upload: &Upload, parts: &[Part], whole: Checksum) -> Result<()> {
     let Err(error) = target.service.complete_upload(upload, parts, Some(whole)).await else { return Ok(()) };
     if error.is_not_found()

@@ -1,7 +1,7 @@
-//! [`UploadRecord`]: which upload a file is on its way in, so that the next run goes on with it after a kill.
+//! [`UploadRecord`]: stores the ID of a multipart upload, so that the next run can resume it after an interruption.
 //!
-//! The server knows which parts it has, and their checksums tell whether they are of this file: all that is kept here
-//! is what the server calls the upload.
+//! Only the upload ID is stored. The server lists the uploaded parts, and their checksums show whether they match the
+//! source.
 
 use std::path::{Path, PathBuf};
 
@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 use crate::place::Remote;
 
-/// No service has longer names for uploads, in bytes.
+/// The maximum length of an upload ID, in bytes.
 const ID_SIZE_MAX: u64 = 4096;
 
-/// A file with the name of an upload, which one process has for itself.
+/// A file that contains an upload ID. One process holds its lock.
 pub(super) struct UploadRecord {
     env: Env,
     path: PathBuf,
@@ -23,8 +23,8 @@ pub(super) struct UploadRecord {
 }
 
 impl UploadRecord {
-    /// The record of these bytes on their way to `target`. `None` if another process works on the same, or nothing can
-    /// be kept on this machine: then the upload is one of its own, and begins anew after a kill.
+    /// Opens the record for the upload of `identity` to `target`. Returns `None` if another process holds it or it
+    /// cannot be created. The upload then runs independently and cannot be resumed.
     pub(super) async fn open(env: &Env, folder: &Path, identity: &str, target: &Remote) -> Option<Self> {
         let name = format!("{identity}\n{}\n{}\n{}", target.service.endpoint(), target.bucket, target.key);
         let (own_env, folder) = (env.clone(), folder.to_owned());
@@ -38,19 +38,19 @@ impl UploadRecord {
         env.blocking(open).await
     }
 
-    /// What the server calls the upload that is under way.
+    /// Returns the recorded upload ID.
     pub(super) fn id(&self) -> Option<String> {
         let size = self.file.size().ok().filter(|size| (1..=ID_SIZE_MAX).contains(size))?;
         let id = self.file.read_at(0, usize::try_from(size).ok()?).ok()?;
         String::from_utf8(id.to_vec()).ok()
     }
 
-    /// Keeps the name of a fresh upload. Without it the next run only has more to do.
+    /// Records the ID of a new upload. Errors are ignored, because they only prevent resuming.
     pub(super) fn write(&self, id: &str) {
         let _ = self.file.set_size(0).and_then(|()| self.file.write_all_at(&[id.as_bytes()], 0));
     }
 
-    /// Forgets the upload, which is over.
+    /// Deletes the record of a finished upload.
     pub(super) fn remove(self) {
         let _ = self.env.files.remove(&self.path);
     }
