@@ -1,24 +1,24 @@
-//! Why a shadow cannot begin.
+//! The errors of starting a shadow.
 
-/// Why a shadow cannot begin.
+/// Why a shadow cannot be started.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Choose another name.
+    /// The bucket name is invalid. Choose another.
     #[error("no bucket can be called {name:?}")]
     BucketName {
-        /// What was given.
+        /// The given name.
         name: String,
     },
-    /// End that shadow first.
+    /// The bucket already shadows a different source bucket. End that shadow first.
     #[error("the bucket shadows another one already, {bucket:?}")]
     OtherSource {
-        /// The name of that bucket in its store.
+        /// The name of that source bucket.
         bucket: String,
     },
-    /// This store refuses, or the old one fails.
+    /// This store refused the operation, or the migration source failed.
     #[error(transparent)]
     Store(#[from] store::Error),
-    /// Try again: the secret cannot be sealed.
+    /// The secret key could not be sealed. Retry.
     #[error(transparent)]
     Identity(#[from] identity::Error),
 }
@@ -26,9 +26,9 @@ pub enum Error {
 /// Result of this crate.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// What the store is told of a request that has failed.
+/// Converts the error of a request to the migration source into a store error.
 pub(crate) fn failure(error: s3_client::Error) -> store::Error {
-    /// Characters that are kept of what another server says.
+    /// The maximum number of characters that are kept of the source's message.
     const LENGTH_MAX: usize = 300;
     let reason = match (error.refusal(), &error) {
         (Some(refusal), _) => format!("{} ({})", refusal.message, refusal.code),

@@ -1,10 +1,12 @@
-//! The old store of a shadow, reached by S3.
+//! S3 access to the migration source of a shadow bucket.
 //!
-//! `store` decides what a bucket with a shadow answers, and asks an [`OldBucket`](store::shadow::OldBucket) for what it
-//! lacks. [`OldStores`] begins shadows and keeps the connections; `remote` turns each question into requests.
+//! `store` serves the requests for a shadow bucket, and fetches missing objects from an
+//! [`OldBucket`](store::shadow::OldBucket). [`OldStores`] starts shadows and caches the connections. `remote`
+//! implements the reads as S3 requests.
 //!
-//! Invariants: nothing is ever written to an old store. No link-local or metadata address is connected to, whatever a
-//! name resolves to, and no redirection is followed. The secret for it is stored sealed only.
+//! Invariants: the migration source is never written to. Connections to link-local and metadata service addresses are
+//! refused after name resolution. Redirects are not followed. The secret key of the source is stored only in sealed
+//! (encrypted) form.
 
 mod error;
 mod old_stores;

@@ -1,4 +1,4 @@
-//! [`OldStores`]: begins shadows, and keeps the connections to their old stores.
+//! [`OldStores`]: starts shadows, and caches the connections to their migration sources.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,10 +20,10 @@ use store::shadow::{Connector, OldBucket, Source};
 use crate::error::{Error, Result, failure};
 use crate::remote::{RemoteBucket, in_time};
 
-/// Buckets whose connections are kept.
+/// The maximum number of buckets whose clients are cached.
 const KEPT_MAX: usize = 64;
 
-/// The old stores of all shadows.
+/// Connects shadow buckets to their migration sources ("old stores").
 pub struct OldStores {
     env: Env,
     directory: Arc<Directory>,
@@ -33,8 +33,8 @@ pub struct OldStores {
 }
 
 impl OldStores {
-    /// Has the shadows of `store` ask by S3. `directory` seals their secrets; `authorities` (PEM) may vouch for old
-    /// stores besides those of the machine.
+    /// Registers an S3 connector for the shadows of `store`. `directory` seals their secret keys. `authorities`
+    /// contains CA certificates (PEM) that are trusted in addition to those of the system.
     pub fn install(env: &Env, store: &Store, directory: Arc<Directory>, authorities: &[u8], etags: ETags) -> Arc<Self> {
         let (env, authorities) = (env.clone(), authorities.into());
         let own = Arc::new(Self { env, directory, authorities, etags, kept: Mutex::default() });
@@ -42,13 +42,14 @@ impl OldStores {
         own
     }
 
-    /// Has the bucket `name` shadow `source`, whose secret is not sealed yet, once that has answered. The bucket is
-    /// made if it is not there, and gets versioning and object lock if the old one has them. A shadow that goes on gets
-    /// the new address and keys.
+    /// Makes the bucket `name` shadow `source`, after checking that the source responds. The secret key in `source` is
+    /// passed in plain text. The bucket is created if necessary, and gets versioning and object lock if the source
+    /// bucket has them. An existing shadow gets the new endpoint and credentials.
     ///
     /// # Errors
     ///
-    /// `OldStore` and `BucketNotEmpty` in [`Error::Store`], and as the other variants say.
+    /// Returns [`Error::Store`] with `OldStore` if the source fails, or with `BucketNotEmpty` if a new shadow's bucket
+    /// has objects. The other variants describe the remaining cases.
     pub async fn begin(&self, store: &Store, name: &str, mut source: Source) -> Result<()> {
         store.require_replicas()?;
         let found = find_fit(store, name, &source).await?;
@@ -90,7 +91,7 @@ impl OldStores {
         Ok(service)
     }
 
-    /// The old store as the bucket with this fingerprint asks it.
+    /// Creates a client for the migration source. Its requests carry `fingerprint`, which identifies the shadow bucket.
     async fn open(&self, source: &Source, fingerprint: String) -> store::Result<Service> {
         let Source { endpoint: url, region, credentials, .. } = source.clone();
         let mut keys = None;
@@ -126,12 +127,12 @@ impl Connector for OldStores {
     }
 }
 
-/// An endpoint that leads to no metadata service, and into no loop.
+/// Blocks metadata service addresses, and adds the header by which a shadow loop is detected.
 fn guarded(endpoint: Endpoint, fingerprint: &str) -> s3_client::Result<Endpoint> {
     endpoint.within(Reach::Private).with_header(s3_wire::replica::SHADOW, fingerprint)
 }
 
-/// The bucket of this name, if there is one; refuses one that cannot shadow `source`.
+/// Returns the bucket `name` if it exists. Fails if it cannot shadow `source`.
 async fn find_fit(store: &Store, name: &str, source: &Source) -> Result<Option<Bucket>> {
     if !s3_wire::is_valid_bucket_name(name) || name.contains(SNAPSHOT_SEPARATOR) {
         return Err(Error::BucketName { name: name.to_owned() });
@@ -146,13 +147,13 @@ async fn find_fit(store: &Store, name: &str, source: &Source) -> Result<Option<B
     };
     match store.shadows().source(&bucket).await? {
         Some(present) if present.bucket != source.bucket => Err(Error::OtherSource { bucket: present.bucket }),
-        // The metadata would refuse it, too, but only after the bucket has got versioning.
+        // The metadata layer would also refuse this, but only after versioning has been enabled on the bucket.
         None if 0 < store.buckets().usage(&bucket).await?.objects => Err(store::Error::BucketNotEmpty.into()),
         _ => Ok(Some(bucket)),
     }
 }
 
-/// How a bucket encrypts new objects.
+/// Returns the default encryption of a bucket.
 async fn protection(store: &Store, bucket: &Bucket) -> store::Result<Option<Protection>> {
     const KIND: ConfigurationKind = ConfigurationKind::new(BucketEncryption::KIND).expect("not zero");
     let Some(document) = store.buckets().configuration(bucket, KIND).await? else { return Ok(None) };
@@ -169,7 +170,8 @@ mod tests {
 
     use super::*;
 
-    /// A network without sockets, in which every name has the same addresses. Notes where it should connect.
+    /// A mock network that resolves every name to the same addresses. It records connection attempts and opens no
+    /// sockets.
     struct Names {
         addresses: Vec<SocketAddr>,
         dialled: Mutex<Vec<String>>,

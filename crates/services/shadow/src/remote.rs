@@ -1,4 +1,4 @@
-//! [`RemoteBucket`]: the questions of a shadow as requests of S3.
+//! [`RemoteBucket`]: lists and reads the source bucket of a shadow with S3 requests.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -17,20 +17,20 @@ use store::{Error, Etag, PutRequest, Result};
 
 use crate::error::failure;
 
-/// How long the old store may take for a page, for the head of an answer, or for the next piece of a body.
+/// The timeout for a listing page, for response headers, and for each chunk of a body.
 const PATIENCE: Duration = Duration::from_secs(25);
-/// A page of keys ends once it has so many versions.
+/// A page ends after the key with which it reaches this many versions.
 const PAGE_VERSIONS_MAX: usize = 10_000;
 const MISMATCH: &str = "an object does not match its checksum or ETag. If the ETags of the old store are not MD5 \
                         digests, start the server with --shadow-opaque-etags";
 
-/// A bucket of an S3 service.
+/// The source bucket of a shadow, in an S3 service.
 pub(crate) struct RemoteBucket {
     pub(crate) env: Env,
     pub(crate) service: Service,
     pub(crate) name: String,
     pub(crate) is_versioned: bool,
-    /// How the bucket that shadows it encrypts new objects.
+    /// The default encryption of the shadow bucket.
     pub(crate) protection: Option<Protection>,
 }
 
@@ -59,7 +59,7 @@ impl OldBucket for RemoteBucket {
         Box::pin(async move {
             let name = ObjectName { bucket: &self.name, key, version: version.id.as_deref() };
             let (is_whole, etag) = (range == (0..version.size), version.etag.as_ref().map(Etag::to_string));
-            // A byte in the place of a HEAD, to which not every store says whether there are tags.
+            // A one-byte GET replaces a HEAD, because some stores omit the tag count from a HEAD response.
             let asked = if is_whole || !range.is_empty() { range.clone() } else { 0..1 };
             let get = self.service.get(name, (!is_whole).then_some(asked.clone()), etag.as_deref());
             let (found, download) = in_time(&self.env, get).await?;
@@ -121,7 +121,7 @@ impl RemoteBucket {
     }
 }
 
-/// A body whose last piece is held back unless all of it has the checksum or the ETag that the old store keeps.
+/// A body whose last chunk is released only if the whole content matches the source's checksum or ETag.
 struct Verified {
     env: Env,
     download: Download,
@@ -144,7 +144,7 @@ impl Verified {
     }
 }
 
-/// What the old store answers, unless it takes longer than clients wait.
+/// Awaits a response from the migration source, with a timeout that is shorter than that of clients.
 pub(crate) async fn in_time<T>(env: &Env, answer: impl Future<Output = s3_client::Result<T>>) -> Result<T> {
     tokio::select! {
         biased;
