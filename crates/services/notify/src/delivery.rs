@@ -1,4 +1,4 @@
-//! [`Delivery`]: takes the events of one target from its queue to its sink.
+//! [`Delivery`]: moves the events of one target from its queue to its sink.
 
 use std::time::Duration;
 
@@ -10,19 +10,20 @@ use crate::message::Message;
 use crate::sink::{self, Attempt, Sink};
 use crate::target::Target;
 
-/// How often the leader looks for new events. Those in between are acknowledged by one command.
+/// The leader's polling interval for new events. The events of one interval are acknowledged by one command.
 const LOOK_PERIOD: Duration = Duration::from_millis(25);
-/// Pauses after failures double from the first to the longest.
+/// The first and the longest delay of the exponential backoff after failures.
 const PAUSE_FIRST: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(16);
-/// The longest pause that a target can ask for.
+/// The longest throttle time that a target can request.
 const REQUESTED_PAUSE_MAX: Duration = Duration::from_secs(300);
-/// For a connection and one batch.
+/// The timeout for connecting and sending one batch.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(30);
-/// Batches double while they take less than this. So a slow target gets small ones, which end in time.
+/// The batch size doubles while batches take less than this, and halves otherwise. A slow target therefore gets small
+/// batches, which finish before the timeout.
 const BATCH_TIME: Duration = Duration::from_secs(2);
 const BATCH_LENGTH_MAX: usize = 512;
-/// How long a connection stays open without use: less than any keep-alive that sinks agree on.
+/// The idle timeout of a connection. It is shorter than every keep-alive interval that the sinks negotiate.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(20);
 
 pub(crate) struct Delivery<'a> {
@@ -30,12 +31,12 @@ pub(crate) struct Delivery<'a> {
     dialer: &'a Dialer,
     target: &'a Target,
     region: &'a str,
-    /// With the time of its last use.
+    /// The open sink and the time of its last use.
     sink: Option<(Box<dyn Sink>, Duration)>,
     batch_length: usize,
-    /// Attempts that have failed in a row.
+    /// The number of consecutive failed attempts.
     failures: u32,
-    /// A state in which the queue was empty.
+    /// The log index at which the queue was last found empty.
     drained_at: Option<u64>,
 }
 
@@ -44,7 +45,7 @@ impl<'a> Delivery<'a> {
         Self { events, dialer, target, region, sink: None, batch_length: 1, failures: 0, drained_at: None }
     }
 
-    /// Delivers whenever this node leads. Never ends; cancel safe.
+    /// Delivers events whenever this node is the leader. Never returns. Cancel safe.
     pub(crate) async fn run(mut self) {
         let clock = &self.dialer.env.clock;
         loop {
@@ -61,7 +62,7 @@ impl<'a> Delivery<'a> {
         }
     }
 
-    /// Sends one batch from a state not older than `index`; returns how long to wait.
+    /// Sends one batch, read at log index `index` or later. Returns the delay before the next step.
     async fn step(&mut self, index: u64) -> store::Result<Duration> {
         let (id, clock) = (self.target.id(), &self.dialer.env.clock);
         let events = self.events.waiting(id, self.batch_length).await?;
@@ -78,9 +79,9 @@ impl<'a> Delivery<'a> {
         let messages = self.dialer.env.blocking(encode).await;
         let (begun, was_connected) = (clock.monotonic(), self.sink.is_some());
         if let Err(failure) = sink::within(self.dialer, ATTEMPT_TIME_MAX, self.send(&messages)).await {
-            // One by one, all events get through that come before one which the target refuses.
+            // Batches of one let through all events that precede an event which the target rejects.
             self.batch_length = 1;
-            // Servers close idle connections: only what fails on a new one is a failure.
+            // Servers close idle connections, so only an error on a new connection counts as a failure.
             return if was_connected { Ok(Duration::ZERO) } else { self.fail(self.target.explain(&failure)).await };
         }
         if BATCH_TIME < clock.monotonic().saturating_sub(begun) {
@@ -98,7 +99,7 @@ impl<'a> Delivery<'a> {
         Ok(requested.max(if is_full { Duration::ZERO } else { LOOK_PERIOD }))
     }
 
-    /// The sink is kept only if all has gone well.
+    /// Sends a batch, and connects first if necessary. The sink is kept only after a success.
     async fn send(&mut self, messages: &[Message]) -> Attempt<()> {
         let mut sink = match self.sink.take() {
             Some((sink, _)) => sink,

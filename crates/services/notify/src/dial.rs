@@ -1,4 +1,4 @@
-//! [`Dialer`]: connections to targets, whose addresses are checked after their names are resolved.
+//! [`Dialer`]: connects to notification targets. Addresses are checked after name resolution.
 
 use std::io;
 use std::net::SocketAddr;
@@ -11,14 +11,15 @@ use tokio_rustls::rustls::ClientConfig;
 
 use crate::target::Target;
 
-/// What sinks connect with.
+/// The network and TLS configuration with which sinks connect.
 pub(crate) struct Dialer {
     pub(crate) env: Env,
     pub(crate) http: Client,
     pub(crate) tls: Arc<ClientConfig>,
 }
 
-/// The task that drives a library's connection. It ends with its sink, also if the server has gone silent.
+/// The task that drives a client library's connection. It is aborted when its sink is dropped, even if the server no
+/// longer responds.
 pub(crate) struct Driver(Task);
 
 impl Drop for Driver {
@@ -33,17 +34,17 @@ impl Dialer {
         Self { env: env.clone(), http: Client::new(env, Reach::Private, roots), tls }
     }
 
-    /// The addresses of a host that may be connected to.
+    /// Resolves a host, and returns the addresses that are permitted.
     pub(crate) async fn resolve(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         Reach::Private.resolve(self.env.net.as_ref(), host, port).await
     }
 
-    /// Connects, with TLS if the target has it.
+    /// Connects to a target, with TLS if its scheme requires it.
     pub(crate) async fn connect(&self, target: &Target) -> io::Result<Box<dyn Stream>> {
         self.connect_to(target, target.host(), target.port()).await
     }
 
-    /// As [`Dialer::connect`], for any server of the target's cluster.
+    /// Connects like [`Dialer::connect`], to any server of the target's cluster.
     pub(crate) async fn connect_to(&self, target: &Target, host: &str, port: u16) -> io::Result<Box<dyn Stream>> {
         let stream = Reach::Private.connect(self.env.net.as_ref(), host, port).await?;
         if target.has_tls() { self.start_tls(host, stream).await } else { Ok(stream) }
@@ -58,7 +59,7 @@ impl Dialer {
         Ok(Box::new(TlsConnector::from(self.tls.clone()).connect(name, stream).await?))
     }
 
-    /// What goes wrong with the connection reaches the request under way.
+    /// Spawns the task for a connection. Its result is dropped, because errors also reach the pending request.
     pub(crate) fn drive(&self, connection: impl Future + Send + 'static) -> Driver {
         Driver(self.env.spawn.task("notify-connection", Box::pin(async move { drop(connection.await) })))
     }

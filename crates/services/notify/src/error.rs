@@ -1,29 +1,29 @@
-//! Why something cannot be done with a target.
+//! The errors of operations on notification targets.
 
-/// Why something cannot be done with a target.
+/// Why an operation on a target failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Correct the setting. What was given is not repeated: it may be a secret.
+    /// The setting is not `NAME=URL` with a valid name. The input is not quoted, because it may contain a secret.
     #[error("a target is NAME=URL, with a name of 1 to 64 letters, digits, `-`, `_` and `.`")]
     Name,
-    /// Correct the URL.
+    /// The URL is invalid. Correct it.
     #[error("the URL of {name} {fault}")]
     Url {
         /// The name of the target.
         name: String,
-        /// What is wrong.
+        /// A description of the problem.
         fault: String,
     },
-    /// Give another name, or `NAME:kind`.
+    /// The name is unknown or ambiguous. Use another name, or `NAME:kind`.
     #[error("no target, or more than one, has this name")]
     NoSuchTarget,
-    /// Check the target.
+    /// A test delivery failed. Check the target.
     #[error("{reason}")]
     Undelivered {
-        /// What it or the network says, without secrets.
+        /// The error from the target or the network, with secrets removed.
         reason: String,
     },
-    /// Try again.
+    /// The store failed. Retry.
     #[error(transparent)]
     Store(#[from] store::Error),
 }

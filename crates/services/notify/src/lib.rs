@@ -1,12 +1,12 @@
 //! Delivers the events of buckets to webhooks, message brokers and databases.
 //!
-//! The operator names each [`Target`]. Events wait for it in a queue in the metadata. On the leader the [`Notifier`]
-//! runs one `delivery` a target, which reads the oldest events, makes each a `message`, hands them to a `sink`, and
-//! removes them from the queue. Sinks connect through `dial`.
+//! The operator configures each [`Target`]. Its pending events are stored in a queue in the metadata. On the leader,
+//! the [`Notifier`] runs one `delivery` for each target. A delivery reads the oldest events, encodes each as a
+//! `message`, sends them to a `sink`, and removes them from the queue. Sinks connect through `dial`.
 //!
-//! Invariants: an event leaves its queue only after the target has confirmed it; the events of one key are sent in
-//! order; no request and no other target waits for a target; no error has a secret in it. This crate keeps nothing
-//! itself, and knows nothing of which events a bucket selects.
+//! Invariants: an event leaves its queue only after the target has acknowledged it (at-least-once delivery). The events
+//! of one key are sent in order. A slow target blocks neither requests nor other targets. No error contains a secret.
+//! This crate stores no state of its own, and does not evaluate the notification rules of buckets.
 
 #![cfg_attr(not(feature = "all"), allow(dead_code, reason = "some sinks are left out"))]
 

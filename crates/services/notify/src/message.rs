@@ -1,4 +1,4 @@
-//! [`Message`]: an event as Amazon S3 writes it ("Event message structure", version 2.1), or as MinIO does.
+//! [`Message`]: an event in the format of Amazon S3 ("Event message structure", version 2.1) or of MinIO.
 
 use env::UnixMillis;
 use s3_wire::timestamp::iso_8601;
@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use store::events::{Current, Event, EventKind, Position, Requester};
 
-/// Who acts where no request does, as in the lifecycle events of Amazon S3.
+/// The principal of events that no request has caused, as in the lifecycle events of Amazon S3.
 const SERVICE: &str = "s3.amazonaws.com";
 
 /// One event, in the forms that sinks need.
@@ -19,18 +19,18 @@ pub(crate) struct Message {
     pub(crate) id: String,
     /// Such as `s3:ObjectCreated:Put`.
     pub(crate) name: String,
-    /// When it has happened.
+    /// The time of the event.
     pub(crate) time: UnixMillis,
-    /// When it is sent.
+    /// The time of the delivery attempt.
     pub(crate) sent: UnixMillis,
     /// The element of `Records`, as JSON.
     pub(crate) record: String,
-    /// What webhooks and brokers get.
+    /// The payload for webhooks and brokers.
     pub(crate) body: String,
     pub(crate) row: Row,
 }
 
-/// What an event does to a table that has a row for each current object.
+/// The effect of an event on a table that has one row for each current object.
 pub(crate) enum Row {
     Keep,
     Set(String),
@@ -38,7 +38,8 @@ pub(crate) enum Row {
 }
 
 impl Message {
-    /// `queue` names the cluster and the target. `region` is that of buckets which name none.
+    /// Encodes an event. `queue` identifies the cluster and the target. `region` is the default for buckets without
+    /// one.
     pub(crate) fn of(queue: &str, position: Position, event: &Event, region: &str, sent: UnixMillis) -> Self {
         let (key, name) = (format!("{}/{}", event.source.bucket, event.key), format!("s3:{}", name(event)));
         let record = record_of(position, event, region);
@@ -59,7 +60,7 @@ impl Message {
         Self { key, id: format!("{queue}-{position}"), name, time: event.source.time.millis(), sent, record, body, row }
     }
 
-    /// What Amazon S3 sends to try a destination.
+    /// Builds the test event that Amazon S3 sends to check a destination.
     pub(crate) fn test(time: UnixMillis, id: String) -> Self {
         let name = "s3:TestEvent".to_owned();
         let body = json!({
@@ -77,12 +78,12 @@ impl Message {
         }
     }
 
-    /// What the log in a database gets.
+    /// Returns the `Records` document for an event log in a database.
     pub(crate) fn records(&self) -> String {
         records(&self.record)
     }
 
-    /// Decides on partitions and ids of documents, so it never changes.
+    /// Returns the hash of the key. It determines partitions and document IDs, so it must never change.
     pub(crate) fn key_hash(&self) -> [u8; 32] {
         Sha256::digest(&self.key).into()
     }
@@ -131,7 +132,7 @@ fn record_of(position: Position, event: &Event, region: &str) -> String {
 }
 
 fn object_of(position: Position, Event { key, object, is_minio, .. }: &Event) -> Map<String, Value> {
-    // Both encode as forms do, but Amazon S3 leaves slashes.
+    // Both formats use form URL encoding, but Amazon S3 does not encode slashes.
     let key = if *is_minio { encode(key).to_string() } else { encode_path(key).to_string() };
     let mut members = vec![
         ("key", json!(key.replace("%20", "+"))),
@@ -152,7 +153,7 @@ fn object_of(position: Position, Event { key, object, is_minio, .. }: &Event) ->
     members.into_iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// `X-Amz-Meta-Camera-Model` for `camera-model`.
+/// Converts a metadata name such as `camera-model` to its header name, `X-Amz-Meta-Camera-Model`.
 fn header_name(name: &str) -> String {
     let mut header = "X-Amz-Meta-".to_owned();
     for letter in name.chars() {
@@ -161,7 +162,7 @@ fn header_name(name: &str) -> String {
     header
 }
 
-/// PostgreSQL takes no NUL, in JSON either: one such event would hold up all others.
+/// Replaces NUL characters. PostgreSQL rejects them even in JSON, so one such event would block the queue.
 fn without_nul(text: &str) -> String {
     text.replace('\0', "\u{fffd}")
 }

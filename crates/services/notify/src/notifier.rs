@@ -1,4 +1,4 @@
-//! [`Notifier`]: all targets of a node, and the background work on events.
+//! [`Notifier`]: the notification targets of a node, and the background tasks for events.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,12 +17,13 @@ use crate::message::Message;
 use crate::sink;
 use crate::target::Target;
 
-/// How often the leader looks for restores; for old events of feeds and at backlogs.
+/// The leader's polling interval for restores. The next constant is the interval for trimming feeds and checking
+/// backlogs.
 const RESTORE_PERIOD: Duration = Duration::from_millis(500);
 const SWEEP_PERIOD: Duration = Duration::from_secs(5);
-/// Between two steps of such work.
+/// The delay between two steps of a background task that has more work.
 const REST: Duration = Duration::from_millis(20);
-/// Less than `stonecrop admin` waits.
+/// The timeout of a test delivery. It is shorter than the timeout of `stonecrop admin`.
 const TEST_TIME_MAX: Duration = Duration::from_secs(20);
 const UNCONFIGURED: &str = "the leader has no such target: start all nodes with the same --notify";
 
@@ -34,24 +35,25 @@ pub struct Notifier {
     region: String,
 }
 
-/// How a target stands.
+/// The delivery status of a target.
 #[derive(Clone, Debug, Default)]
 pub struct TargetStatus {
-    /// As [`Target::server`]; `None` if this node does not know the target.
+    /// The value of [`Target::server`], or `None` if the target is not configured on this node.
     pub server: Option<String>,
-    /// What waits for it.
+    /// The pending events.
     pub backlog: Backlog,
-    /// For how long the oldest event has waited.
+    /// The age of the oldest pending event.
     pub lag: Duration,
 }
 
 impl Notifier {
-    /// `roots` vouch for targets with TLS; `region` is that of buckets which name none.
+    /// Creates a notifier. `roots` are the trusted CAs for TLS targets. `region` is the default for buckets without
+    /// one.
     pub fn new(env: &Env, store: Store, targets: Vec<Target>, roots: &Roots, region: &str) -> Self {
         Self { store, dialer: Dialer::new(env, roots), targets, region: region.to_owned() }
     }
 
-    /// Does all background work on events whenever this node leads. Never ends; cancel safe.
+    /// Runs the background tasks for events whenever this node is the leader. Never returns. Cancel safe.
     pub async fn run(&self) {
         let events = self.store.events();
         let deliveries: Vec<_> =
@@ -65,11 +67,11 @@ impl Notifier {
         );
     }
 
-    /// The targets of this node, and others for which events wait, by `NAME:kind`.
+    /// Returns the status of this node's targets, and of other targets with pending events, keyed by `NAME:kind`.
     ///
     /// # Errors
     ///
-    /// [`Error::Store`].
+    /// Returns [`Error::Store`] if the queues cannot be read.
     pub async fn status(&self) -> Result<BTreeMap<String, TargetStatus>> {
         let (mut all, now) = (BTreeMap::new(), self.dialer.env.clock.now());
         for (id, backlog) in self.store.events().backlogs().await? {
@@ -86,7 +88,7 @@ impl Notifier {
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchTarget`], [`Error::Undelivered`].
+    /// Returns [`Error::NoSuchTarget`] for an unknown name, and [`Error::Undelivered`] if the attempt fails.
     pub async fn test(&self, name: &str) -> Result<()> {
         let id = find_target(self.targets.iter().map(Target::id), name);
         let target = self.targets.iter().find(|target| Some(target.id()) == id).ok_or(Error::NoSuchTarget)?;
@@ -100,11 +102,11 @@ impl Notifier {
         sent.map_err(|failure| Error::Undelivered { reason: target.explain(&failure) })
     }
 
-    /// Drops the oldest events that wait for a target, `count` at most; returns how many.
+    /// Discards up to `count` of a target's oldest pending events, and returns their number.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchTarget`], [`Error::Store`].
+    /// Returns [`Error::NoSuchTarget`] for an unknown name, and [`Error::Store`] if the queue cannot be changed.
     pub async fn discard(&self, name: &str, count: usize) -> Result<usize> {
         let (status, events) = (self.status().await?, self.store.events());
         let id = find_target(status.keys().map(String::as_str), name).ok_or(Error::NoSuchTarget)?;
@@ -117,7 +119,7 @@ impl Notifier {
         Ok(discarded)
     }
 
-    /// Has the leader do `step`, which says whether there may be more to do.
+    /// Runs `step` periodically while this node is the leader. `step` returns whether more work may remain.
     async fn repeat<F: Future<Output = store::Result<bool>>>(&self, period: Duration, step: impl Fn() -> F) {
         loop {
             let done = if self.store.events().leader_index().is_some() { step().await } else { Ok(false) };
@@ -137,7 +139,7 @@ impl Notifier {
         Ok(false)
     }
 
-    /// Keeps the gauges of backlogs, on every node.
+    /// Updates the backlog gauges periodically. This runs on every node.
     async fn measure(&self) {
         let mut known: BTreeMap<String, TargetStatus> = BTreeMap::new();
         loop {

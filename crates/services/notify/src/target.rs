@@ -1,4 +1,4 @@
-//! [`Target`]: where events go, as `--notify NAME=URL` says.
+//! [`Target`]: a destination for events, as configured by `--notify NAME=URL`.
 
 use std::fmt;
 
@@ -9,21 +9,21 @@ use crate::error::{Error, Result};
 use crate::sink::{self, Failure, Kind, Parameter};
 
 const NAME_SIZE_MAX: usize = 64;
-/// Most bytes of a path or parameter that names something in a broker; AMQP has no longer names.
+/// The maximum length of a path or a parameter value, in bytes. This is AMQP's limit for names.
 const VALUE_SIZE_MAX: usize = 255;
-/// Most characters of the reason for a failure.
+/// The maximum length of a failure reason, in characters.
 const REASON_LENGTH_MAX: usize = 400;
 
-/// A server that takes events.
+/// A server that receives events.
 #[derive(Clone)]
 pub struct Target {
     id: String,
     pub(crate) kind: &'static Kind,
     pub(crate) url: Url,
-    /// Decoded, and empty where the URL has none. So are the next two.
+    /// The user name. It and the next two fields are percent-decoded, and empty if the URL lacks them.
     pub(crate) user: String,
     pub(crate) password: String,
-    /// Without the first slash.
+    /// The path, without its leading slash.
     pub(crate) path: String,
 }
 
@@ -34,11 +34,11 @@ impl fmt::Debug for Target {
 }
 
 impl Target {
-    /// Reads `NAME=URL`.
+    /// Parses `NAME=URL`.
     ///
     /// # Errors
     ///
-    /// [`Error::Name`], [`Error::Url`].
+    /// Returns [`Error::Name`] or [`Error::Url`] for the part that is invalid.
     pub fn parse(text: &str) -> Result<Self> {
         let is_plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         let parts =
@@ -79,12 +79,12 @@ impl Target {
         if VALUE_SIZE_MAX < self.path.len() { Err("has too long a path".to_owned()) } else { Ok(()) }
     }
 
-    /// `NAME:kind`: the end of its ARN, and the name of its queue.
+    /// Returns `NAME:kind`, which is the end of the target's ARN and the name of its queue.
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// Scheme, host and port. All else may be secret.
+    /// Returns the scheme, host and port. The rest of the URL may be secret.
     pub fn server(&self) -> String {
         format!("{}://{}", self.url.scheme(), self.authority())
     }
@@ -93,7 +93,7 @@ impl Target {
         format!("{}:{}", self.url.host_str().unwrap_or_default(), self.port())
     }
 
-    /// Without the brackets of IPv6.
+    /// Returns the host, without the brackets of an IPv6 address.
     pub(crate) fn host(&self) -> &str {
         self.url.host_str().unwrap_or_default().trim_matches(['[', ']'])
     }
@@ -106,17 +106,17 @@ impl Target {
         self.url.scheme() == self.kind.schemes[1].0
     }
 
-    /// The value of a parameter; empty if it is not there.
+    /// Returns the value of a URL parameter, or an empty string if it is absent.
     pub(crate) fn parameter(&self, name: &str) -> String {
         self.url.query_pairs().find(|(found, _)| found == name).map(|(_, value)| value.into_owned()).unwrap_or_default()
     }
 
-    /// Whether a database gets a row for each event, and not one for each object.
+    /// Returns whether a database gets one row for each event, instead of one for each object.
     pub(crate) fn is_log(&self) -> bool {
         self.parameter(sink::FORMAT.0) == "access"
     }
 
-    /// A failure with its causes in one line, without the secret, which a server may have repeated.
+    /// Formats a failure and its causes as one line. The secret is redacted, because a server may echo it.
     pub(crate) fn explain(&self, failure: &Failure) -> String {
         let mut reason = failure.to_string();
         for cause in std::iter::successors(failure.source(), |cause| cause.source()).map(ToString::to_string) {

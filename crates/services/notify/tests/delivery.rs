@@ -1,4 +1,4 @@
-//! A store and its notifier on a network in memory: no socket is opened.
+//! Tests a store and its notifier on an in-memory network. No socket is opened.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -19,7 +19,7 @@ use store::bucket::NewBucket;
 use store::events::NotificationRule;
 use store::{PutRequest, Store, StoreConfig};
 
-/// Has one webhook, which refuses every seventh event the first time.
+/// A mock network with one webhook, which rejects the first attempt of every seventh event.
 #[derive(Clone, Default)]
 struct Network {
     refused: Arc<Mutex<BTreeSet<u32>>>,
@@ -67,7 +67,7 @@ async fn start(network: &Network, targets: &[String]) -> (Store, Notifier) {
     (store.clone(), Notifier::new(&env, store, targets, &https::Roots::none(), "region"))
 }
 
-/// How many of 100 events arrive, while the notifier is stopped at any point and begun anew.
+/// Returns how many of 100 events arrive while the notifier is repeatedly cancelled and restarted.
 async fn delivered() -> usize {
     let network = Network::default();
     let (store, notifier) = start(&network, &["a=http://hook.test".to_owned()]).await;
@@ -93,12 +93,12 @@ async fn delivered() -> usize {
 #[tokio::test]
 async fn no_event_is_lost_unless_it_leaves_the_queue_before_it_is_sent() {
     assert_eq!(delivered().await, 100);
-    // For the whole process: no other test here delivers from a queue.
+    // The injected bug affects the whole process. No other test in this file delivers from a queue.
     Bug::CursorBeforeSend.plant();
     assert!(delivered().await < 100);
 }
 
-/// Not of Kafka and NATS, whose libraries would leave this network if the check failed.
+/// Kafka and NATS are omitted, because their libraries could bypass the mock network if the check failed.
 #[cfg(feature = "all")]
 #[tokio::test]
 async fn names_of_link_local_addresses_are_refused() {

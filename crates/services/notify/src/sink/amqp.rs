@@ -1,4 +1,4 @@
-//! AMQP 0-9-1: persistent messages that the broker confirms, and that some queue has taken.
+//! The AMQP 0-9-1 sink. Messages are persistent. Each must be confirmed by the broker and routed to a queue.
 
 use std::io::{self, Read, Write};
 use std::net::SocketAddr;
@@ -35,7 +35,7 @@ pub(super) const KIND: Kind = Kind {
 };
 
 struct Amqp {
-    /// Keeps its connection open.
+    /// The channel, which also keeps its connection open.
     channel: Channel,
     exchange: ShortString,
     routing_key: ShortString,
@@ -50,7 +50,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     if !target.path.is_empty() {
         uri.vhost.clone_from(&target.path);
     }
-    // The library's thread gets a pipe, which ends with the sink: it must not wait for a silent broker for ever.
+    // The library's thread gets a pipe that closes with the sink, so it cannot wait forever for an unresponsive broker.
     let (mut stream, (mut ours, theirs)) = (dialer.connect(target).await?, duplex(PIPE_SIZE));
     let driver = dialer.drive(async move { copy_bidirectional(&mut stream, &mut ours).await });
     let theirs = Mutex::new(Some(theirs));
@@ -87,7 +87,7 @@ impl Sink for Amqp {
     }
 }
 
-/// With the headers by which MinIO's users route.
+/// Returns the message properties, including the headers that MinIO users route by.
 fn properties(Message { key, id, name, .. }: &Message) -> BasicProperties {
     let mut headers = FieldTable::default();
     for (header, value) in [("minio-bucket", key.split('/').next().unwrap_or_default()), ("minio-event", name)] {
@@ -97,7 +97,7 @@ fn properties(Message { key, id, name, .. }: &Message) -> BasicProperties {
     properties.with_delivery_mode(PERSISTENT).with_message_id(id.as_str().into()).with_headers(headers)
 }
 
-/// Tokio, but for the type of connections, which the library takes from its reactor.
+/// Tokio's reactor with a pipe as its stream type. The library takes the connection type from its reactor.
 #[derive(Clone, Debug)]
 struct PipeReactor(Tokio);
 

@@ -1,4 +1,4 @@
-//! Elasticsearch: one request of the bulk API a batch, confirmed item by item.
+//! The Elasticsearch sink. Each batch is one bulk API request, and every item in it must succeed.
 
 use http::{Method, StatusCode};
 use http_body_util::{BodyExt, Limited};
@@ -11,7 +11,8 @@ use crate::message::{Message, Row};
 use crate::target::Target;
 
 const ANSWER_SIZE_MAX: usize = 4 << 20;
-/// Users choose keys and the names of metadata: they must not decide on types, or use up the fields of the index.
+/// The index mappings. Users control keys and metadata names, which must neither determine field types nor exhaust the
+/// field limit of the index.
 const MAPPINGS: &str = r#"{"mappings": {"date_detection": false, "properties": {
     "Records.eventTime": {"type": "date"},
     "Records.s3.object.userMetadata": {"type": "object", "enabled": false}}}}"#;
@@ -44,7 +45,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
 impl Elasticsearch {
     fn action(&self, message: &Message) -> String {
         let index = |id: &str, document: &str| format!("{}\n{document}\n", json!({ "index": { "_id": id } }));
-        // Keys may be longer than ids.
+        // The key is hashed, because it may exceed the length limit of document IDs.
         let id = || hex::encode(message.key_hash());
         match &message.row {
             _ if self.is_log => index(&message.id, &message.records()),

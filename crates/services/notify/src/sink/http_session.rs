@@ -1,4 +1,4 @@
-//! [`HttpSession`]: requests to a target, one after the other, on a connection that is kept. No redirect is followed.
+//! [`HttpSession`]: sequential requests to a target on a persistent connection. Redirects are not followed.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -22,7 +22,7 @@ pub(super) struct HttpSession {
 }
 
 impl HttpSession {
-    /// A user without a password is a token, which is sent behind `token_scheme`.
+    /// Creates a session. A user name without a password is a token, which is sent with the scheme `token_scheme`.
     pub(super) fn new(dialer: &Dialer, target: &Target, token_scheme: &str) -> Attempt<Self> {
         let mut headers = HeaderMap::new();
         headers.insert(HOST, target.url[Position::BeforeHost..Position::AfterPort].parse()?);

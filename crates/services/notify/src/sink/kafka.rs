@@ -1,4 +1,4 @@
-//! Kafka: records whose key decides on the partition, confirmed by all replicas in sync (`acks=all`).
+//! The Kafka sink. The key of a record determines its partition. All in-sync replicas must acknowledge (`acks=all`).
 //!
 //! This uses the protocol layer of rskafka, not its client. A broker stores the records of a client that exceeds its
 //! quota, and adds a throttle time to the successful response (KIP-219). The client of rskafka 0.6 then sends them
@@ -28,13 +28,14 @@ use crate::dial::Dialer;
 use crate::message::Message;
 use crate::target::Target;
 
-/// So many of the largest events fit the megabyte that brokers take by default.
+/// The maximum number of events in a request. Even the largest events then fit the brokers' default limit of one
+/// megabyte.
 const REQUEST_LENGTH_MAX: usize = 64;
-/// Of a response, in bytes. The largest is the description of one topic.
+/// The maximum size of a response, in bytes. The largest response is the metadata of one topic.
 const RESPONSE_SIZE_MAX: usize = 16 << 20;
 /// The connection timeout for each bootstrap broker.
 const BOOTSTRAP_TIME_MAX: Duration = Duration::from_secs(5);
-/// A topic that was just created has no leaders for a moment.
+/// The metadata request is retried, because a new topic briefly has no leaders.
 const METADATA_ATTEMPTS_MAX: u32 = 12;
 const METADATA_PAUSE: Duration = Duration::from_millis(250);
 /// The leader's timeout for its replicas, in milliseconds. It is below the timeout of a delivery.
@@ -173,9 +174,9 @@ impl Kafka {
     }
 }
 
-/// Returns a record batch of a producer without an identity.
+/// Builds a record batch without a producer ID.
 fn batch(messages: &[&Message]) -> RecordBatch {
-    // Not the date of the event, by which the broker would expire an old backlog on arrival.
+    // The timestamp is the send time. With the event time, the broker could expire an old backlog on arrival.
     let sent = messages.first().map_or(0, |message| message.sent.0.cast_signed());
     let records = Vec::from_iter(messages.iter().zip(0..).map(|(message, offset_delta)| Record {
         timestamp_delta: 0,

@@ -1,4 +1,5 @@
-//! [`Sink`]: a connection to a target. One file a kind; decision 0027 says why each uses the library that it does.
+//! [`Sink`]: a connection to a target. Each kind of target has one file. Decision 0027 explains the choice of
+//! libraries.
 
 #[cfg(feature = "amqp")]
 mod amqp;
@@ -24,7 +25,7 @@ use crate::dial::Dialer;
 use crate::message::Message;
 use crate::target::Target;
 
-/// Whatever a library says. All failures are treated alike: the sink is dropped, and the events are sent again.
+/// Any error of a client library. All failures are handled alike: the sink is dropped, and the events are sent again.
 pub(crate) type Failure = Box<dyn std::error::Error + Send + Sync>;
 pub(crate) type Attempt<T> = Result<T, Failure>;
 type Pending<'a, T> = BoxFuture<'a, Attempt<T>>;
@@ -34,29 +35,30 @@ pub(crate) trait Sink: Send {
     /// Returns once the target has confirmed all messages. Those of one key arrive in order.
     fn send<'a>(&'a mut self, messages: &'a [Message]) -> Pending<'a, ()>;
 
-    /// Returns how long the target has asked us to wait after the last messages.
+    /// Returns the throttle time that the target requested after the last batch.
     fn pause(&self) -> Duration {
         Duration::ZERO
     }
 }
 
-/// A parameter of a URL, and its values; any if there are none.
+/// The name of a URL parameter and its permitted values. An empty list permits any value.
 pub(crate) type Parameter = (&'static str, &'static [&'static str]);
 
-/// What databases keep, in MinIO's words: a row for each object, or one for each event.
+/// MinIO's `format` parameter for databases: `namespace` keeps one row for each object, and `access` one for each
+/// event.
 pub(crate) const FORMAT: Parameter = ("format", &["namespace", "access"]);
 
 /// A kind of target.
 pub(crate) struct Kind {
-    /// As in MinIO's ARNs.
+    /// The name of the kind, as in MinIO's ARNs.
     pub(crate) name: &'static str,
-    /// Scheme and default port without TLS, and with it.
+    /// The scheme and the default port, first without TLS and then with TLS.
     pub(crate) schemes: [(&'static str, u16); 2],
-    /// Its URLs, for people.
+    /// The URL syntax, for error messages.
     pub(crate) form: &'static str,
-    /// `None` if the query is the target's own.
+    /// The known parameters, or `None` if the query string is passed on to the target.
     pub(crate) parameters: Option<&'static [Parameter]>,
-    /// Whether a URL has all that is needed.
+    /// Returns whether a URL has all required parts.
     pub(crate) is_complete: fn(&Target) -> bool,
     pub(crate) connect: for<'a> fn(&'a Dialer, &'a Target) -> Pending<'a, Box<dyn Sink>>,
 }
@@ -67,7 +69,7 @@ impl Kind {
     }
 }
 
-/// Those of this build.
+/// The kinds of targets that this build supports.
 pub(crate) static KINDS: &[Kind] = &[
     webhook::KIND,
     #[cfg(feature = "amqp")]
@@ -93,7 +95,7 @@ pub(crate) async fn within(dialer: &Dialer, time: Duration, work: impl Future<Ou
     }
 }
 
-/// Divides messages by key into `count` sequences, which may be sent side by side.
+/// Partitions messages by key into `count` sequences, which may be sent concurrently.
 fn lanes(messages: &[Message], count: usize) -> Vec<Vec<&Message>> {
     let mut lanes = vec![Vec::new(); count];
     for message in messages {

@@ -1,5 +1,5 @@
-//! MQTT 3.1.1: messages of QoS 1. The library's packets travel on a connection of ours, as its own takes no checked
-//! address with TLS.
+//! The MQTT 3.1.1 sink, which publishes with QoS 1. It uses only the library's packet codec, because the library's
+//! connection cannot combine TLS with an address that was already resolved and checked.
 
 use bytes::BytesMut;
 use env::Stream;
@@ -14,7 +14,7 @@ use crate::target::Target;
 
 const PACKET_SIZE_MAX: usize = 1 << 20;
 const KEEP_ALIVE_SECONDS: u16 = 60;
-/// Messages in flight: Mosquitto's default.
+/// The maximum number of messages in flight. This is Mosquitto's default.
 const WINDOW: usize = 20;
 
 pub(super) const KIND: Kind = Kind {
@@ -36,7 +36,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     let mut sink =
         Mqtt { stream: dialer.connect(target).await?, received: BytesMut::new(), topic: target.path.clone() };
     let login = (!target.user.is_empty()).then(|| Login::new(&target.user, &target.password));
-    // Every broker takes ids of 23 letters and digits.
+    // Every broker must accept a client ID of 23 letters and digits.
     let plain = Connect::new(format!("stonecrop{:014x}", dialer.env.random_u128() >> 72));
     sink.write(vec![Packet::Connect(Connect { keep_alive: KEEP_ALIVE_SECONDS, login, ..plain })]).await?;
     match sink.read().await? {

@@ -1,4 +1,5 @@
-//! NATS: messages that JetStream confirms and deduplicates, or plain ones, which the server has read.
+//! The NATS sink. JetStream acknowledges and deduplicates messages. Without JetStream, a message counts as delivered
+//! when the server has read it.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -16,7 +17,7 @@ use crate::dial::Dialer;
 use crate::message::Message;
 use crate::target::Target;
 
-/// Messages that wait for JetStream at once.
+/// The maximum number of messages that await a JetStream acknowledgement at a time.
 const LANE_COUNT: usize = 32;
 const REFUSAL_TIME: Duration = Duration::from_millis(20);
 
@@ -34,7 +35,7 @@ struct Nats {
     clock: Arc<dyn Clock>,
     subject: String,
     has_jetstream: bool,
-    /// The first error of the server, which answers no message in particular.
+    /// The first error from the server. Such errors do not refer to a particular message.
     refusal: Arc<OnceLock<String>>,
 }
 
@@ -81,12 +82,12 @@ impl Nats {
             self.client.publish(self.subject.clone(), message.body.clone().into()).await?;
         }
         self.echo().await?;
-        // A refusal has arrived by now, but another task of the library reports it, which cannot be awaited.
+        // Any error has arrived by now, but the library reports it from another task, which cannot be awaited.
         self.clock.sleep(REFUSAL_TIME).await;
         Ok(())
     }
 
-    /// Returns once the server has read all that was sent. The library's `flush` ends at the socket.
+    /// Waits until the server has read all sent messages. The library's `flush` only writes them to the socket.
     async fn echo(&self) -> Attempt<()> {
         let inbox = self.client.new_inbox();
         let mut echo = self.client.subscribe(inbox.clone()).await?;

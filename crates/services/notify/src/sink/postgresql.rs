@@ -1,4 +1,5 @@
-//! PostgreSQL: a table with a row for each object, or for each event, with MinIO's columns. One statement a batch.
+//! The PostgreSQL sink. The table has MinIO's columns, and one row for each object or for each event. Each batch is one
+//! statement.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ use crate::target::Target;
 /// The message `SSLRequest`: its length, and the code 80877103.
 const TLS_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 
-/// Of each format the columns, and the statement that takes them as two arrays.
+/// The column definitions of a format, and the statement that takes a batch as two arrays.
 const LOG: [&str; 2] = [
     "event_time TIMESTAMP WITH TIME ZONE NOT NULL, event_data JSONB",
     "INSERT INTO {table} (event_time, event_data)
@@ -59,7 +60,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     let driver = dialer.drive(connection);
     let (table, is_log) = (quoted(&target.parameter("table")), target.is_log());
     let [columns, statement] = if is_log { LOG } else { NAMESPACE };
-    // `IF NOT EXISTS` would need the right to create tables, also where it exists.
+    // `IF NOT EXISTS` would require the privilege to create tables, even if the table exists.
     if client.query_one("SELECT to_regclass($1) IS NULL", &[&table]).await?.try_get(0)? {
         client.batch_execute(&format!("CREATE TABLE {table} ({columns})")).await?;
     }
@@ -67,7 +68,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     Ok(Box::new(Postgresql { client, statement, is_log, _driver: driver }))
 }
 
-/// `TABLE` or `SCHEMA.TABLE` as an identifier.
+/// Quotes `TABLE` or `SCHEMA.TABLE` as an SQL identifier.
 fn quoted(table: &str) -> String {
     format!("\"{}\"", table.replace('"', "\"\"").replace('.', "\".\""))
 }
@@ -83,11 +84,12 @@ impl Sink for Postgresql {
     }
 }
 
-/// What each key has in the end: a statement changes a row only once.
+/// Returns the final value of each key, because one statement can change a row only once.
 fn last_rows(messages: &[Message]) -> BTreeMap<String, Option<String>> {
     let mut rows = BTreeMap::new();
     for Message { key, row, .. } in messages {
-        // Text has no NUL there. No bucket begins with a slash.
+        // PostgreSQL text cannot contain NUL, so such a key is hex-encoded. The leading slash prevents collisions,
+        // because no bucket name starts with one.
         let key = if key.contains('\0') { format!("/{}", hex::encode(key)) } else { key.clone() };
         match row {
             Row::Set(value) => rows.insert(key, Some(value.clone())),

@@ -1,4 +1,4 @@
-//! Redis: a hash with a field for each object, or a list of events; both as MinIO writes them.
+//! The Redis sink. It maintains a hash with one field for each object, or a list of events. Both use MinIO's format.
 
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, RedisConnectionInfo};
@@ -39,7 +39,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     let (connection, driver) = MultiplexedConnection::new_with_config(&login, stream, config).await?;
     let (key, is_log) = (target.parameter("key"), target.is_log());
     let mut sink = Redis { connection, key, is_log, _driver: dialer.drive(driver) };
-    // Fails if the key holds something else.
+    // This fails if the key holds a value of another type.
     redis::cmd(if is_log { "LLEN" } else { "HLEN" }).arg(&sink.key).exec_async(&mut sink.connection).await?;
     Ok(Box::new(sink))
 }

@@ -1,4 +1,4 @@
-//! Webhooks: one POST an event, confirmed by any status 2xx.
+//! The webhook sink. Each event is one POST request, and any 2xx status acknowledges it.
 
 use futures_util::future::try_join_all;
 use http::Method;
@@ -12,7 +12,7 @@ use crate::message::Message;
 use crate::target::Target;
 
 const CONNECTION_COUNT: usize = 8;
-/// Most bytes of an answer that are read to keep its connection.
+/// The maximum number of response bytes that are drained in order to reuse the connection.
 const ANSWER_SIZE_MAX: usize = 64 << 10;
 
 pub(super) const KIND: Kind = Kind {
