@@ -1,4 +1,4 @@
-//! Carries a [`Plan`] out in a store: its buckets and their settings, one after the other.
+//! Applies a [`Plan`] to a store, one bucket and one setting at a time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,15 +18,15 @@ use crate::once::{Attempt, Found, Place, give};
 use crate::plan::Plan;
 use crate::settings::{Setting, kind};
 
-/// How long a node is waited for that has begun an entry. One that goes on needs some milliseconds for a step.
+/// How long to wait for another node that has started an entry. A live node needs a few milliseconds for each step.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 impl Plan {
-    /// Makes and sets what this store was never given before. Returns what was left out, and why, in sentences.
+    /// Applies the entries that were never applied to this store. Returns a warning for each entry that was skipped.
     ///
     /// # Errors
     ///
-    /// When the metadata cannot be read or changed. The next start goes on where this one ended.
+    /// Fails if the metadata cannot be read or changed. The next server start continues the work.
     pub async fn carry_out(
         &self,
         env: &Env,
@@ -43,7 +43,7 @@ impl Plan {
                 let reason = give(&place, &me, &entry, &entry.value()).await?;
                 left.extend(reason.map(|reason| format!("{} was not set: {reason}", entry.title())));
             }
-            // The flags and the files of a plan may each name the bucket.
+            // The flags and the files of a plan may each declare the bucket.
             let mut planned = self.buckets.iter().filter(|it| it.name == bucket.name).flat_map(|it| &it.settings);
             let has_policy = planned.any(|setting| setting.name() == "policy");
             if bucket.is_private {
@@ -57,7 +57,7 @@ impl Plan {
     }
 }
 
-/// A bucket, or a setting of it.
+/// A bucket, or one of its settings.
 struct Entry<'a> {
     bucket: &'a str,
     setting: Option<&'a Setting>,
@@ -81,7 +81,7 @@ impl Entry<'_> {
     }
 }
 
-/// The value of a bucket that exists.
+/// The entry value of an existing bucket.
 const THERE: &str = "there";
 
 struct Buckets<'a> {
@@ -99,8 +99,8 @@ impl Buckets<'_> {
         }
     }
 
-    /// How many buckets there ever were, and whether all that came after the first `begun` are still there: then no
-    /// bucket was made since and removed again.
+    /// Returns the next bucket ID, and whether all buckets with an ID of at least `begun` still exist. If they do, no
+    /// bucket has been created and deleted again since then.
     async fn census(&self, begun: Option<u64>) -> Result<(u64, bool)> {
         let reading = self.consensus.read().await?;
         let count = move || {
@@ -138,7 +138,7 @@ impl Buckets<'_> {
         Ok(Found { has_owner: true, value: value.as_deref().map(Given::digest), stamp, is_untouched })
     }
 
-    /// Sets what `bucket` is known to lack.
+    /// Applies a setting that the caller has found to be safe to set on `bucket`.
     async fn set_setting(&self, bucket: &Bucket, setting: &Setting) -> Result<Attempt> {
         let buckets = self.store.buckets();
         let outcome = match setting {
@@ -156,8 +156,8 @@ impl Buckets<'_> {
         attempt(outcome)
     }
 
-    /// Returns a bucket, its policy and the version of the policy's note, if the policy allows something to everyone
-    /// and is the last one that a plan has set.
+    /// Returns a bucket, its policy and the version of the policy's provisioning record, if the policy allows something
+    /// to everyone and is the last one that a plan has set.
     async fn planned_opening(&self, name: &str) -> Result<Option<(Bucket, Setting, u64)>> {
         let Some(bucket) = self.bucket(name).await? else { return Ok(None) };
         let document = self.store.buckets().configuration(&bucket, kind::<BucketPolicy>()).await?;
@@ -175,22 +175,22 @@ impl Buckets<'_> {
         let entry = Entry { bucket: name, setting: Some(&policy) };
         let removed = self.store.buckets().change_configuration(&bucket, kind::<BucketPolicy>(), None).await;
         if attempt(removed)? == Attempt::Done {
-            // Without the note, a later plan can open the bucket again.
+            // Resetting the record allows a later plan to make the bucket public again.
             self.note(&entry, version, &Given::default()).await?;
         }
         Ok(())
     }
 
-    /// Whether somebody has forbidden that the public is let in.
+    /// Returns whether the bucket's public access block forbids public policies.
     async fn is_closed(&self, bucket: &Bucket) -> Result<bool> {
         let block = self.store.buckets().configuration(bucket, kind::<PublicAccessBlock>()).await?;
         let block = block.map(|block| PublicAccessBlock::parse(&block, &bucket.name));
-        // What cannot be read may forbid it.
+        // An unreadable block is assumed to forbid them.
         Ok(block.is_some_and(|block| block.map_or(true, |block| block.block_public_policy)))
     }
 }
 
-/// Changes when a configuration of the bucket does, and when another bucket takes its name.
+/// Returns a stamp that changes when a configuration of the bucket changes, or when the bucket is recreated.
 fn stamp(bucket: &Bucket) -> String {
     format!("{}.{}", bucket.id.0, bucket.configured.bits())
 }
@@ -223,7 +223,7 @@ impl<'a> Place for Buckets<'a> {
     async fn note(&self, entry: &Entry<'a>, version: u64, note: &Given) -> Result<bool> {
         let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
         let document = SetDocument { name: entry.note_name(), expected, value: Some(note.encode()) };
-        // Refused: another node was faster.
+        // The compare-and-swap fails if another node has updated the record first.
         let command = Command::SetDocuments(SetDocuments { documents: vec![document] });
         Ok(self.consensus.propose(command).await?.is_ok())
     }

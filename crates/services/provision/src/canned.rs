@@ -1,7 +1,7 @@
-//! Policies for the public, as `mc anonymous set` gives them.
+//! Canned bucket policies for anonymous access, equivalent to those of `mc anonymous set`.
 
-/// The policy that lets everybody do what `access` says with `bucket`; no policy for `private`, and `None` for a word
-/// that means nothing.
+/// Returns the policy that grants anonymous users `access` to `bucket`. Returns `Some(None)` for `private`, and `None`
+/// for an unknown access level.
 pub(crate) fn policy(access: &str, bucket: &str) -> Option<Option<String>> {
     let download = r#""s3:GetObject""#;
     let upload = r#""s3:AbortMultipartUpload","s3:DeleteObject","s3:ListMultipartUploadParts","s3:PutObject""#;

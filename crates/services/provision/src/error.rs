@@ -1,9 +1,9 @@
-//! Why a plan could not be carried out.
+//! The errors of applying a provisioning plan.
 
-/// What this crate's operations return.
+/// The result type of this crate.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why a plan could not be carried out. Whatever it is, the next start goes on with it.
+/// Why a plan could not be applied. In every case, the next server start continues the work.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Identities cannot be read or changed.
@@ -12,10 +12,10 @@ pub enum Error {
     /// Buckets cannot be read or changed.
     #[error("cannot make the buckets of the plan")]
     Buckets(#[from] store::Error),
-    /// What was given before cannot be read or noted.
+    /// A provisioning record cannot be read or written.
     #[error("cannot note what was made")]
     Notes(#[from] meta::Error),
-    /// Other nodes are at it all the time.
+    /// The retry limit was reached because other nodes kept changing the same entry.
     #[error("other nodes carry out plans at the same time")]
     Contended,
 }

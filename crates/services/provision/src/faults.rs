@@ -1,13 +1,13 @@
-//! What is wrong with a file, line by line.
+//! Validation errors of a provisioning file, with their line numbers.
 
 use std::fmt;
 
-/// One thing that is wrong.
+/// One validation error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// Counted from 1; 0 for what is no file.
+    /// The line number, starting at 1. It is 0 if the input is not a file.
     pub line: usize,
-    /// What is wrong there. Never has a secret in it.
+    /// A description of the error. It never contains a secret.
     pub message: String,
 }
 
@@ -17,7 +17,7 @@ impl Fault {
     }
 }
 
-/// All that is wrong with a file, in its order.
+/// All validation errors of a file, in line order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]
 pub struct Faults(pub Vec<Fault>);
 
@@ -30,7 +30,7 @@ impl Faults {
         self.0.push(Fault::new(line, message));
     }
 
-    /// `value`, if nothing is wrong.
+    /// Returns `value` if there are no errors.
     pub(crate) fn or<T>(mut self, value: T) -> Result<T, Self> {
         self.0.sort_by_key(|fault| fault.line);
         if self.0.is_empty() { Ok(value) } else { Err(self) }

@@ -1,17 +1,18 @@
-//! What there should be from the beginning: buckets and identities that an operator has written down.
+//! Provisioning: creates the buckets and identities that an operator has declared.
 //!
-//! [`Plan::read`] reads a file by way of a `tree`, whatever its format, and finds all of its faults before anything is
-//! done; `short` reads `photos:public,versioned`. [`Plan::carry_out`] has `identity` make the identities, each together
-//! with the note that it was made, and `buckets` the rest, by way of `once`.
+//! [`Plan::read`] parses a file of any supported format into a `tree`, and reports all validation errors before
+//! anything is changed. `short` parses the short form `photos:public,versioned`. [`Plan::carry_out`] applies the plan.
+//! `identity` creates each identity atomically with its provisioning record. `buckets` creates the rest with the
+//! protocol in `once`.
 //!
-//! The rule. A plan consists of entries, such as a bucket, one of its settings, a user or a key, each with a value. The
-//! store remembers the values that each entry was given ([`identity::Given`]).
-//! 1. A value that an entry was given once is never given to it again, whatever became of it.
-//! 2. A new value is set if the entry is as its last value left it or, the first time, if there is nothing. Else
-//!    somebody has decided otherwise since, and it stays.
-//! 3. What belongs to a bucket or user that is gone counts as given.
-//! 4. An entry of a bucket is first noted as begun, with what tells whether it changes. Whoever goes on after a crash
-//!    sets the value only if nothing has happened to it since.
+//! A plan consists of entries, such as a bucket, a bucket setting, a user or a key. Each entry has a value. The store
+//! keeps a provisioning record ("note") of the values that were applied to each entry ([`identity::Given`]).
+//! 1. A value is applied to an entry at most once, even if it was changed or deleted later.
+//! 2. A new value is applied only if the entry still has the previously applied value or, the first time, does not
+//!    exist. Otherwise the entry was changed manually, and that change is kept.
+//! 3. An entry whose bucket or user no longer exists is recorded as applied.
+//! 4. A bucket entry is first recorded as started, with a stamp that detects changes. After a crash, the value is
+//!    applied only if the entry has not changed since then.
 
 mod buckets;
 mod canned;

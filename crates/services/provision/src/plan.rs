@@ -1,4 +1,4 @@
-//! [`Plan`]: what a file, and buckets named by themselves, ask for.
+//! [`Plan`]: the buckets and identities that a provisioning file and the bucket flags declare.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,27 +13,27 @@ use crate::settings::{self, Setting, text};
 use crate::short;
 use crate::tree::{Node, Value};
 
-/// How a file is written.
+/// The format of a provisioning file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// By its ending, `.json`.
+    /// JSON: the extension is `.json`, or the content starts with `{`.
     Json,
-    /// By its ending, `.toml`.
+    /// TOML: the extension is `.toml`, or the file has no YAML extension and parses as TOML.
     Toml,
-    /// Any other file, unless it is one of those.
+    /// YAML: any other file.
     Yaml,
 }
 
-/// What the server takes values for.
+/// Server settings that affect how values are parsed.
 #[derive(Clone, Copy, Debug)]
 pub struct Conventions {
-    /// Reads a number of bytes, with its unit.
+    /// Parses a size with a unit, and returns it in bytes.
     pub read_size: fn(&str) -> Result<u64, String>,
-    /// What lifecycle rules take for a day.
+    /// The length of a day in lifecycle rules.
     pub lifecycle_day: Duration,
 }
 
-/// What there should be. It is known to be possible.
+/// The validated buckets and identities to provision.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
     pub(crate) identities: Vec<NewIdentity>,
@@ -43,14 +43,14 @@ pub struct Plan {
 #[derive(Clone, Debug)]
 pub(crate) struct PlannedBucket {
     pub(crate) name: String,
-    /// In the order in which they can be set.
+    /// The settings, in dependency order.
     pub(crate) settings: Vec<Setting>,
     /// Whether the plan says `private`, as opposed to nothing about access.
     pub(crate) is_private: bool,
 }
 
 impl Format {
-    /// The format of a file called `name` that begins with `text`.
+    /// Detects the format of a file from its name and content.
     fn of(name: &str, text: &str) -> Self {
         let has_ending = |ending: &str| name.to_lowercase().ends_with(ending);
         if has_ending(".json") || text.trim_start().starts_with('{') {
@@ -66,18 +66,18 @@ impl Format {
 }
 
 impl Plan {
-    /// Reads the file called `name`.
+    /// Parses and validates the content of the file called `name`.
     ///
     /// # Errors
     ///
-    /// All that is wrong with it.
+    /// Returns all validation errors.
     pub fn read(name: &str, bytes: &[u8], conventions: &Conventions) -> Result<Self, Faults> {
         let Some(content) = read_text(bytes) else {
             let good = std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len);
             let line = bytes[..good].iter().filter(|byte| **byte == b'\n').count() + 1;
             return Err(Faults::one(line, "this is not UTF-8: save the file as UTF-8"));
         };
-        // Spaces that came with a copy from a web page look like others, and mean nothing.
+        // Text that is copied from a web page may contain non-breaking spaces, which look like ordinary ones.
         let content = content.replace('\u{a0}', " ").replace("\r\n", "\n").replace('\r', "\n");
         if content.trim().is_empty() {
             return Err(Faults::one(1, "the file is empty"));
@@ -88,11 +88,11 @@ impl Plan {
         reader.faults.or(reader.plan)
     }
 
-    /// Adds buckets that are one word each, such as `photos:public,versioned`.
+    /// Adds buckets in the short form, such as `photos:public,versioned`.
     ///
     /// # Errors
     ///
-    /// What is wrong with the first one that cannot be.
+    /// Returns the error of the first invalid declaration.
     pub fn add_buckets(&mut self, words: &[String]) -> Result<(), String> {
         for word in words.iter().filter(|word| !word.trim().is_empty()) {
             self.buckets.push(short::read(word)?);
@@ -106,7 +106,7 @@ impl Plan {
     }
 }
 
-/// Goes through the tree of a file.
+/// Builds a plan from the syntax tree of a file.
 struct Reader<'a> {
     conventions: &'a Conventions,
     faults: Faults,
@@ -132,14 +132,14 @@ impl Reader<'_> {
             return;
         }
         let Some(file) = self.table(tree, "the file", &["policies", "groups", "users", "buckets"]) else { return };
-        // In the order in which one may need another.
+        // Sections are read in dependency order.
         let policies = self.each(&file, "policies", Self::policy);
         let groups = self.each(&file, "groups", |reader, node| reader.group(node, &policies));
         self.each(&file, "users", |reader, node| reader.user(node, &policies, &groups));
         self.each(&file, "buckets", Self::bucket);
     }
 
-    /// Reads each item of a list, which has a name of its own; returns the names.
+    /// Reads each item of a list and returns the names of the items, which must be unique.
     fn each(
         &mut self,
         table: &Table<'_>,
@@ -155,7 +155,7 @@ impl Reader<'_> {
         names
     }
 
-    /// The items of a list, or of one without brackets.
+    /// Returns the items of a list. A single value is treated as a list of one.
     fn items<'a>(&mut self, table: &Table<'a>, name: &str) -> &'a [Node] {
         match table.get(name) {
             None => &[],
@@ -177,7 +177,7 @@ impl Reader<'_> {
         Some(Table { line: node.line, members })
     }
 
-    /// The text under `name`, which must be there.
+    /// Returns the text of the required key `name`, or records an error.
     fn required(&mut self, table: &Table<'_>, name: &str) -> Option<String> {
         let found = table.get(name).map(|node| (node.line, text(node).filter(|text| !text.is_empty())));
         match found {
@@ -188,7 +188,7 @@ impl Reader<'_> {
         None
     }
 
-    /// Adds an identity that could be.
+    /// Validates an identity and adds it to the plan.
     fn add(&mut self, line: usize, identity: NewIdentity) {
         match identity.check() {
             Ok(()) => self.plan.identities.push(identity),
@@ -257,7 +257,7 @@ impl Reader<'_> {
         let Some(table) = self.table(node, "an access key", &["access_key", "secret_key"]) else { return };
         let (access_key, secret_key) = (self.required(&table, "access_key"), self.required(&table, "secret_key"));
         let Some((access_key, secret_key)) = access_key.zip(secret_key) else { return };
-        // Neither is repeated: who mixes them up would read the secret in the log.
+        // Errors quote neither key. If the two were swapped, the secret would appear in the log.
         match (AccessKey::parse(&access_key), SecretKey::parse(&secret_key)) {
             (Ok(access_key), Ok(secret_key)) => {
                 let mut keys = self.plan.identities.iter().filter_map(|identity| match identity {
@@ -307,7 +307,7 @@ impl Reader<'_> {
         Some(name)
     }
 
-    /// Settings that need or exclude each other.
+    /// Checks the settings that require or exclude each other.
     fn check_together(&mut self, table: &Table<'_>, settings: &mut Vec<Setting>) {
         if table.get("access").is_some() && table.get("policy").is_some() {
             self.faults.add(table.line, "a bucket has `access` or `policy`, not both");

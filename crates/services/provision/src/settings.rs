@@ -1,4 +1,5 @@
-//! [`Setting`]: one setting of a bucket, as a file says it, as the store takes it, and as what is remembered of it.
+//! [`Setting`]: one bucket setting. It is parsed from a file, applied to the store, and serialized for the provisioning
+//! record.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,11 @@ use crate::plan::Conventions;
 use crate::tree::{Node, Value};
 use crate::{canned, xml};
 
-/// What the keys of a bucket are called, but for its name. Those that others need come first.
+/// The keys of a bucket's table, except `name`, in dependency order.
 pub(crate) const NAMES: [&str; 9] =
     ["versioning", "object_lock", "quota", "access", "policy", "tags", "encryption", "lifecycle", "cors"];
 
-/// Longest default retentions, as S3 has them.
+/// The longest default retention periods, as in S3.
 const DAYS_MAX: u32 = 36_500;
 const YEARS_MAX: u32 = 100;
 
@@ -33,7 +34,7 @@ pub(crate) enum Setting {
 type Refused = String;
 
 impl Setting {
-    /// Reads the setting `name` of `bucket`; `None` where it asks for what is so anyway.
+    /// Parses the setting `name` of `bucket`. Returns `None` if the value is the default.
     pub(crate) fn read(
         name: &str,
         node: &Node,
@@ -63,12 +64,12 @@ impl Setting {
         })
     }
 
-    /// Versions that are kept from now on.
+    /// Returns the setting that enables versioning.
     pub(crate) fn versioned() -> Self {
         Self::Versioning(Versioning::Enabled)
     }
 
-    /// Versions that can be locked.
+    /// Returns the setting that enables object lock, without a default retention.
     pub(crate) fn locked() -> Self {
         Self::Lock(BucketLock::default())
     }
@@ -96,7 +97,7 @@ impl Setting {
         Ok(Self::Lifecycle(lifecycle::Lifecycle { document: document.write().into_bytes(), rules }))
     }
 
-    /// The configuration that it is, if it is one.
+    /// Returns the configuration kind, if the setting is stored as a configuration document.
     pub(crate) fn kind(&self) -> Option<ConfigurationKind> {
         match self {
             Self::Lifecycle(_) => Some(kind::<Lifecycle>()),
@@ -105,7 +106,7 @@ impl Setting {
         }
     }
 
-    /// What it is called among the entries of a plan.
+    /// Returns the name of the setting among the entries of a plan.
     pub(crate) fn name(&self) -> &'static str {
         let names = [
             (kind::<BucketPolicy>(), "policy"),
@@ -124,7 +125,7 @@ impl Setting {
         }
     }
 
-    /// The value, written out. Never changes for the same one: its digest is kept.
+    /// Serializes the value. The format must never change, because its digest is stored.
     pub(crate) fn value(&self) -> String {
         match self {
             Self::Versioning(versioning) => versioning_text(*versioning).to_owned(),
@@ -135,7 +136,7 @@ impl Setting {
         }
     }
 
-    /// What `bucket` has in its place, where that is no configuration.
+    /// Returns the current value of this setting in `bucket`. Returns `None` for configuration documents.
     pub(crate) fn value_of(&self, bucket: &Bucket) -> Option<String> {
         match self {
             Self::Versioning(_) => bucket.versioning.map(|versioning| versioning_text(versioning).to_owned()),
@@ -146,7 +147,7 @@ impl Setting {
     }
 }
 
-/// Names the configuration `D` in the metadata.
+/// Returns the kind that identifies the configuration `D` in the metadata.
 pub(crate) fn kind<D: Document>() -> ConfigurationKind {
     ConfigurationKind::new(D::KIND).expect("kinds are not zero")
 }
@@ -175,7 +176,7 @@ fn quota_text(quota: &Quota) -> String {
     format!("{:?} bytes, {:?} objects", quota.bytes, quota.objects)
 }
 
-/// The text of a value that is no list and no table, without space around it.
+/// Returns the trimmed text of a scalar value.
 pub(crate) fn text(node: &Node) -> Option<String> {
     match &node.value {
         Value::Text(text) | Value::Bare(text) => Some(text.trim().to_owned()),
@@ -237,7 +238,7 @@ fn tags(node: &Node) -> Result<Tags, Refused> {
     Ok(Tags(tags.collect::<Result<BTreeMap<_, _>, Refused>>()?))
 }
 
-/// `AES256`, `aws:kms` or what the aws CLI takes.
+/// Converts `AES256`, `aws:kms` or a structure in the format of the AWS CLI to the XML document.
 fn encryption(node: &Node) -> String {
     const ROOT: &str = "ServerSideEncryptionConfiguration";
     let Some(algorithm) = text(node) else { return xml::element(ROOT, node) };

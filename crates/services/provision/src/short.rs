@@ -1,4 +1,4 @@
-//! Buckets in one word: `photos:public,versioned`.
+//! Parses the short form of a bucket declaration: `photos:public,versioned`.
 
 use s3_wire::is_valid_bucket_name;
 
@@ -6,7 +6,7 @@ use crate::canned;
 use crate::plan::PlannedBucket;
 use crate::settings::Setting;
 
-/// The name of a bucket, and the settings that stand behind its colon.
+/// Parses a bucket name and the options after its colon.
 pub(crate) fn read(text: &str) -> Result<PlannedBucket, String> {
     let (name, options) = text.trim().split_once(':').unwrap_or((text.trim(), ""));
     if !is_valid_bucket_name(name) {
@@ -16,7 +16,7 @@ pub(crate) fn read(text: &str) -> Result<PlannedBucket, String> {
     for option in options.split(',').map(str::trim).filter(|option| !option.is_empty()) {
         match (option, canned::policy(option, name)) {
             ("versioned", _) => settings.push(Setting::versioned()),
-            // Only versions can be locked.
+            // Object lock requires versioning.
             ("locked", _) => settings.extend([Setting::versioned(), Setting::locked()]),
             (_, Some(None)) => is_private = true,
             (_, Some(Some(policy))) => settings.push(Setting::policy(policy.as_bytes(), name)?),

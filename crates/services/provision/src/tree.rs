@@ -1,4 +1,4 @@
-//! TOML, JSON and YAML as one tree that knows its lines.
+//! Parses TOML, JSON and YAML into one syntax tree with line numbers.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 use crate::faults::Faults;
 use crate::plan::Format;
 
-/// A value, and where it stands.
+/// A value and its line number.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) line: usize,
@@ -19,18 +19,18 @@ pub(crate) struct Node {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Value {
-    /// Nothing, also as `null`.
+    /// An empty value or `null`.
     Empty,
     /// A number or a boolean, as it is written.
     Bare(String),
     Text(String),
     List(Vec<Node>),
-    /// Each key once.
+    /// A table with unique keys.
     Map(Vec<(String, Node)>),
 }
 
 impl Node {
-    /// The tree of a file.
+    /// Parses a file, and rejects duplicate keys.
     pub(crate) fn read(text: &str, format: Format) -> Result<Self, Faults> {
         let tree = match format {
             Format::Json => read_json(text)?,
@@ -58,7 +58,7 @@ impl Node {
         }
     }
 
-    /// As JSON, with members in their order.
+    /// Serializes the tree as JSON, and preserves the order of the fields.
     pub(crate) fn to_json(&self) -> String {
         let quoted = |text: &String| serde_json::Value::from(text.as_str()).to_string();
         match &self.value {
@@ -74,7 +74,7 @@ impl Node {
     }
 }
 
-/// Counts lines as it is asked for later and later places.
+/// Converts byte offsets to line numbers. It is incremental when the offsets increase.
 struct Lines<'a> {
     text: &'a str,
     at: usize,
@@ -137,7 +137,7 @@ fn read_json(text: &str) -> Result<Node, Faults> {
     Ok(Json { text, at: 0, lines: Lines::new(text) }.value())
 }
 
-/// Reads text that is known to be JSON, and not nested deeply.
+/// A parser for text that has been validated as JSON with limited nesting.
 struct Json<'a> {
     text: &'a str,
     at: usize,
@@ -145,7 +145,7 @@ struct Json<'a> {
 }
 
 impl Json<'_> {
-    /// The next byte that is neither space nor between two values.
+    /// Skips white space, commas and colons, and returns the next byte.
     fn next(&mut self) -> u8 {
         let skipped = |letter: char| letter.is_ascii_whitespace() || letter == ',' || letter == ':';
         self.at += self.text[self.at..].find(|letter| !skipped(letter)).unwrap_or_default();
@@ -210,7 +210,7 @@ fn read_yaml(text: &str) -> Result<Node, Faults> {
     yaml_value(&mut events.into_iter().filter(|(event, _)| is_content(event)), 0)
 }
 
-/// As deep as JSON may be.
+/// The maximum nesting depth of YAML, which is the same as for JSON.
 const DEPTH_MAX: usize = 128;
 
 fn yaml_value<'a>(events: &mut impl Iterator<Item = (Event<'a>, Span)>, depth: usize) -> Result<Node, Faults> {
@@ -253,7 +253,7 @@ fn yaml_node<'a>(
     Ok(Node { line, value })
 }
 
-/// A value without quotes means what it does in JSON, or else itself.
+/// Interprets an unquoted YAML scalar as null, a boolean or a number if possible, and otherwise as text.
 fn plain(text: &str) -> Value {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => Value::Empty,

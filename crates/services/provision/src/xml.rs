@@ -1,10 +1,11 @@
-//! Configurations of buckets as the aws CLI takes them, in the XML of S3.
+//! Converts bucket configurations from the structure that the AWS CLI accepts to S3 XML.
 
 use std::fmt::Write;
 
 use crate::tree::{Node, Value};
 
-/// `node` as an element called `name`. A list is an element for each item, called by the singular: `Rules` has `Rule`s.
+/// Serializes `node` as an element called `name`. A list becomes one element for each item, named in the singular:
+/// `Rules` becomes `Rule` elements.
 pub(crate) fn element(name: &str, node: &Node) -> String {
     let mut document = String::new();
     write_element(&mut document, name, node);
@@ -12,7 +13,7 @@ pub(crate) fn element(name: &str, node: &Node) -> String {
 }
 
 fn write_element(document: &mut String, name: &str, node: &Node) {
-    // What is no name of an element is none that S3 knows.
+    // S3's element names are alphanumeric, so other characters are dropped.
     let name: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
     if let Value::List(items) = &node.value {
         let singular = name.strip_suffix('s').unwrap_or(&name);

@@ -1,7 +1,7 @@
-//! Gives an entry a value once, whoever else is about to, and whenever it ends: the rule of this crate, for what cannot
-//! be changed and noted in one step.
+//! Applies a value to an entry at most once, despite concurrent nodes and crashes. This implements the rules of the
+//! crate for entries that cannot be changed and recorded atomically.
 //!
-//! [`step`] decides; it knows the notes and what is there. [`give`] does what it says, and asks again.
+//! [`step`] chooses the next action from the provisioning record and the current state. [`give`] runs it in a loop.
 
 use std::future::Future;
 
@@ -9,61 +9,61 @@ use identity::{Begun, Given};
 
 use crate::error::{Error, Result};
 
-/// More steps than any entry takes, also when several nodes begin it together.
+/// An upper bound on the steps for one entry, even if several nodes start it concurrently.
 const STEPS_MAX: usize = 64;
 
-/// What there is in the place of an entry.
+/// The current state of an entry in the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Found {
-    /// Whether what it belongs to is there.
+    /// Whether the owner of the entry, such as the bucket of a setting, exists.
     pub(crate) has_owner: bool,
     /// The digest of its value, if it has one.
     pub(crate) value: Option<String>,
-    /// Changes when something happens to it.
+    /// A token that changes whenever the entry changes.
     pub(crate) stamp: String,
-    /// Whether nothing has happened since it was as the note says.
+    /// Whether the entry is unchanged since it was recorded as started.
     pub(crate) is_untouched: bool,
 }
 
-/// What became of an attempt to set a value.
+/// The outcome of an attempt to set a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Attempt {
     Done,
-    /// Something has happened meanwhile: nothing was set.
+    /// The entry changed concurrently, so nothing was set.
     Overtaken,
-    /// It cannot be, for this reason.
+    /// The store rejected the value for this reason.
     Refused(String),
 }
 
-/// Where entries and notes are.
+/// The storage of entries and their provisioning records ("notes").
 pub(crate) trait Place: Sync {
     type Entry: Sync;
 
-    /// The note about an entry with its version, 0 if there is none.
+    /// Returns the version and the content of an entry's record. The version is 0 if there is no record.
     fn recall(&self, entry: &Self::Entry) -> impl Future<Output = Result<(u64, Given)>> + Send;
 
-    /// Replaces a note of this version. Returns whether it still was.
+    /// Replaces the record if it still has this version (compare-and-swap). Returns whether it was replaced.
     fn note(&self, entry: &Self::Entry, version: u64, note: &Given) -> impl Future<Output = Result<bool>> + Send;
 
-    /// What there is, of which `begun` was noted.
+    /// Returns the current state of an entry. `begun` is the start marker in its record.
     fn find(&self, entry: &Self::Entry, begun: Option<&Begun>) -> impl Future<Output = Result<Found>> + Send;
 
-    /// Sets the value, unless something has happened since it was `found`.
+    /// Sets the value, unless the entry has changed since `found` was read.
     fn set(&self, entry: &Self::Entry, found: &Found) -> impl Future<Output = Result<Attempt>> + Send;
 
-    /// Waits for longer than another node needs for one step.
+    /// Waits longer than another node needs for one step.
     fn be_patient(&self) -> impl Future<Output = ()> + Send;
 }
 
-/// What to do next about an entry.
+/// The next action for an entry.
 #[derive(Debug, PartialEq, Eq)]
 enum Step {
-    /// Nothing, or nothing more.
+    /// Nothing remains to be done.
     End,
-    /// Another start has begun it: see whether it goes on.
+    /// Another server start has begun the entry. Wait to see whether it continues.
     Wait,
     Set,
-    /// Note this, and then, if it says so, go on.
+    /// Write this record, then continue. The text, if any, is the reason for skipping the value.
     Note(Given, Option<&'static str>),
 }
 
@@ -71,7 +71,8 @@ const GONE: &str = "what it belongs to is gone";
 const CHANGED: &str = "somebody has changed it since";
 const DOUBTFUL: &str = "a start was interrupted before it was done, and something has been changed since";
 
-/// Decides what the start `me` does about an entry that is to have `value`. `has_waited`: for whoever has begun it.
+/// Chooses the next action of the server start `me` for an entry whose desired value is `value`. `has_waited` is true
+/// if it has already waited for the start that began the entry.
 fn step(me: &str, value: &str, given: &Given, found: &Found, has_waited: bool) -> Step {
     let last = given.values.last();
     let goes_on = given.begun.is_some() && last.is_some_and(|last| last == value);
@@ -88,7 +89,7 @@ fn step(me: &str, value: &str, given: &Given, found: &Found, has_waited: bool) -
         if found.value.as_ref() == last || !found.has_owner {
             return Step::Note(settled, None);
         }
-        // Only who has begun it sets it, and would have noted that.
+        // Only the start that began the entry may set it, so any other change must be treated as a manual one.
         if !is_mine && !found.is_untouched {
             return Step::Note(settled, Some(DOUBTFUL));
         }
@@ -112,8 +113,8 @@ fn step(me: &str, value: &str, given: &Given, found: &Found, has_waited: bool) -
     Step::Note(next, reason)
 }
 
-/// Gives `entry` the value with the digest `value`, unless it was given it before. `me` names this start among all.
-/// Returns why not, where that is news.
+/// Applies the value with the digest `value` to `entry`, unless it was applied before. `me` uniquely identifies this
+/// server start. Returns the reason for skipping the value, if it should be reported.
 pub(crate) async fn give<P: Place>(place: &P, me: &str, entry: &P::Entry, value: &str) -> Result<Option<String>> {
     let (mut reason, mut waited_at) = (None, None);
     for _ in 0..STEPS_MAX {
@@ -139,7 +140,7 @@ pub(crate) async fn give<P: Place>(place: &P, me: &str, entry: &P::Entry, value:
         match attempt {
             Attempt::Overtaken => {}
             Attempt::Done => drop(place.note(entry, version, &next).await?),
-            // The next start may find what is missing.
+            // The value is removed from the record, so that the next start tries it again.
             Attempt::Refused(why) => {
                 let mut before = next;
                 before.values.pop();

@@ -1,5 +1,5 @@
-//! Random histories: nodes start with plans, together or one after the other, and end at any step; people change things
-//! meanwhile. The world notices when a value is set that must not be.
+//! Randomized tests. Nodes apply plans concurrently or in sequence and crash at any step, while users change entries.
+//! The model detects every value that is applied against the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::{Pin, pin};
@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 
 use super::*;
 
-/// A bucket (`None`) or a setting of it, by number.
+/// A bucket number and a setting number. `None` denotes the bucket itself.
 type Name = (u8, Option<u8>);
 
 /// An entry of a plan: its name and value.
@@ -18,14 +18,14 @@ type Wanted = (Name, u32);
 struct World {
     values: BTreeMap<Name, u32>,
     notes: BTreeMap<Name, (u64, Given)>,
-    /// Rises with each change of a bucket's settings, and never falls when it is made again.
+    /// A counter for each bucket that increases with each change. It is not reset when the bucket is recreated.
     configured: BTreeMap<u8, u64>,
     buckets_removed: u64,
-    /// What plans have set, in order.
+    /// The values that plans have set, in order.
     set: BTreeMap<Name, Vec<u32>>,
-    /// What people have made of what a plan had set.
+    /// The entries that users have changed after a plan set them.
     closed: BTreeSet<Name>,
-    /// How often each node that runs was asked to go on.
+    /// How often each running node has been polled.
     polls: BTreeMap<usize, u64>,
 }
 
@@ -50,7 +50,7 @@ impl World {
         }
     }
 
-    /// Somebody sets or removes something.
+    /// Simulates a manual change or deletion.
     fn meddle(&mut self, name: Name, value: Option<u32>) {
         let (bucket, setting) = name;
         if setting.is_some() && !self.values.contains_key(&(bucket, None)) {
@@ -143,7 +143,7 @@ async fn carry_out(node: Node<'_>, start: usize, plan: Vec<Wanted>) {
     }
 }
 
-/// The same numbers for the same seed (splitmix64).
+/// A deterministic random number generator (SplitMix64).
 struct Random(u64);
 
 impl Random {
@@ -156,8 +156,7 @@ impl Random {
     }
 }
 
-/// The plan of the file's `edition`, in the order in which entries need each other. Some have a value in it that none
-/// had before.
+/// Generates the plan for revision `edition` of the file, in dependency order. Some entries get a new value.
 fn plan(random: &mut Random, edition: u32, former: &[Wanted]) -> Vec<Wanted> {
     let names = (0..2).flat_map(|bucket| [None, Some(0), Some(1)].map(|setting| (bucket, setting)));
     let mut buckets = BTreeSet::new();
@@ -177,7 +176,7 @@ fn plan(random: &mut Random, edition: u32, former: &[Wanted]) -> Vec<Wanted> {
     entries.collect()
 }
 
-/// Runs starts with `plans` until all have ended, each perhaps by a crash.
+/// Runs one server start for each plan concurrently, until each has finished or crashed.
 fn run(
     world: &Mutex<World>,
     random: &mut Random,
@@ -223,7 +222,7 @@ fn history(seed: u64, has_people: bool) {
                 }
             });
         }
-        // One that is not interrupted.
+        // The last start is not interrupted.
         let node = Node { world: &world, number: 0 };
         let mut last = pin!(carry_out(node, usize::MAX - edition as usize, newest.clone()));
         while last.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {}
