@@ -1,16 +1,16 @@
-//! Access control by the tags of a bucket.
+//! Attribute-based access control (ABAC) with the tags of a bucket.
 
 use s3_wire::xml::{Element, Writer};
 use s3_wire::{ErrorCode, Result};
 
 use crate::Document;
 
-/// Whether policies may decide by the tags of a bucket.
+/// Whether policy conditions can use the tags of a bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Abac {
-    /// They may, and tags are changed one by one then.
+    /// Policies can use the tags. Tags must then be changed individually.
     Enabled,
-    /// Tags mean nothing to them.
+    /// Policies ignore the tags.
     #[default]
     Disabled,
 }

@@ -5,12 +5,13 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// Whether a bucket may be asked for by its accelerated host; without any it never was.
+/// Whether a bucket can be accessed through its accelerated endpoint. A bucket that never had acceleration has no such
+/// document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acceleration {
-    /// It may.
+    /// Acceleration is enabled.
     Enabled,
-    /// It may not any more.
+    /// Acceleration is suspended.
     Suspended,
 }
 

@@ -1,4 +1,4 @@
-//! Access control lists as documents.
+//! Parses and serializes access control lists (ACLs).
 
 use iam::Account;
 use iam::acl::{Acl, GRANTS_MAX, Grant, Grantee, Group, Permission};
@@ -9,7 +9,7 @@ use crate::Document;
 
 impl Document for Acl {
     const KIND: u8 = 4;
-    // A hundred grants.
+    // This is enough for 100 grants.
     const SIZE_MAX: usize = 64 * 1024;
 
     fn parse(body: &[u8], _: &str) -> Result<Self> {
@@ -30,11 +30,11 @@ impl Document for Acl {
     }
 }
 
-/// Reads the ACL that was put with an object.
+/// Parses the stored ACL of an object.
 ///
 /// # Errors
 ///
-/// `InternalError` for one that cannot be read, which lets nobody in.
+/// Returns `InternalError` if the ACL cannot be parsed, which denies all access.
 pub fn of_object(stored: &str) -> Result<Acl> {
     Acl::parse(stored.as_bytes(), "").map_err(|error| {
         tracing::error!(%error, "the access control list of an object cannot be read");
@@ -42,11 +42,11 @@ pub fn of_object(stored: &str) -> Result<Acl> {
     })
 }
 
-/// Reads a grant of an ACL, or of another configuration.
+/// Parses a grant of an ACL or of another configuration.
 ///
 /// # Errors
 ///
-/// `MalformedACLError`, `InvalidArgument` for a group that there is not.
+/// Returns `MalformedACLError`, or `InvalidArgument` for an unknown group.
 pub(crate) fn parse_grant(grant: &Element) -> Result<Grant> {
     let malformed = || Error::new(ErrorCode::MalformedAcl);
     let grantee = grant.child("Grantee")?.ok_or_else(malformed)?;
@@ -63,14 +63,14 @@ pub(crate) fn parse_grant(grant: &Element) -> Result<Grant> {
     Ok(Grant { grantee, permission: permission.ok_or_else(malformed)? })
 }
 
-/// The document of `acl`, with the names of those accounts that `account` knows.
+/// Serializes `acl`, with the display names of the accounts that `account` resolves.
 pub fn write<'a>(acl: &Acl, account: impl Fn(&str) -> Option<&'a Account>) -> String {
     let mut document = Writer::new("AccessControlPolicy");
     document.open("Owner");
     write_account(&mut document, &acl.owner, &account);
     document.close();
     document.open("AccessControlList");
-    // Groups come first, as in the ACLs that have names.
+    // Groups come first, as in canned ACLs.
     let (groups, accounts): (Vec<_>, Vec<_>) =
         acl.grants.iter().partition(|grant| matches!(grant.grantee, Grantee::Group(_)));
     for grant in groups.into_iter().chain(accounts) {
@@ -79,7 +79,7 @@ pub fn write<'a>(acl: &Acl, account: impl Fn(&str) -> Option<&'a Account>) -> St
     document.finish()
 }
 
-/// Writes a grant, with the name of its account if `account` knows it.
+/// Writes a grant, with the display name of its account if `account` resolves it.
 pub(crate) fn write_grant<'a>(document: &mut Writer, grant: &Grant, account: impl Fn(&str) -> Option<&'a Account>) {
     document.open("Grant");
     match &grant.grantee {

@@ -1,5 +1,4 @@
-//! Which pages of other origins may ask (Fetch standard, "CORS protocol"; S3 user guide, "Elements of a CORS
-//! configuration").
+//! Cross-origin resource sharing (Fetch standard, "CORS protocol"; S3 user guide, "Elements of a CORS configuration").
 
 use http::Method;
 use s3_wire::xml::{Element, Writer};
@@ -7,10 +6,10 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// Most rules of a bucket.
+/// The maximum number of rules for a bucket.
 const RULES_MAX: usize = 100;
 
-/// Longest id of a rule, in characters.
+/// The maximum length of a rule ID, in characters.
 const ID_LENGTH_MAX: usize = 255;
 
 /// The methods that a rule may allow.
@@ -26,25 +25,25 @@ pub struct Cors {
 struct Rule {
     id: Option<String>,
     methods: Vec<String>,
-    /// With one star at most.
+    /// The allowed origins, each with at most one `*`.
     origins: Vec<String>,
-    /// With one star at most.
+    /// The allowed headers, each with at most one `*`.
     headers: Vec<String>,
     exposed: Vec<String>,
     max_age_seconds: Option<u32>,
 }
 
-/// A request that comes from a page of another origin.
+/// A cross-origin request.
 pub struct CorsRequest<'a> {
-    /// `Origin`.
+    /// The `Origin` header.
     pub origin: &'a str,
-    /// Its method, or the one that a preflight asks for.
+    /// The request method, or the method that a preflight request announces.
     pub method: &'a str,
-    /// The headers that a preflight asks for.
+    /// The headers that a preflight request announces.
     pub headers: Vec<&'a str>,
 }
 
-/// What the first fitting rule allows.
+/// The CORS response headers of the first matching rule.
 pub struct Allowed {
     /// `Access-Control-Allow-Origin`.
     pub origin: String,
@@ -57,7 +56,7 @@ pub struct Allowed {
 }
 
 impl Cors {
-    /// What the first rule that fits allows; `None` when no rule does.
+    /// Returns the response headers of the first matching rule, or `None` if no rule matches.
     pub fn allow(&self, request: &CorsRequest<'_>) -> Option<Allowed> {
         self.rules.iter().find_map(|rule| rule.allow(request))
     }
@@ -132,7 +131,7 @@ fn refuse(message: String) -> Error {
     Error::with_message(ErrorCode::InvalidRequest, message)
 }
 
-/// Whether `text` fits `pattern`, whose one star stands for anything.
+/// Returns whether `text` matches `pattern`, in which one `*` matches any text.
 fn matches(pattern: &str, text: &str) -> bool {
     match pattern.split_once('*') {
         None => pattern == text,
@@ -168,7 +167,7 @@ impl Document for Cors {
 }
 
 impl<'a> CorsRequest<'a> {
-    /// Reads it from the headers of a request with this method; `None` when the request comes from nowhere else.
+    /// Parses the CORS headers of a request with this method. Returns `None` if there is no `Origin` header.
     pub fn of(headers: &'a http::HeaderMap, method: &'a Method) -> Option<Self> {
         let text = |name: http::HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let origin = text(http::header::ORIGIN)?;

@@ -1,27 +1,27 @@
-//! What configurations have in common.
+//! The trait that all bucket configurations implement.
 
 use s3_wire::Result;
 
-/// A configuration as clients send and receive it, and as it is stored.
+/// A bucket configuration, in the form that clients send and receive and that is stored.
 pub trait Document: Sized {
-    /// Its number in the metadata (`docs/formats/metadata-keys.md`).
+    /// The number of the configuration in the metadata (`docs/formats/metadata-keys.md`).
     const KIND: u8;
 
-    /// Longest body that a client may send, in bytes.
+    /// The maximum size of a request body, in bytes.
     const SIZE_MAX: usize;
 
-    /// Reads a document for the bucket called `bucket`.
+    /// Parses a document for the bucket called `bucket`.
     ///
     /// # Errors
     ///
-    /// What AWS answers for what is wrong with it.
+    /// Returns the error that AWS returns for the same invalid document.
     fn parse(body: &[u8], bucket: &str) -> Result<Self>;
 
-    /// The document as a GET answers it. `parse` reads it back.
+    /// Serializes the document as the body of a GET response. `parse` accepts the result.
     fn write(&self) -> String;
 }
 
-/// Checks that a document means the same after it was written and read back.
+/// Checks that a document is unchanged after it is serialized and parsed again.
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) fn check_round_trip<D: Document + std::fmt::Debug + PartialEq>(document: &D) {
     let written = document.write();

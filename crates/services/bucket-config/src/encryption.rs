@@ -6,27 +6,28 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// How SSE-S3 is called in headers and documents.
+/// The name of SSE-S3 in headers and documents.
 pub const S3_NAME: &str = "AES256";
 
-/// How SSE-KMS is.
+/// The name of SSE-KMS.
 pub const KMS_NAME: &str = "aws:kms";
 
-/// How DSSE-KMS is.
+/// The name of DSSE-KMS.
 pub const DUAL_NAME: &str = "aws:kms:dsse";
 
-/// How new objects of a bucket are encrypted where their requests do not say.
+/// The encryption of new objects whose requests do not specify one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BucketEncryption {
-    /// `None` where only `blocked` or `bucket_key` is said: they are not encrypted.
+    /// The default method. It is `None` if the rule sets only `blocked` or `bucket_key`, and objects are then not
+    /// encrypted.
     default: Option<DefaultEncryption>,
-    /// Whether SSE-KMS puts a key of the bucket in between where a request does not say.
+    /// Whether SSE-KMS uses an S3 Bucket Key by default.
     bucket_key: Option<bool>,
-    /// What must not be asked for.
+    /// The encryption types that requests must not use.
     blocked: Option<Blocked>,
 }
 
-/// What is done by default.
+/// The default encryption method.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum DefaultEncryption {
     S3,
@@ -34,7 +35,7 @@ enum DefaultEncryption {
     Dual { key_id: Option<String> },
 }
 
-/// What must not be asked for.
+/// The blocked encryption types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Blocked {
     Nothing,
@@ -42,17 +43,17 @@ enum Blocked {
 }
 
 impl BucketEncryption {
-    /// Whether SSE-KMS puts a key of the bucket in between where a request does not say.
+    /// Returns whether SSE-KMS uses an S3 Bucket Key by default.
     pub fn has_bucket_key(&self) -> bool {
         self.bucket_key.unwrap_or(false)
     }
 
-    /// Whether clients must not send keys of their own.
+    /// Returns whether SSE-C is blocked.
     pub fn blocks_customer_keys(&self) -> bool {
         self.blocked == Some(Blocked::CustomerKeys)
     }
 
-    /// How an object is encrypted whose request does not say; `None`: not at all.
+    /// Returns the encryption for an object whose request specifies none. `None` means no encryption.
     pub fn protection(&self) -> Option<Protection> {
         let key_use = |key_id: &Option<String>, bucket_key| KeyUse {
             key_id: key_id.clone().unwrap_or_else(|| MANAGED_KEY.to_owned()),

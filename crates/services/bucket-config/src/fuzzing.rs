@@ -1,6 +1,6 @@
-//! What must hold for any configuration that clients send, as a function of bytes that panics where it does not.
+//! The fuzz target for bucket configurations. It panics if an input violates the round-trip property.
 //!
-//! `fuzz/` has libFuzzer look for bytes that break it; what it has kept is tried again by the test below.
+//! `fuzz/` runs it under libFuzzer. The test below replays the saved corpus.
 
 use iam::acl::Acl;
 use iam::{ObjectOwnership, PublicAccessBlock};
@@ -12,8 +12,8 @@ use crate::{
     Website, tags,
 };
 
-/// A body, read as each configuration: what is understood means the same after it was written and read back, and is
-/// written in one way only.
+/// Parses `input` as each kind of configuration. A document that parses must survive a round trip, and must have only
+/// one serialized form.
 pub fn configuration(input: &[u8]) {
     document::<Abac>(input);
     document::<Acceleration>(input);
@@ -29,7 +29,7 @@ pub fn configuration(input: &[u8]) {
     document::<Website>(input);
     if let Ok(acl) = Acl::parse(input, "bucket") {
         let written = Acl::parse(acl.write().as_bytes(), "bucket").expect("what was written can be read");
-        // Groups come first then.
+        // Serialization moves the groups to the front, so the order may differ.
         let same =
             acl.grants.len() == written.grants.len() && acl.grants.iter().all(|grant| written.grants.contains(grant));
         assert!(same && acl.owner == written.owner, "{acl:?}");

@@ -1,5 +1,5 @@
-//! Configurations of buckets as they are stored. A bucket whose configuration a node does not understand is closed
-//! there.
+//! Golden samples of stored bucket configurations. A node denies access to a bucket whose configuration it cannot
+//! parse.
 
 use golden::Samples;
 use iam::acl::Acl;
@@ -18,7 +18,7 @@ pub(crate) const INVENTORIES: &str = "<Inventories><InventoryConfiguration><Id>a
     <IncludedObjectVersions>All</IncludedObjectVersions><OptionalFields><Field>Size</Field></OptionalFields>\
     <Schedule><Frequency>Weekly</Frequency></Schedule><Due>5</Due></InventoryConfiguration></Inventories>";
 
-/// Adds what is stored of a document that a client sends.
+/// Adds the stored form of a client's document to the samples.
 fn add<D: Document>(samples: &mut Samples, level: u16, name: &str, document: &str) {
     let written = D::parse(document.as_bytes(), "bucket").unwrap_or_else(|error| panic!("{name}: {error}")).write();
     assert_eq!(D::parse(written.as_bytes(), "bucket").unwrap().write(), written, "{name} is read as something else");

@@ -1,11 +1,12 @@
-//! The configurations of a bucket, as clients send and receive them and as they are stored.
+//! Bucket configurations, in their wire format and their stored format.
 //!
-//! Each is a [`Document`]: [`Document::parse`] refuses what AWS refuses, with its error, and [`Document::write`] gives
-//! what a GET answers, which is what the metadata keeps (`docs/formats/metadata-keys.md` numbers them). A type also
-//! answers what follows from its document: which rule lets a page of another origin ask, when an object expires.
+//! Each configuration is a [`Document`]. [`Document::parse`] rejects the same input as AWS, with the same error.
+//! [`Document::write`] produces the body of the GET response, which is also the form stored in the metadata.
+//! `docs/formats/metadata-keys.md` lists the number of each kind. The types also evaluate their rules, for example
+//! which CORS rule matches a request, or when an object expires.
 //!
-//! Invariants: what is understood when it is set is what is stored; what was written reads back the same. This crate
-//! knows no operation, and not where documents are kept.
+//! Invariants: the stored document contains exactly the parsed settings. Parsing a serialized document returns an equal
+//! value. This crate contains no S3 operations and does not access storage.
 
 mod abac;
 mod accelerate;

@@ -1,4 +1,4 @@
-//! Where the log of a bucket's requests goes.
+//! The server access logging configuration of a bucket.
 
 use std::sync::Arc;
 
@@ -8,30 +8,30 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::{Document, acl};
 
-/// Longest prefix: what is put behind it must fit into a key.
+/// The maximum size of the prefix, in bytes. The generated suffix must still fit into a key.
 const PREFIX_SIZE_MAX: usize = 800;
 
-/// Where lines about the requests for a bucket are delivered.
+/// The destination of a bucket's access logs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Logging {
-    /// Name of the bucket that gets them.
+    /// The name of the target bucket.
     pub target: String,
-    /// What the keys of its objects begin with.
+    /// The key prefix of the log objects.
     pub prefix: String,
-    /// Who may do what with these objects, besides the owner of that bucket.
+    /// The grants on the log objects, in addition to those of the target bucket's owner.
     pub grants: Vec<Grant>,
-    /// What follows the prefix.
+    /// The format of the key after the prefix.
     pub key_format: KeyFormat,
 }
 
-/// What follows the prefix in the keys of log objects.
+/// The format of a log object's key after the prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyFormat {
-    /// When they were delivered.
+    /// The delivery time.
     Simple,
-    /// Whose requests, where, and on which day they came.
+    /// Partitioned by account, region, bucket and the date of the requests.
     PartitionedByEvent,
-    /// The same, and on which day they were delivered.
+    /// Partitioned by account, region, bucket and the date of delivery.
     PartitionedByDelivery,
 }
 
@@ -70,7 +70,7 @@ impl KeyFormat {
 
 impl Document for LoggingStatus {
     const KIND: u8 = 24;
-    // A hundred grants.
+    // This is enough for 100 grants.
     const SIZE_MAX: usize = 64 * 1024;
 
     fn parse(body: &[u8], _: &str) -> Result<Self> {
@@ -115,7 +115,7 @@ fn parse(enabled: &Element) -> Result<Logging> {
     Ok(Logging { target: target.ok_or_else(malformed)?.to_owned(), prefix: prefix.to_owned(), grants, key_format })
 }
 
-/// As in access control lists, but that nothing here is about ACLs themselves.
+/// Parses a grant as in an ACL, but rejects the permissions `READ_ACP` and `WRITE_ACP`.
 fn parse_grant(grant: &Element) -> Result<Grant> {
     let malformed = || Error::new(ErrorCode::MalformedXml);
     let grant = acl::parse_grant(grant).map_err(|error| match error.code() {

@@ -1,4 +1,4 @@
-//! Which events of a bucket go to which target.
+//! The notification configuration of a bucket, which routes events to targets.
 
 use meta::record::{EventKind, NOTIFICATION_DOCUMENT, NotificationRule};
 use s3_wire::events::find_target;
@@ -11,11 +11,11 @@ const RULE_COUNT_MAX: usize = 100;
 const ID_SIZE_MAX: usize = 255;
 const FILTER_SIZE_MAX: usize = 1024;
 
-/// The elements of rules, each with that of its ARN. All mean the same here.
+/// The element names of rules, each with the name of its ARN element. This server treats all of them alike.
 const ELEMENTS: [(&str, &str); 3] =
     [("TopicConfiguration", "Topic"), ("QueueConfiguration", "Queue"), ("CloudFunctionConfiguration", "CloudFunction")];
 
-/// Events of what never happens in a store with one storage class.
+/// Events that never occur in a store with one storage tier. Rules may select them.
 const IMPOSSIBLE: [&str; 8] = [
     "ReducedRedundancyLostObject",
     "LifecycleTransition",
@@ -27,7 +27,7 @@ const IMPOSSIBLE: [&str; 8] = [
     "ObjectTransition:Failed",
 ];
 
-/// Events of what may happen, but is not sent: nobody must wait for them.
+/// Events that can occur but are not sent. Rules that select them are rejected, so that no client waits for them.
 const UNSENT: [&str; 3] = ["s3:ObjectAccessed:", "s3:Replication:", "s3:Scanner:"];
 
 /// The notification configuration of a bucket.
@@ -40,16 +40,16 @@ struct Rule {
     id: String,
     arn: String,
     events: Vec<String>,
-    /// Names as they were spelt, and values.
+    /// The names of the filter rules in their original spelling, and their values.
     filters: Vec<(String, String)>,
 }
 
 impl Notifications {
-    /// What it means on a server with these `targets`, each `NAME:kind`.
+    /// Resolves the rules against the server's `targets`, each of which is `NAME:kind`.
     ///
     /// # Errors
     ///
-    /// `InvalidArgument` for unknown targets and events, `NotImplemented` for events that are not sent.
+    /// Returns `InvalidArgument` for unknown targets and events, and `NotImplemented` for events that are not sent.
     pub fn rules(&self, targets: &[String]) -> Result<Vec<NotificationRule>> {
         self.0.iter().map(|rule| rule.resolve(targets)).collect()
     }
@@ -137,7 +137,8 @@ impl Rule {
         Ok(NotificationRule { id: self.id.clone(), target, prefix, suffix, kinds, is_minio: self.is_minio() })
     }
 
-    /// Prefix and suffix. In MinIO `*` is a wildcard, which says nothing where the two meet.
+    /// Returns the prefix and the suffix. In MinIO `*` is a wildcard. It is redundant at the end of the prefix and at
+    /// the start of the suffix, and is rejected elsewhere.
     fn affixes(&self) -> Result<[&str; 2]> {
         let [prefix, suffix] = ["prefix", "suffix"].map(|name| filter(&self.filters, name).unwrap_or_default());
         if !self.is_minio() {
@@ -154,7 +155,7 @@ impl Rule {
         self.arn.starts_with("arn:minio:")
     }
 
-    /// The bits of the kinds that the name of an event, or of a family, selects.
+    /// Returns the bit mask of the event kinds that an event name or a wildcard selects.
     fn kinds(&self, event: &str) -> Result<u64> {
         let pattern = event.strip_prefix("s3:").unwrap_or_default();
         let matches = |name: &str| name == pattern || name.split(':').next() == pattern.strip_suffix(":*");

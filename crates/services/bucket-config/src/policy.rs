@@ -6,7 +6,7 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// A policy and the text it was read from, which a GET gives back letter by letter, in UTF-8.
+/// A bucket policy and its source text, which a GET returns verbatim, in UTF-8.
 #[derive(Debug, PartialEq)]
 pub struct BucketPolicy {
     text: String,
@@ -14,7 +14,7 @@ pub struct BucketPolicy {
 }
 
 impl BucketPolicy {
-    /// The policy.
+    /// Returns the parsed policy.
     pub fn policy(&self) -> &Policy {
         &self.policy
     }
@@ -22,7 +22,8 @@ impl BucketPolicy {
 
 impl Document for BucketPolicy {
     const KIND: u8 = 1;
-    // What is longer than a policy may be is refused by its length, not by that of the request.
+    // This exceeds the policy size limit, so that an oversized policy gets the policy error instead of a request size
+    // error.
     const SIZE_MAX: usize = 64 * 1024;
 
     fn parse(body: &[u8], bucket: &str) -> Result<Self> {

@@ -1,4 +1,4 @@
-//! Where a bucket is replicated to.
+//! The replication configuration of a bucket.
 
 use std::collections::BTreeSet;
 
@@ -13,30 +13,30 @@ const TEXT_SIZE_MAX: usize = 1024;
 /// A `ReplicationConfiguration`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replication {
-    /// Only told back: the keys of the site are used.
+    /// The role, which is only stored and returned. Replication uses the credentials of the site.
     pub role: String,
-    /// At least one.
+    /// The rules. There is at least one.
     pub rules: Vec<ReplicationRule>,
 }
 
-/// Which keys go where.
+/// A rule that selects keys and names their destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicationRule {
-    /// Its name.
+    /// The rule ID.
     pub id: String,
-    /// Of the rules for a key and a destination, the highest counts.
+    /// Among the rules for one key and destination, the highest priority takes precedence.
     pub priority: u32,
-    /// Whether it acts.
+    /// Whether the rule is enabled.
     pub is_enabled: bool,
-    /// What its keys start with.
+    /// The prefix of the selected keys.
     pub prefix: String,
-    /// The site; empty in an ARN of AWS, which names none.
+    /// The destination site. It is empty for an AWS ARN, which has no site.
     pub site: String,
-    /// The bucket there.
+    /// The destination bucket.
     pub bucket: String,
     /// Whether delete markers are sent.
     pub sends_markers: bool,
-    /// Whether versions that are gone here are removed there: MinIO's `DeleteReplication`.
+    /// Whether version deletions are replicated (MinIO's `DeleteReplication`).
     pub removes: bool,
 }
 
@@ -88,7 +88,7 @@ fn parse_rule((rule, number): (&Element, u32)) -> Result<ReplicationRule> {
     if filter.is_some() && rule.child("Prefix")?.is_some() {
         return Err(ErrorCode::MalformedXml.into());
     }
-    // These are always sent.
+    // The objects that these options control are always replicated.
     let criteria = rule.children("SourceSelectionCriteria").flat_map(Element::all_children);
     for always in criteria.chain(rule.children("ExistingObjectReplication")) {
         if !is_enabled(always)? {
@@ -108,7 +108,7 @@ fn parse_rule((rule, number): (&Element, u32)) -> Result<ReplicationRule> {
         prefix: text(filter.unwrap_or(rule), "Prefix")?.unwrap_or_default(),
         site,
         bucket,
-        // The first form of the document, which has no filter, sends them.
+        // The original schema, which has no `Filter`, replicates delete markers.
         sends_markers: switch("DeleteMarkerReplication")?.unwrap_or(filter.is_none()),
         removes: switch("DeleteReplication")?.unwrap_or(false),
     })

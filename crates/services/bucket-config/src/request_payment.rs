@@ -1,16 +1,16 @@
-//! Who pays for requests.
+//! The Requester Pays configuration of a bucket.
 
 use s3_wire::xml::{Element, Writer};
 use s3_wire::{ErrorCode, Result};
 
 use crate::Document;
 
-/// Whether whoever asks for an object pays, who must then say that they know.
+/// The party that pays for requests. With Requester Pays, each request must acknowledge the charge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payer {
     /// The owner of the bucket.
     BucketOwner,
-    /// Whoever asks.
+    /// The requester.
     Requester,
 }
 

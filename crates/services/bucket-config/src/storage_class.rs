@@ -1,11 +1,11 @@
-//! The storage class of new objects that name none.
+//! The default storage class of a bucket.
 
 use s3_wire::xml::{Element, Writer};
 use s3_wire::{ErrorCode, Result};
 
 use crate::Document;
 
-/// The storage class that a bucket gives to new objects that name none.
+/// The storage class of new objects whose requests do not specify one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DefaultStorageClass {
     /// `STANDARD`.
@@ -16,7 +16,7 @@ pub enum DefaultStorageClass {
 }
 
 impl DefaultStorageClass {
-    /// The name in headers and documents.
+    /// Returns the name in headers and documents.
     pub fn name(self) -> &'static str {
         match self {
             Self::Standard => "STANDARD",

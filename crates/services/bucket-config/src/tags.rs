@@ -8,23 +8,23 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// Most characters of a tag's key, and of its value (S3 user guide, "Categorizing your storage using tags").
+/// The maximum lengths of a tag's key and value, in characters (S3 user guide, "Categorizing your storage using tags").
 const KEY_LENGTH_MAX: usize = 128;
 const VALUE_LENGTH_MAX: usize = 256;
 
-/// Most tags of an object.
+/// The maximum number of tags on an object.
 const OBJECT_TAGS_MAX: usize = 10;
 
-/// Most tags of a bucket.
+/// The maximum number of tags on a bucket.
 const BUCKET_TAGS_MAX: usize = 50;
 
-/// What begins the keys that AWS keeps for itself.
+/// The prefix of the tag keys that AWS reserves.
 const RESERVED_PREFIX: &str = "aws:";
 
-/// The header with the tags that a request gives to an object.
+/// The request header that sets the tags of an object.
 pub const TAGGING: &str = "x-amz-tagging";
 
-/// Longest body of a PutObjectTagging, in bytes.
+/// The maximum size of a PutObjectTagging body, in bytes.
 pub const OBJECT_SIZE_MAX: usize = 64 * 1024;
 
 /// The tags of a bucket.
@@ -47,20 +47,21 @@ impl Document for Tags {
     }
 }
 
-/// The tags of an object in the body of a PutObjectTagging.
+/// Parses the tags in the body of a PutObjectTagging request.
 ///
 /// # Errors
 ///
-/// `MalformedXML`, `InvalidTag`, `BadRequest` for too many.
+/// Returns `MalformedXML`, `InvalidTag`, or `BadRequest` if there are too many tags.
 pub fn of_object(body: &[u8]) -> Result<BTreeMap<String, String>> {
     of_document(body, OBJECT_TAGS_MAX)
 }
 
-/// The tags of an object in `x-amz-tagging`.
+/// Parses the tags in an `x-amz-tagging` header.
 ///
 /// # Errors
 ///
-/// `InvalidArgument` for what is no query, `InvalidTag`, `BadRequest` for too many.
+/// Returns `InvalidArgument` for an invalid query string or a duplicate key, `InvalidTag`, or `BadRequest` if there are
+/// too many tags.
 pub fn of_header(text: &str) -> Result<BTreeMap<String, String>> {
     let refused = || {
         Error::invalid_argument(
@@ -73,26 +74,26 @@ pub fn of_header(text: &str) -> Result<BTreeMap<String, String>> {
     collect(query.pairs().iter().map(|(key, value)| (key.as_str(), value.as_str())), OBJECT_TAGS_MAX, refused)
 }
 
-/// Writes tags as `x-amz-tagging` has them.
+/// Serializes tags for the `x-amz-tagging` header.
 pub fn to_header(tags: &BTreeMap<String, String>) -> String {
     let pairs = tags.iter().map(|(key, value)| format!("{}={}", uri::encode(key), uri::encode(value)));
     pairs.collect::<Vec<_>>().join("&")
 }
 
-/// The tags of a bucket that stand in an element of another document.
+/// Parses bucket tags that are embedded in another document.
 ///
 /// # Errors
 ///
-/// As for the tags of an object.
+/// Returns the same errors as for the tags of an object.
 pub fn of_bucket(set: &Element) -> Result<BTreeMap<String, String>> {
     of_set(set, BUCKET_TAGS_MAX)
 }
 
-/// The tags of a bucket after some were added.
+/// Adds `more` to the tags `own` of a bucket, and returns the result.
 ///
 /// # Errors
 ///
-/// `BadRequest` for too many.
+/// Returns `BadRequest` if there are too many tags.
 pub fn with_more(own: BTreeMap<String, String>, more: BTreeMap<String, String>) -> Result<BTreeMap<String, String>> {
     let mut all = own;
     all.extend(more);
@@ -100,7 +101,7 @@ pub fn with_more(own: BTreeMap<String, String>, more: BTreeMap<String, String>) 
     Ok(all)
 }
 
-/// Writes the elements of tags.
+/// Writes one `Tag` element for each tag.
 pub fn write_set(document: &mut Writer, tags: &BTreeMap<String, String>) {
     for (key, value) in tags {
         document.open("Tag");
@@ -169,7 +170,7 @@ fn check(key: &str, value: &str) -> Result<()> {
     Ok(())
 }
 
-/// Letters, digits and white space of any script, and some signs.
+/// Returns whether a tag may contain `character`: letters, digits and white space of any script, and some punctuation.
 fn is_allowed(character: char) -> bool {
     character.is_alphanumeric() || character.is_whitespace() || "_.:/=+-@".contains(character)
 }

@@ -7,39 +7,39 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// Most routing rules of a website.
+/// The maximum number of routing rules.
 const RULES_MAX: usize = 50;
 
 /// The website configuration of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Website {
-    /// Every request is sent to another host.
+    /// Every request is redirected to another host.
     RedirectAll {
-        /// Which.
+        /// The host to redirect to.
         host: String,
-        /// `http` or `https`; `None` as the request came.
+        /// The protocol of the redirect. `None` keeps that of the request.
         protocol: Option<Protocol>,
     },
-    /// The objects are the pages.
+    /// The bucket's objects are served as pages.
     Here(Pages),
 }
 
-/// How the objects of a bucket are pages.
+/// The settings for serving objects as web pages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pages {
-    /// What stands for a folder: appended to keys that are empty or end in a slash.
+    /// The index document, which is appended to keys that are empty or end in a slash.
     pub index: String,
-    /// The key of the page that tells of errors.
+    /// The key of the error document.
     pub error: Option<String>,
     rules: Vec<Rule>,
 }
 
-/// How a browser is to ask after a redirection.
+/// The protocol of a redirect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// In the clear.
+    /// Plain HTTP.
     Http,
-    /// By TLS.
+    /// HTTP over TLS.
     Https,
 }
 
@@ -52,7 +52,7 @@ struct Rule {
     redirect: Redirect,
 }
 
-/// Where a rule sends a request.
+/// The redirect of a routing rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Redirect {
     protocol: Option<Protocol>,
@@ -63,22 +63,22 @@ struct Redirect {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum NewKey {
-    /// This one.
+    /// Replace the whole key.
     Whole(String),
-    /// The old one with this in place of the rule's prefix.
+    /// Replace the prefix that the rule matched.
     Prefix(String),
 }
 
-/// Where a request is sent instead.
+/// The target of a redirect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RedirectTarget {
-    /// `None`: as the request came.
+    /// The protocol. `None` keeps that of the request.
     pub protocol: Option<Protocol>,
-    /// `None`: the host of the request.
+    /// The host. `None` keeps that of the request.
     pub host: Option<String>,
-    /// The key that it is to ask for.
+    /// The key to redirect to.
     pub key: String,
-    /// 3xx.
+    /// The 3xx status code.
     pub status: StatusCode,
 }
 
@@ -95,7 +95,7 @@ impl Protocol {
         }
     }
 
-    /// As URLs begin.
+    /// Returns the URL scheme.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Http => "http",
@@ -105,8 +105,9 @@ impl Protocol {
 }
 
 impl Pages {
-    /// Where the first fitting rule sends a request for `key`; `failed` is the status it would be answered with, `None`
-    /// before that is known. Rules about errors wait for one, the others do not.
+    /// Returns the redirect of the first rule that matches a request for `key`. `failed` is the error status of the
+    /// request, or `None` before the object is looked up. Rules with an error code match only that status, and other
+    /// rules match only `None`.
     pub fn redirect(&self, key: &str, failed: Option<StatusCode>) -> Option<RedirectTarget> {
         let rule = self.rules.iter().find(|rule| rule.status == failed && key.starts_with(rule.prefix()))?;
         let Redirect { protocol, host, key: new_key, status } = rule.redirect.clone();
@@ -214,7 +215,7 @@ fn redirect_status(text: &str) -> Result<StatusCode> {
     })
 }
 
-/// The text of a child, which must say something.
+/// Returns the text of a required, non-empty child element.
 fn required(element: &Element, name: &'static str) -> Result<String> {
     match element.child_text(name)? {
         Some(text) if !text.is_empty() => Ok(text.to_owned()),

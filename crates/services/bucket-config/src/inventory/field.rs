@@ -2,13 +2,13 @@
 
 macro_rules! fields {
     ($($variant:ident,)*) => {
-        /// An optional column. A report has them in this order, whatever that of its configuration.
+        /// An optional column. Reports list the columns in this order, regardless of the order in the configuration.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "the names are those of the S3 reference")]
         pub enum Field { $($variant,)* }
 
         impl Field {
-            /// Its name in configurations and manifests.
+            /// Returns the name of the column in configurations and manifests.
             pub fn name(self) -> &'static str {
                 match self { $(Self::$variant => stringify!($variant),)* }
             }

@@ -1,4 +1,4 @@
-//! [`Inventory`]: which report of a bucket's objects goes where, and how often.
+//! [`Inventory`]: an S3 Inventory configuration, with the content, destination and frequency of its reports.
 
 mod field;
 mod schedule;
@@ -14,37 +14,38 @@ pub use self::schedule::{Inventories, Scheduled};
 const ROOT: &str = "InventoryConfiguration";
 const ARN_START: &str = "arn:aws:s3:::";
 
-/// Leaves enough of a key for what a report puts behind it.
+/// The maximum size of the destination prefix, in bytes. It leaves room in the key for the suffix that a report
+/// appends.
 const DESTINATION_PREFIX_SIZE_MAX: usize = 800;
 
-/// One configuration.
+/// One inventory configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inventory {
-    /// Its name among those of the bucket.
+    /// The ID, which is unique within the bucket.
     pub id: String,
-    /// Whether reports are made.
+    /// Whether reports are generated.
     pub is_enabled: bool,
-    /// Where they go.
+    /// The destination of the reports.
     pub destination: Destination,
-    /// What the listed keys begin with.
+    /// The prefix of the keys to list.
     pub prefix: Option<String>,
-    /// Whether older versions and delete markers are listed, too.
+    /// Whether noncurrent versions and delete markers are also listed.
     pub has_all_versions: bool,
-    /// Its optional columns.
+    /// The optional columns.
     pub fields: BTreeSet<Field>,
     is_weekly: bool,
 }
 
-/// Where reports go.
+/// The destination of inventory reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
     /// The name of the bucket.
     pub bucket: String,
-    /// The account that must own it.
+    /// The account that must own the bucket.
     pub account: Option<String>,
-    /// The folder in it.
+    /// The key prefix of the reports.
     pub prefix: Option<String>,
-    /// `None` leaves it to the bucket.
+    /// The encryption of the reports. `None` uses the default of the bucket.
     pub encryption: Option<ReportEncryption>,
 }
 
@@ -58,26 +59,27 @@ pub enum ReportEncryption {
 }
 
 impl Inventory {
-    /// Longest body that a client may send, in bytes.
+    /// The maximum size of a request body, in bytes.
     pub const SIZE_MAX: usize = 32 << 10;
 
-    /// Reads the body of PutBucketInventoryConfiguration.
+    /// Parses the body of PutBucketInventoryConfiguration.
     ///
     /// # Errors
     ///
-    /// `MalformedXML`, `InvalidArgument`; `NotImplemented` for reports in ORC or Parquet.
+    /// Returns `MalformedXML` or `InvalidArgument` for an invalid document, and `NotImplemented` for ORC or Parquet
+    /// reports.
     pub fn parse(body: &[u8]) -> Result<Self> {
         Self::read(&Element::parse(body, ROOT)?)
     }
 
-    /// The answer to GetBucketInventoryConfiguration.
+    /// Returns the response body of GetBucketInventoryConfiguration.
     pub fn write(&self) -> String {
         let mut document = Writer::new(ROOT);
         self.write_content(&mut document);
         document.finish()
     }
 
-    /// Adds it to a list.
+    /// Appends the configuration to a list document.
     pub fn write_into(&self, document: &mut Writer) {
         document.open(ROOT);
         self.write_content(document);
@@ -169,7 +171,7 @@ fn child<'a>(parent: &'a Element, name: &'static str) -> Result<&'a Element> {
     Ok(parent.child(name)?.ok_or(ErrorCode::MalformedXml)?)
 }
 
-/// `None` for an element that is missing or empty.
+/// Returns the validated text of a child element, or `None` if the element is missing or empty.
 fn text(parent: &Element, name: &'static str, is_valid: fn(&str) -> bool) -> Result<Option<String>> {
     match parent.child_text(name)? {
         None | Some("") => Ok(None),
@@ -178,13 +180,13 @@ fn text(parent: &Element, name: &'static str, is_valid: fn(&str) -> bool) -> Res
     }
 }
 
-/// Which of two words an element holds.
+/// Returns whether a child element contains the first of two permitted words.
 fn is_first(parent: &Element, name: &'static str, words: [&str; 2]) -> Result<bool> {
     let word = child(parent, name)?.text().trim();
     if words.contains(&word) { Ok(word == words[0]) } else { Err(ErrorCode::MalformedXml.into()) }
 }
 
-/// Writes nothing if there are no `texts`.
+/// Writes a `group` element with one child for each text. Writes nothing if `texts` is empty.
 fn write_group(document: &mut Writer, group: &'static str, name: &'static str, texts: &[&str]) {
     if !texts.is_empty() {
         document.open(group);

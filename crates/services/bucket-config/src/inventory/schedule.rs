@@ -1,4 +1,4 @@
-//! [`Inventories`]: all configurations of a bucket as they are stored, each with the time of its next report.
+//! [`Inventories`]: the stored inventory configurations of a bucket, each with the time of its next report.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,17 +10,17 @@ use s3_wire::{ErrorCode, Result};
 use super::{Inventory, ROOT, child};
 use crate::Document;
 
-/// As on AWS.
+/// The maximum number of configurations for a bucket, as on AWS.
 const COUNT_MAX: usize = 1000;
 
-/// 1970 began on a Thursday.
+/// The weekday of 1970-01-01, a Thursday, with Sunday as 0.
 const FIRST_WEEKDAY: u64 = 4;
 
 /// The configurations of a bucket by their ids.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inventories(pub BTreeMap<String, Scheduled>);
 
-/// A configuration, and when its next report is made. `day` is 24 hours, but for tests.
+/// A configuration and the time of its next report. The `day` argument of the methods is 24 hours, except in tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scheduled {
     /// The configuration.
@@ -29,11 +29,11 @@ pub struct Scheduled {
 }
 
 impl Inventories {
-    /// Adds or replaces a configuration. One that is new or has changed is due at once.
+    /// Adds or replaces a configuration. A new or changed configuration is due immediately.
     ///
     /// # Errors
     ///
-    /// `TooManyConfigurations`.
+    /// Returns `TooManyConfigurations` if the bucket is at its limit.
     pub fn put(&mut self, inventory: &Inventory) -> Result<()> {
         match self.0.get(&inventory.id) {
             None if COUNT_MAX <= self.0.len() => return Err(ErrorCode::TooManyConfigurations.into()),
@@ -47,19 +47,21 @@ impl Inventories {
 }
 
 impl Scheduled {
-    /// Whether to make a report. A time more than eight days ahead was set by a wrong clock, and is not waited for.
+    /// Returns whether a report is due. A due time more than eight days ahead was set by a wrong clock, and counts as
+    /// due.
     pub fn is_due(&self, now: UnixMillis, day: Duration) -> bool {
         self.inventory.is_enabled && (self.due <= now || 8 * millis(day) < self.due.0 - now.0)
     }
 
-    /// The report of `began` is delivered: the next is due when the next day, or Sunday, begins in UTC.
+    /// Records the delivery of the report that started at `began`. The next report is due at the start of the next day
+    /// in UTC, or of the next Sunday for weekly reports.
     pub fn note_delivery(&mut self, began: UnixMillis, day: Duration) {
         let today = began.0 / millis(day);
         let days = if self.inventory.is_weekly { 7 - (today + FIRST_WEEKDAY) % 7 } else { 1 };
         self.due = UnixMillis((today + days) * millis(day));
     }
 
-    /// A report has failed: it is tried again in an hour.
+    /// Records a failed report, which is retried after an hour.
     pub fn note_failure(&mut self, now: UnixMillis, day: Duration) {
         self.due = UnixMillis(now.0 + millis(day) / 24);
     }
@@ -82,7 +84,7 @@ impl Document for Inventories {
         for Scheduled { inventory, due } in self.0.values() {
             document.open(ROOT);
             inventory.write_content(&mut document);
-            // Always as long, so that a document that was accepted stays within the limit.
+            // The width is fixed, so that an accepted document cannot later exceed the size limit.
             document.value("Due", format_args!("{:020}", due.0));
             document.close();
         }

@@ -12,30 +12,31 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// Most rules of a bucket.
+/// The maximum number of rules for a bucket.
 const RULES_MAX: usize = 1000;
 
-/// Longest id of a rule, in characters.
+/// The maximum length of a rule ID, in characters.
 const ID_LENGTH_MAX: usize = 255;
 
-/// Most versions that a rule keeps above another.
+/// The maximum value of `NewerNoncurrentVersions`.
 const KEEP_MAX: u32 = 100;
 
 /// The lifecycle configuration of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lifecycle {
     rules: Vec<Rule>,
-    /// What transitions do with small objects. There are none here, but who sets it waits until it is told the same.
+    /// The minimum object size for transitions. Transitions are not supported, but the value is stored, because clients
+    /// wait until they read it back.
     pub small_objects: SmallObjects,
 }
 
-/// Which small objects transitions leave alone unless a filter says otherwise.
+/// Which small objects are excluded from transitions, unless a filter overrides that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SmallObjects {
-    /// All below 128 KiB.
+    /// Objects below 128 KiB never transition.
     #[default]
     StayEverywhere,
-    /// Those that would not be archived.
+    /// Objects below 128 KiB transition only to archive storage classes.
     StayUnlessArchived,
 }
 
@@ -43,18 +44,18 @@ impl SmallObjects {
     const NAMES: [(&'static str, Self); 2] =
         [("all_storage_classes_128K", Self::StayEverywhere), ("varies_by_storage_class", Self::StayUnlessArchived)];
 
-    /// Reads a name.
+    /// Parses a header value.
     pub fn parse(name: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(own, _)| *own == name).map(|(_, found)| *found)
     }
 
-    /// The name in headers.
+    /// Returns the header value.
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(_, own)| *own == self).map_or("", |(name, _)| name)
     }
 }
 
-/// Where the stored document has what clients send in a header.
+/// The element of the stored document that holds a value which clients send as a header.
 const SMALL_OBJECTS: &str = "TransitionDefaultMinimumObjectSize";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,24 +63,24 @@ struct Rule {
     id: Option<String>,
     is_enabled: bool,
     form: Form,
-    /// Whether the filter names a prefix, be it empty.
+    /// Whether the filter has a `Prefix` element, even an empty one.
     has_prefix: bool,
     rule: LifecycleRule,
 }
 
-/// How a rule writes its filter.
+/// The XML form of a rule's filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
-    /// As a prefix of the rule, without a filter.
+    /// A `Prefix` directly in the rule, without a `Filter`.
     Legacy,
-    /// As a filter with one condition, or none.
+    /// A `Filter` with at most one condition.
     Single,
-    /// As a filter with several.
+    /// A `Filter` with an `And` element.
     And,
 }
 
 impl Lifecycle {
-    /// Gives rules without an id one that `name` makes.
+    /// Assigns an ID from `name` to each rule that has none.
     pub fn name_rules(&mut self, mut name: impl FnMut() -> String) {
         for rule in &mut self.rules {
             rule.id.get_or_insert_with(&mut name);
@@ -91,7 +92,7 @@ impl Lifecycle {
         self.rules.iter_mut().for_each(|rule| rule.is_enabled = false);
     }
 
-    /// The document as clients get it.
+    /// Returns the document for a GET response.
     pub fn answer(&self) -> String {
         self.document().finish()
     }
@@ -106,17 +107,17 @@ impl Lifecycle {
         document
     }
 
-    /// The rules that act.
+    /// Returns the enabled rules.
     pub fn enabled(&self) -> Vec<LifecycleRule> {
         self.rules.iter().filter(|rule| rule.is_enabled).map(|rule| rule.rule.clone()).collect()
     }
 
-    /// When an object that was written at `modified` expires, and by which rule.
+    /// Returns the expiration time of an object that was written at `modified`, and the ID of the rule.
     pub fn expires(&self, object: &Facts<'_>, modified: UnixMillis) -> Option<(UnixMillis, &str)> {
         self.first(|rule| rule.expires(object, modified, DAY_MILLIS))
     }
 
-    /// When an upload that was begun at `initiated` is dropped, and by which rule.
+    /// Returns the time at which an upload that started at `initiated` is aborted, and the ID of the rule.
     pub fn aborts(&self, key: &str, initiated: UnixMillis) -> Option<(UnixMillis, &str)> {
         self.first(|rule| rule.aborts(key, initiated, DAY_MILLIS))
     }
@@ -251,7 +252,7 @@ impl Rule {
     }
 }
 
-/// Reads a filter. Conditions that stand side by side without an `And`, or beside one, must hold together as well.
+/// Parses a filter. All conditions must hold, including those outside an `And` element.
 fn parse_filter(filter: &Element) -> Result<(Form, bool, Filter)> {
     let (mut form, mut has_prefix, mut read) = parse_conditions(filter)?;
     if let Some(and) = filter.child("And")? {
@@ -265,7 +266,7 @@ fn parse_filter(filter: &Element) -> Result<(Form, bool, Filter)> {
     Ok((form, has_prefix, read))
 }
 
-/// The conditions among the children of an element.
+/// Parses the conditions among the children of an element.
 fn parse_conditions(element: &Element) -> Result<(Form, bool, Filter)> {
     let prefix = element.child_text("Prefix")?;
     let tags = parse_tags(element)?;
@@ -278,7 +279,7 @@ fn parse_conditions(element: &Element) -> Result<(Form, bool, Filter)> {
     Ok((form, prefix.is_some(), filter))
 }
 
-/// What matches both filters.
+/// Returns the intersection of two filters.
 fn both(left: Filter, right: Filter) -> Result<Filter> {
     let (longer, shorter) =
         if left.prefix.len() < right.prefix.len() { (right.prefix, left.prefix) } else { (left.prefix, right.prefix) };
@@ -308,7 +309,7 @@ fn parse_tags(conditions: &Element) -> Result<BTreeMap<String, String>> {
     Ok(tags)
 }
 
-/// The inner `None` is an action that does nothing.
+/// Parses an `Expiration` element. Returns `None` for an action that has no effect.
 fn parse_expiration(element: &Element) -> Result<Option<Expiration>> {
     let texts = (
         element.child_text("Days")?,
@@ -345,7 +346,7 @@ fn parse_abort(element: &Element) -> Result<u32> {
     parse_days(days, "DaysAfterInitiation")
 }
 
-/// Objects stay in the class that they were written in: there is no other place for them here.
+/// Rejects transitions, because this server has no other storage tier to move objects to.
 fn refuse_transitions(element: &Element) -> Result<()> {
     let transitions = element.children("Transition").chain(element.children("NoncurrentVersionTransition"));
     let mut count = 0;
@@ -362,7 +363,8 @@ fn refuse_transitions(element: &Element) -> Result<()> {
     Err(Error::with_message(ErrorCode::NotImplemented, message))
 }
 
-/// What delete markers and uploads, which have neither tags nor sizes, cannot be chosen by.
+/// Rejects an empty size range. Also rejects tag and size conditions for delete markers and uploads, which have
+/// neither.
 fn check_filter(rule: &LifecycleRule) -> Result<()> {
     let Filter { tags, size_above, size_below, .. } = &rule.filter;
     if let (Some(above), Some(below)) = (size_above, size_below)

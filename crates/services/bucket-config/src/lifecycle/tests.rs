@@ -1,4 +1,4 @@
-//! Which rules are taken, and what is written of them.
+//! Tests of the parsing and serialization of lifecycle rules.
 
 use super::*;
 use crate::document::check_round_trip;
