@@ -5,12 +5,12 @@ use s3_wire::Error;
 /// The type of a header whose value is a string.
 const STRING: u8 = 7;
 
-/// The message that keeps a connection open while there is nothing to say.
+/// Returns the message that keeps the connection open while there are no results.
 pub fn keep_alive() -> Vec<u8> {
     without_payload("Cont")
 }
 
-/// The last message of a query that has failed.
+/// Returns the final message of a failed query.
 pub fn failure(error: &Error) -> Vec<u8> {
     let text = &error.message()[..error.message().floor_char_boundary(1024)];
     message(&[(":message-type", "error"), (":error-code", error.code().as_str()), (":error-message", text)], &[])
@@ -33,7 +33,7 @@ fn message(headers: &[(&str, &str)], payload: &[u8]) -> Vec<u8> {
         head.extend(u16::try_from(value.len()).expect("values are short").to_be_bytes());
         head.extend(value.as_bytes());
     }
-    // Two lengths and two checksums.
+    // The framing is two lengths and two checksums, of four bytes each.
     let size = 16 + head.len() + payload.len();
     let mut message = Vec::with_capacity(size);
     for length in [size, head.len()] {

@@ -11,7 +11,7 @@ use crate::session::{Host, Session};
 use crate::sql::{Accumulator, Projection, Scope, Statement};
 use crate::value::Value;
 
-/// What every query is charged for its buffers of input and output.
+/// The memory that every query reserves for its input and output buffers.
 const BUFFERS_SIZE: usize = 4 * RECORD_SIZE_MAX;
 
 struct Execution<'a> {
@@ -19,16 +19,17 @@ struct Execution<'a> {
     statement: &'a Statement,
     accumulators: Vec<Accumulator>,
     output: Output<'a>,
-    /// Records that `LIMIT` still allows.
+    /// The number of records that `LIMIT` still allows.
     left: u64,
 }
 
 impl Query {
-    /// Runs the query on the object of `host`, and sends all messages of the answer. Blocks.
+    /// Runs the query on the object of `host`, and sends all messages of the response. Blocks.
     ///
     /// # Errors
     ///
-    /// What is wrong with the statement or the object, and what the host fails with. The caller tells the client.
+    /// Fails if the statement or the object is invalid, or if the host fails. The caller reports the error to the
+    /// client.
     pub fn run(&self, host: &dyn Host, memory: &Memory) -> Result<()> {
         let session = &Session { host, memory: memory.share(), scanned: Cell::new(0), processed: Cell::new(0) };
         let _lease = session.memory.lease(BUFFERS_SIZE + self.expression.len() * VALUE_SIZE)?;

@@ -1,4 +1,4 @@
-//! What must hold for any request and any object, as a function that panics where it does not (`docs/fuzzing.md`).
+//! The fuzz target for requests and objects. It panics if an input violates an invariant (`docs/fuzzing.md`).
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
@@ -17,7 +17,7 @@ pub(crate) const ALL: &str = "SELECT * FROM S3Object";
 
 const MEMORY_SIZE: usize = 64 << 20;
 
-/// An object in memory, and a client that leaves after a while.
+/// A host with an object in memory, whose client disconnects after a fixed number of checks.
 struct MemoryHost<'a> {
     object: &'a [u8],
     piece_size: usize,
@@ -25,7 +25,7 @@ struct MemoryHost<'a> {
     records: RefCell<String>,
 }
 
-/// Takes `input` for a request; and its first line for a statement, the rest for an object of each format.
+/// Parses `input` as a request. Then runs its first line as a statement on the rest, read as an object of each format.
 pub fn select(input: &[u8]) {
     let _ = Query::parse(input);
     let mut parts = input.splitn(2, |byte| *byte == b'\n');
@@ -54,7 +54,7 @@ pub(crate) fn query(statement: &str, input: &str, output: &str) -> Query {
     Query { expression: statement.to_owned(), ..request(input, output, "").expect("the formats are valid") }
 }
 
-/// The records of the answer.
+/// Runs a query on `object`, and returns the records of the response.
 pub(crate) fn run(query: &Query, object: &[u8], piece_size: usize) -> Result<String> {
     let host = MemoryHost { object, piece_size, patience: Cell::new(100_000), records: RefCell::default() };
     let memory = Memory::new(MEMORY_SIZE);

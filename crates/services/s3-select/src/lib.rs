@@ -1,11 +1,11 @@
-//! S3 Select: SQL on one object of CSV, JSON or Parquet.
+//! S3 Select: runs SQL on one CSV, JSON or Parquet object.
 //!
-//! [`Query::parse`] reads the request. [`Query::run`] parses its statement (`sql`), has `input` cut the object into
-//! rows, filters, projects and aggregates them (`execute`), and writes results (`output`) as [`event`]s. It blocks, and
-//! reaches the object and the client through a [`Host`].
+//! [`Query::parse`] parses the request. [`Query::run`] parses the statement (`sql`) and splits the object into rows
+//! (`input`). It then filters, projects and aggregates the rows (`execute`), and encodes the results (`output`) as
+//! [`event`]s. It blocks, and accesses the object and the client through a [`Host`].
 //!
-//! Invariants: what an object says about sizes is reserved in [`Memory`] before it is allocated; every recursion has a
-//! limit; a query ends soon after its client has left. This crate knows no store, no HTTP and no threads.
+//! Invariants: a size that an object declares is reserved in [`Memory`] before it is allocated. All recursion is
+//! bounded. A query stops soon after its client disconnects. This crate does not depend on the store, HTTP or threads.
 
 mod error;
 pub mod event;

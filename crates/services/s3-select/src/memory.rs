@@ -1,38 +1,39 @@
-//! [`Memory`]: what all queries of a node may hold together.
+//! [`Memory`]: the memory budget that all queries of a node share.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use crate::error::{Code, Result, refuse};
 
-/// The longest record of input or output, as on AWS.
+/// The maximum size of an input or output record, as on AWS.
 pub(crate) const RECORD_SIZE_MAX: usize = 1 << 20;
 
-/// The deepest nesting of expressions and of values.
+/// The maximum nesting depth of expressions and values.
 pub(crate) const DEPTH_MAX: usize = 100;
 
-/// What a value takes besides its text, with the slack of the vector that collects it.
+/// The memory overhead of a value in addition to its text, including the spare capacity of its vector.
 pub(crate) const VALUE_SIZE: usize = 96;
 
-/// A number of bytes that queries share. Nobody waits for them: queries that hold some would wait for each other.
+/// A memory budget that queries share. A reservation fails instead of waiting, because queries that already hold memory
+/// could deadlock.
 pub struct Memory {
     size: usize,
     free: AtomicUsize,
 }
 
-/// What one query holds of the [`Memory`].
+/// The part of the [`Memory`] that one query holds.
 pub(crate) struct Share<'a> {
     memory: &'a Memory,
     held: Cell<usize>,
 }
 
-/// A part of a [`Share`], given back when it is dropped.
+/// A reservation within a [`Share`], which is released on drop.
 pub(crate) struct Lease<'a> {
     share: &'a Share<'a>,
     size: usize,
 }
 
-/// Measures one record after the other while they are built.
+/// Tracks the size of each record while it is built.
 pub(crate) struct RecordMeter<'a> {
     lease: Lease<'a>,
     size: usize,
@@ -40,7 +41,7 @@ pub(crate) struct RecordMeter<'a> {
 }
 
 impl Memory {
-    /// `size` bytes, all free.
+    /// Creates a budget of `size` bytes.
     pub fn new(size: usize) -> Self {
         Self { size, free: AtomicUsize::new(size) }
     }
@@ -66,7 +67,7 @@ impl Share<'_> {
 }
 
 impl Lease<'_> {
-    /// Fails with `SlowDown` only where another try can succeed.
+    /// Grows the reservation to `size` bytes. Fails with `SlowDown` only if a retry can succeed.
     pub(crate) fn grow_to(&mut self, size: usize) -> Result<()> {
         let (Share { memory, held }, more) = (self.share, size.saturating_sub(self.size));
         if more == 0 {
@@ -94,7 +95,7 @@ impl Drop for Lease<'_> {
 }
 
 impl RecordMeter<'_> {
-    /// Begins the next record.
+    /// Starts the next record.
     pub(crate) fn reset(&mut self) {
         (self.size, self.value_count) = (0, 0);
     }

@@ -1,4 +1,4 @@
-//! [`Output`]: results as CSV or JSON, gathered into events.
+//! [`Output`]: encodes results as CSV or JSON, and batches them into events.
 
 use s3_wire::xml::Writer;
 
@@ -12,7 +12,7 @@ use crate::value::{JsonWriter, Value};
 /// Records are sent once there are this many bytes of them. An event holds whole records.
 const BATCH_SIZE: usize = 64 << 10;
 
-/// After this many bytes of input, progress is told and the records so far are sent.
+/// The number of input bytes after which progress is reported and the buffered records are sent.
 const PROGRESS_STEP: u64 = 16 << 20;
 
 pub(crate) struct Output<'a> {
@@ -40,7 +40,7 @@ impl<'a> Output<'a> {
         Record { format: &self.query.output, start: self.batch.len(), batch: &mut self.batch, is_empty: true }
     }
 
-    /// Sends what is due.
+    /// Sends a progress event or the buffered records if they are due.
     pub(crate) fn keep_up(&mut self) -> Result<()> {
         if self.progress_due <= self.session.processed.get() {
             self.send_progress()?;

@@ -1,4 +1,4 @@
-//! [`Query`]: the document of a SelectObjectContent request.
+//! [`Query`]: the body of a SelectObjectContent request.
 
 use std::ops::Range;
 
@@ -6,10 +6,10 @@ use s3_wire::xml::Element;
 
 use crate::error::{Code, Error, Result, excerpt, refuse};
 
-/// The longest statement, as on AWS.
+/// The maximum size of a statement, as on AWS.
 const EXPRESSION_SIZE_MAX: usize = 256 << 10;
 
-/// What a client asks of an object.
+/// A parsed SelectObjectContent request.
 #[derive(Clone, Debug)]
 pub struct Query {
     pub(crate) expression: String,
@@ -38,7 +38,7 @@ pub(crate) enum Compression {
 pub(crate) struct CsvInput {
     pub(crate) dialect: Dialect,
     pub(crate) header: Header,
-    /// Empty: no line is a comment.
+    /// The comment character. If it is empty, no line is a comment.
     pub(crate) comment: String,
     pub(crate) allows_quoted_record_delimiter: bool,
 }
@@ -55,7 +55,7 @@ pub(crate) enum Header {
 pub(crate) struct Dialect {
     pub(crate) field_delimiter: String,
     pub(crate) record_delimiter: String,
-    /// Empty: nothing is quoted.
+    /// The quote character. If it is empty, nothing is quoted.
     pub(crate) quote: String,
     pub(crate) escape: String,
 }
@@ -66,7 +66,7 @@ pub(crate) enum OutputFormat {
     Json { record_delimiter: String },
 }
 
-/// As the request has it: `end` is inclusive, and counts from the end of the object if it stands alone.
+/// The scan range as given in the request. `end` is inclusive. Without `start`, it counts from the end of the object.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ScanRange {
     pub(crate) start: Option<u64>,
@@ -74,14 +74,14 @@ pub(crate) struct ScanRange {
 }
 
 impl Query {
-    /// The longest request: a statement of which much is escaped.
+    /// The maximum size of a request. It allows for a statement with many escaped characters.
     pub const SIZE_MAX: usize = 4 * EXPRESSION_SIZE_MAX;
 
-    /// Reads the body of a request. The statement in it is parsed when it is run.
+    /// Parses the body of a request. The statement is parsed later, when the query runs.
     ///
     /// # Errors
     ///
-    /// What is wrong with the document.
+    /// Fails if the document is invalid.
     pub fn parse(body: &[u8]) -> Result<Self> {
         let body = keep_carriage_returns(&s3_wire::read_text(body).ok_or(Code::MalformedXml)?);
         let parse = |root| Element::parse(body.as_bytes(), root);
@@ -131,7 +131,7 @@ impl ScanRange {
         }
     }
 
-    /// Where the wanted records of an object of `size` bytes begin.
+    /// Returns the byte range in which the selected records of an object of `size` bytes start.
     pub(crate) fn resolve(self, size: u64) -> Range<u64> {
         match (self.start, self.end) {
             (None, Some(count)) => size.saturating_sub(count)..size,
@@ -140,7 +140,7 @@ impl ScanRange {
     }
 }
 
-/// Some SDKs send a delimiter of CR LF unescaped, which XML would turn into LF.
+/// Escapes carriage returns in delimiters. Some SDKs send CR LF unescaped, which XML would normalize to LF.
 fn keep_carriage_returns(document: &str) -> String {
     let keep = |piece: &str| {
         let is_delimiter = piece.ends_with("</RecordDelimiter>") || piece.ends_with("</FieldDelimiter>");
@@ -215,7 +215,7 @@ fn flag(parent: &Element, name: &str) -> Result<bool> {
     choice(parent, name, &[("FALSE", false), ("TRUE", true)], Code::MalformedXml)
 }
 
-/// The first of `choices` is the default.
+/// Parses a child element that contains one of `choices`. The first choice is the default.
 fn choice<T: Clone>(parent: &Element, name: &str, choices: &[(&str, T)], unknown: Code) -> Result<T> {
     let text = parent.child_text(name)?.unwrap_or_default().trim();
     let found = choices.iter().find(|(word, _)| text.is_empty() || word.eq_ignore_ascii_case(text));

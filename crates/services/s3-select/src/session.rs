@@ -1,4 +1,4 @@
-//! [`Host`], the surroundings of a query, and [`Session`], which counts what passes between the two.
+//! [`Host`], through which a query accesses its object and client, and [`Session`], which counts the bytes read.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -10,42 +10,42 @@ use crate::memory::Share;
 
 /// The object and the client of one query. Calls may block.
 pub trait Host {
-    /// The size of the object.
+    /// Returns the size of the object.
     fn size(&self) -> u64;
 
-    /// When the query began, in milliseconds since 1970.
+    /// Returns the start time of the query, in milliseconds since the Unix epoch.
     fn began(&self) -> u64;
 
-    /// The first bytes of `range`, at least one. The rest of the range is usually asked for next.
+    /// Reads the first bytes of `range`, at least one. The next call usually requests the rest of the range.
     ///
     /// # Errors
     ///
-    /// Any: the query ends with it.
+    /// Any error ends the query.
     fn read(&self, range: Range<u64>) -> Result<Bytes>;
 
     /// Sends a message of the event stream.
     ///
     /// # Errors
     ///
-    /// Any: the query ends with it.
+    /// Any error ends the query.
     fn send(&self, message: Vec<u8>) -> Result<()>;
 
-    /// Whether nobody waits for the answer any more. Asked very often.
+    /// Returns whether the client no longer waits for the response. It is called very often.
     fn is_abandoned(&self) -> bool;
 }
 
-/// What the parts of a running query share.
+/// The shared state of a running query.
 pub(crate) struct Session<'a> {
     pub(crate) host: &'a dyn Host,
     pub(crate) memory: Share<'a>,
     /// Bytes of the object that were read.
     pub(crate) scanned: Cell<u64>,
-    /// The same after decompression.
+    /// Bytes that were processed, after decompression.
     pub(crate) processed: Cell<u64>,
 }
 
 impl Session<'_> {
-    /// Takes the first bytes off `range`; none if it is empty.
+    /// Reads the first bytes of `range` and advances its start. Returns no bytes if the range is empty.
     pub(crate) fn read_some(&self, range: &mut Range<u64>) -> Result<Bytes> {
         if range.is_empty() {
             return Ok(Bytes::new());

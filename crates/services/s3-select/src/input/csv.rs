@@ -1,4 +1,4 @@
-//! CSV, whose delimiters, quote and escape may be any characters.
+//! The CSV reader. The delimiters, the quote and the escape may be any characters.
 
 use std::borrow::Cow;
 
@@ -12,27 +12,27 @@ use crate::sql::{Name, Projection, Statement, Step};
 /// The fields of one record.
 #[derive(Default)]
 pub(crate) struct Fields {
-    /// Each is followed by a comma, so that no character spans two.
+    /// The concatenated fields. Each is followed by a comma, so that no UTF-8 sequence spans two fields.
     text: String,
     ends: Vec<usize>,
 }
 
-/// What the fields are called, and which of them a statement means.
+/// The names of the fields, and the fields that a statement refers to.
 pub(crate) struct Columns {
     header: Fields,
-    /// For each column of the statement.
+    /// The field position for each column of the statement.
     pub(super) positions: Vec<usize>,
 }
 
 struct Reader<'a> {
     text: Text<'a>,
     format: &'a CsvInput,
-    /// Whether a byte begins none of the special characters.
+    /// For each byte value, whether it cannot start a special character.
     is_plain: [bool; 256],
     meter: RecordMeter<'a>,
 }
 
-/// What ends a field.
+/// The kind of delimiter that ends a field.
 #[derive(PartialEq, Eq)]
 enum End {
     Field,
@@ -144,7 +144,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// A quote counts only at the beginning of a field.
+    /// Reads one field. A quote is special only at the start of a field.
     fn field(&mut self, bytes: &mut Vec<u8>) -> Result<End> {
         if self.text.eat(&self.format.dialect.quote)? {
             self.quoted(bytes)?;
@@ -187,7 +187,7 @@ impl<'a> Reader<'a> {
         self.text.copy_run(bytes, |byte| self.is_plain[usize::from(byte)])
     }
 
-    /// Where lines end records, they may end as on Windows.
+    /// Consumes a record delimiter if one follows. If the delimiter is LF, CR LF is also accepted.
     fn eat_record_delimiter(&mut self) -> Result<bool> {
         let delimiter = &self.format.dialect.record_delimiter;
         Ok(self.text.eat(delimiter)? || (delimiter == "\n" && self.text.eat("\r\n")?))

@@ -1,4 +1,5 @@
-//! JSON (RFC 8259). The path of `FROM` is followed while the text streams by, so only rows are ever in memory.
+//! The streaming JSON reader (RFC 8259). It follows the `FROM` path while it parses, so only the current row is in
+//! memory.
 
 use std::rc::Rc;
 
@@ -24,7 +25,7 @@ struct Container {
     count: usize,
 }
 
-/// Where a value stands in its container.
+/// The position of a value in its container.
 enum Key {
     Name(Rc<str>),
     Index(usize),
@@ -40,7 +41,7 @@ pub(super) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
 }
 
 impl Reader<'_> {
-    /// Whether another value follows on a line that begins in the scan range.
+    /// Skips white space, and returns whether another value follows on a line that starts in the scan range.
     fn find_root(&mut self) -> Result<bool> {
         while let Some(blank @ (b' ' | b'\t' | b'\r' | b'\n')) = self.text.next_byte()? {
             self.text.skip(1);
@@ -51,7 +52,7 @@ impl Reader<'_> {
         Ok(self.text.next_byte()?.is_some())
     }
 
-    /// Gives `sink` what `path` leads to in the next value, or `MISSING` if that is nothing.
+    /// Passes the values that `path` selects in the next value to `sink`, or `MISSING` if there are none.
     fn rows(&mut self, path: &[Step], sink: &mut Sink<'_>) -> Result<Flow> {
         let [step, rest @ ..] = path else {
             self.meter.reset();
@@ -116,7 +117,7 @@ impl Reader<'_> {
         Ok(Some(Container { is_object: bracket == b'{', count: 0 }))
     }
 
-    /// Goes to the next value of a container, or leaves it.
+    /// Advances to the next value of a container. Returns `None` at the end of the container.
     fn next_key(&mut self, container: &mut Container) -> Result<Option<Key>> {
         if self.eat(if container.is_object { "}" } else { "]" })? {
             self.depth -= 1;
@@ -157,7 +158,7 @@ impl Reader<'_> {
     fn string(&mut self) -> Result<Value> {
         self.token.push(b'"');
         while !self.text.eat("\"")? {
-            // What is escaped begins the run, whatever it is.
+            // `copy_run` always copies its first byte, so an escaped quote or backslash does not end the run.
             self.token.extend(self.text.eat("\\")?.then_some(b'\\'));
             if !self.text.copy_run(&mut self.token, |byte| byte != b'"' && byte != b'\\')? {
                 return Err(self.expected("the end of a string"));
@@ -169,7 +170,7 @@ impl Reader<'_> {
         Ok(Value::Text(text.into()))
     }
 
-    /// The next byte that is no white space.
+    /// Skips white space, and peeks at the next byte.
     fn next_byte(&mut self) -> Result<Option<u8>> {
         loop {
             match self.text.next_byte()? {

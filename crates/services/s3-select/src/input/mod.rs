@@ -1,4 +1,4 @@
-//! Cuts an object into rows, one format a file.
+//! Splits an object into rows. Each input format has its own module.
 
 mod csv;
 mod json;
@@ -18,7 +18,7 @@ pub(crate) type Flow = ControlFlow<()>;
 
 type Sink<'a> = dyn FnMut(Row<'_>) -> Result<Flow> + 'a;
 
-/// What is read, and for whom.
+/// The context of a scan: the session, the query and its statement.
 #[derive(Clone, Copy)]
 pub(crate) struct Scan<'a> {
     pub(crate) session: &'a Session<'a>,
@@ -28,12 +28,12 @@ pub(crate) struct Scan<'a> {
 
 #[derive(Clone, Copy)]
 pub(crate) enum Row<'a> {
-    /// Of CSV, whose fields become values only when they are asked for.
+    /// A CSV record. Its fields are converted to values on demand.
     Fields(&'a csv::Fields, &'a csv::Columns),
     Value(&'a Value),
 }
 
-/// Gives `sink` the rows that begin in the scan range.
+/// Passes the rows that start in the scan range to `sink`.
 pub(crate) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
     match &scan.query.input {
         InputFormat::Csv(format) => csv::scan(scan, format, sink),
@@ -49,7 +49,7 @@ impl Scan<'_> {
 }
 
 impl Row<'_> {
-    /// The value of the statement's column `index`, whose path is `path`.
+    /// Returns the value of the statement's column `index`, whose path is `path`.
     pub(crate) fn column(self, index: usize, path: &[Step]) -> Result<Value> {
         match self {
             Self::Fields(fields, columns) => {
@@ -59,7 +59,7 @@ impl Row<'_> {
         }
     }
 
-    /// Shows `visit` the names and values that `path.*` stands for.
+    /// Calls `visit` with each name and value that `path.*` selects.
     pub(crate) fn each_field(self, path: &[Step], mut visit: impl FnMut(&str, &Value) -> Result<()>) -> Result<()> {
         match self {
             Self::Fields(fields, columns) => fields

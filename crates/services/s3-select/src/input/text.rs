@@ -15,7 +15,7 @@ use crate::session::Session;
 
 const BUFFER_SIZE: usize = 64 << 10;
 
-/// What bzip2 needs for its largest blocks.
+/// The memory that bzip2 needs for its largest blocks.
 const BZIP2_SIZE: usize = 4 << 20;
 
 const BYTE_ORDER_MARK: &str = "\u{feff}";
@@ -25,15 +25,15 @@ pub(super) struct Text<'a> {
     source: Box<dyn Read + 'a>,
     buffer: Vec<u8>,
     unread: Range<usize>,
-    /// Of the next byte, in the decompressed object.
+    /// The offset of the next byte in the decompressed object.
     position: u64,
-    /// Behind the byte order mark, if there is one.
+    /// The offset after the byte order mark, if there is one.
     first_position: u64,
     range: Range<u64>,
     _lease: Lease<'a>,
 }
 
-/// The object from some byte on, as decompressors take it.
+/// A reader of the stored object from a given offset, which is the input of the decompressors.
 struct Stored<'a> {
     session: &'a Session<'a>,
     chunk: Bytes,
@@ -52,7 +52,7 @@ impl<'a> Text<'a> {
         Ok(Self { session, source, buffer, unread: 0..0, position: 0, first_position: 0, range: scan.range(), _lease })
     }
 
-    /// Begins at the first byte.
+    /// Skips a UTF-8 byte order mark, and rejects UTF-16. Must be called at offset 0.
     pub(super) fn skip_byte_order_mark(&mut self) -> Result<()> {
         if let [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [1..=0x7F, 0, 1..=0x7F, 0, ..] | [0, 1..=0x7F, 0, 1..=0x7F, ..] =
             self.peek(4)?
@@ -64,23 +64,23 @@ impl<'a> Text<'a> {
         Ok(())
     }
 
-    /// Goes from the beginning of a record to the first one that does not begin before the scan range.
+    /// Advances from the start of a record to the first record that does not start before the scan range.
     pub(super) fn enter_range(&mut self, delimiter: &str) -> Result<()> {
         if self.range.start <= self.position {
             return if self.position == 0 { self.skip_byte_order_mark() } else { Ok(()) };
         }
-        // Only what is not compressed has a scan range.
+        // Seeking is possible because only uncompressed objects can have a scan range.
         self.position = self.range.start.saturating_sub(delimiter.len() as u64);
         (self.source, self.unread) = (Box::new(Stored::new(self.session, self.position)), 0..0);
         self.skip_through(delimiter)
     }
 
-    /// Whether a record that begins here is wanted. The first one begins with the byte order mark.
+    /// Returns whether a record that starts here is in the scan range. The first record includes the byte order mark.
     pub(super) fn is_in_range(&self) -> bool {
         self.position < self.range.end || self.position == self.first_position
     }
 
-    /// The next bytes: at least `count`, unless the text ends.
+    /// Returns the buffered bytes. There are at least `count`, unless the text ends first.
     #[inline]
     pub(super) fn peek(&mut self, count: usize) -> Result<&[u8]> {
         while self.unread.end - self.unread.start < count && 0 < self.fill()? {}
@@ -96,7 +96,7 @@ impl<'a> Text<'a> {
         self.position += count as u64;
     }
 
-    /// Takes `mark` if it follows. An empty one never does.
+    /// Consumes `mark` if it follows, and returns whether it did. An empty mark never matches.
     #[inline]
     pub(super) fn eat(&mut self, mark: &str) -> Result<bool> {
         let follows = match (mark.as_bytes(), self.peek(mark.len())?) {
@@ -108,7 +108,8 @@ impl<'a> Text<'a> {
         Ok(follows)
     }
 
-    /// Moves the next byte to `target`, and those behind it that are plain and at hand. Returns whether there was one.
+    /// Moves the next byte to `target`, together with the buffered plain bytes after it. Returns false at the end of
+    /// the text.
     pub(super) fn copy_run(&mut self, target: &mut Vec<u8>, is_plain: impl Fn(u8) -> bool) -> Result<bool> {
         let bytes @ [_, rest @ ..] = self.peek(1)? else { return Ok(false) };
         let count = 1 + rest.iter().position(|byte| !is_plain(*byte)).unwrap_or(rest.len());
@@ -124,7 +125,7 @@ impl<'a> Text<'a> {
         Ok(())
     }
 
-    /// An error that says where it is.
+    /// Returns an error that includes the current offset.
     pub(super) fn error(&self, code: Code, what: &str) -> Error {
         Error::with_message(code, format!("At byte {}: {what}.", self.position))
     }

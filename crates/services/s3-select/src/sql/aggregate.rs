@@ -1,4 +1,4 @@
-//! [`Accumulator`]: `COUNT`, `SUM`, `AVG`, `MIN` and `MAX`, which skip what is unknown.
+//! [`Accumulator`]: `COUNT`, `SUM`, `AVG`, `MIN` and `MAX`. They skip `NULL` and `MISSING`.
 
 use crate::error::Result;
 use crate::value::{Arithmetic, Number, Value};
@@ -39,7 +39,7 @@ impl Accumulator {
                 let is_beyond = match value.compare(&self.extreme) {
                     Some(order) if self.aggregate == Aggregate::Minimum => order.is_lt(),
                     Some(order) => order.is_gt(),
-                    // Anything replaces NULL and NaN.
+                    // Any value replaces NULL and NaN.
                     None => self.extreme.compare(&self.extreme).is_none(),
                 };
                 if is_beyond {

@@ -1,4 +1,4 @@
-//! Parses calls of functions, several of which have a syntax of their own.
+//! Parses function calls. Several functions have their own syntax.
 
 use std::ops::RangeInclusive;
 
@@ -60,7 +60,7 @@ impl Parser<'_> {
         operator.of(arguments)
     }
 
-    /// The operator, and how many expressions it takes.
+    /// Returns the operator for a function name, and the permitted number of arguments.
     fn signature(&mut self, name: &str) -> Result<(Operator, RangeInclusive<usize>)> {
         let (function, count) = match name {
             "COALESCE" => return Ok((Operator::Coalesce, 1..=usize::MAX)),

@@ -1,4 +1,4 @@
-//! [`Expression`], and the [`Parser`] of its operators, which climbs by precedence.
+//! [`Expression`], and its [`Parser`], which uses precedence climbing.
 
 use std::cmp::Ordering;
 
@@ -15,7 +15,7 @@ pub(crate) enum Expression {
     Literal(Value),
     /// One of the statement's columns.
     Column(usize),
-    /// The result of one of its aggregates.
+    /// The result of one of the statement's aggregates.
     Total(usize),
     Operation {
         operator: Operator,
@@ -24,7 +24,7 @@ pub(crate) enum Expression {
     },
 }
 
-/// All but [`Operator::Strict`] have rules of their own for unknown operands, or do not evaluate all of them.
+/// An operator. All except [`Operator::Strict`] have their own rules for unknown operands, or evaluate them lazily.
 #[derive(Clone, Copy)]
 pub(crate) enum Operator {
     And,
@@ -33,7 +33,7 @@ pub(crate) enum Operator {
     Between,
     IsNull,
     IsMissing,
-    /// The subject, pairs of `WHEN` and `THEN`, and `ELSE`.
+    /// The operands are the subject, the pairs of `WHEN` and `THEN`, and the `ELSE` value.
     Case,
     Coalesce,
     NullIf,
@@ -41,7 +41,7 @@ pub(crate) enum Operator {
     Strict(Function),
 }
 
-/// From loose to tight.
+/// Operator precedence, from lowest to highest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Precedence {
     Any,
@@ -54,11 +54,11 @@ enum Precedence {
     Product,
 }
 
-/// Where an expression stands.
+/// The clause that contains an expression.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     SelectList,
-    /// In `WHERE` or inside an aggregate, where no aggregate can be.
+    /// In `WHERE` or inside an aggregate, where aggregates are not allowed.
     Row,
 }
 
@@ -72,7 +72,8 @@ pub(super) struct Parser<'a> {
 }
 
 impl Operator {
-    /// Bounds the height of the tree: a long chain of `+` is parsed in a loop, but evaluated and dropped by recursion.
+    /// Builds an operation, and limits the height of the tree. A long chain of `+` is parsed in a loop, but is
+    /// evaluated and dropped recursively.
     pub(super) fn of(self, operands: Vec<Expression>) -> Result<Expression> {
         let below = |operand: &Expression| if let Expression::Operation { height, .. } = operand { *height } else { 0 };
         let height = 1 + operands.iter().map(below).max().unwrap_or(0);
@@ -99,7 +100,7 @@ impl<'a> Parser<'a> {
         self.above(Precedence::Any)
     }
 
-    /// Expressions between commas, up to the token `end`, which is not taken.
+    /// Parses comma-separated expressions up to the token `end`, which is not consumed.
     pub(super) fn list(&mut self, end: &str) -> Result<Vec<Expression>> {
         let mut items = Vec::new();
         while (items.is_empty() && self.tokens.next != end) || self.tokens.eat(",") {
@@ -114,7 +115,7 @@ impl<'a> Parser<'a> {
         self.columns.len() - 1
     }
 
-    /// An expression whose operators bind tighter than `floor`.
+    /// Parses an expression whose operators have a higher precedence than `floor`.
     fn above(&mut self, floor: Precedence) -> Result<Expression> {
         self.depth += 1;
         if DEPTH_MAX < self.depth {
@@ -136,7 +137,7 @@ impl<'a> Parser<'a> {
     fn binary(&mut self, left: Expression, operator: Operator, precedence: Precedence) -> Result<Expression> {
         let word = self.tokens.take();
         let mut operands = vec![left, self.above(precedence)?];
-        // Programs write thousands of these in a row.
+        // Generated statements may chain thousands of `AND` or `OR` operands, so they are kept in one flat node.
         while matches!(operator, Operator::And | Operator::Or) && self.tokens.eat(word) {
             operands.push(self.above(precedence)?);
         }
@@ -246,7 +247,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// How tightly a token binds that follows an operand, and its operator unless it has a syntax of its own.
+/// Returns the precedence of an infix token, and its operator unless the token has its own syntax.
 fn infix(token: &str) -> Option<(Precedence, Option<Operator>)> {
     let (precedence, function) = match token.to_ascii_uppercase().as_str() {
         "OR" => return Some((Precedence::Or, Some(Operator::Or))),

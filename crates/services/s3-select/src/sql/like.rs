@@ -1,9 +1,9 @@
-//! `LIKE`: `%` is any text, `_` any character.
+//! The `LIKE` operator. `%` matches any text, and `_` matches one character.
 
 use crate::error::{Code, Result, refuse};
 use crate::memory::RECORD_SIZE_MAX;
 
-/// At worst a match takes the product of both lengths, which would be minutes.
+/// The step limit of a match. The worst case is the product of both lengths, which could take minutes.
 const STEPS_MAX: usize = 16 * RECORD_SIZE_MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -13,7 +13,8 @@ enum Piece {
     Character(char),
 }
 
-/// Goes back to the last `%` only: whatever an earlier one could match more, that one can.
+/// Matches `text` against `pattern`. It backtracks only to the last `%`, which can absorb any text that an earlier one
+/// could.
 pub(super) fn like(text: &str, pattern: &str, escape: Option<&str>) -> Result<bool> {
     let pieces = pieces(pattern, escape).ok_or(Code::LikeInvalidInputs)?;
     let (mut text, mut pattern, mut retry) = (text.chars(), pieces.iter(), None);

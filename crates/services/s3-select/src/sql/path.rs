@@ -5,16 +5,16 @@ use crate::error::{Code, Result, excerpt, refuse};
 use crate::memory::DEPTH_MAX;
 use crate::value::Value;
 
-/// Words of the grammar, which are names only in quotes or behind a dot.
+/// Reserved words, which are names only in quotes or after a dot.
 const RESERVED: &str = "AND AS BETWEEN CASE ELSE END ESCAPE FOR FROM IN IS LIKE LIMIT NOT OR THEN WHEN WHERE";
 
-/// Words of SQL that S3 Select does not have, or not in that place.
+/// SQL keywords that S3 Select does not support, or not in the position of a name.
 const UNSUPPORTED: [&str; 8] = ["DISTINCT", "GROUP", "HAVING", "JOIN", "OFFSET", "ORDER", "SELECT", "UNION"];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Name {
     pub(crate) text: String,
-    /// Whether it stood in quotes, so that case matters.
+    /// Whether the name was quoted, which makes it case-sensitive.
     is_exact: bool,
 }
 
@@ -39,7 +39,7 @@ impl Name {
         }
     }
 
-    /// The position of the only match among `names`.
+    /// Returns the position of the match among `names`. Fails if there are several.
     pub(crate) fn find<'a>(&self, names: impl Iterator<Item = &'a str>) -> Result<Option<usize>> {
         let mut matches = names.enumerate().filter(|(_, name)| self.matches(name)).map(|(index, _)| index);
         let first = matches.next();
@@ -51,7 +51,7 @@ impl Name {
     }
 }
 
-/// What a path without wildcards leads to.
+/// Returns the value at a path without wildcards, or `MISSING`.
 pub(crate) fn follow(mut value: &Value, path: &[Step]) -> Result<Value> {
     for step in path {
         let next = match (step, value) {
@@ -67,7 +67,7 @@ pub(crate) fn follow(mut value: &Value, path: &[Step]) -> Result<Value> {
 }
 
 impl Tokens<'_> {
-    /// Takes a name if one follows.
+    /// Consumes a name if one follows.
     pub(super) fn name(&mut self) -> Result<Option<Name>> {
         self.check_supported()?;
         Ok(if RESERVED.split(' ').any(|word| self.is_any(&[word])) { None } else { self.any_name() })
@@ -88,7 +88,7 @@ impl Tokens<'_> {
         }
     }
 
-    /// Takes a path if one follows; otherwise it is empty.
+    /// Consumes a path if one follows. Otherwise returns an empty path.
     pub(super) fn path(&mut self) -> Result<Vec<Step>> {
         let Some(first) = self.name()? else { return Ok(Vec::new()) };
         let mut path = vec![Step::Member(first)];

@@ -10,7 +10,7 @@ use crate::input::Row;
 use crate::session::Session;
 use crate::value::{Timestamp, Value};
 
-/// Shorter intermediate texts are not worth counting.
+/// Intermediate strings below this size are not charged to the memory budget.
 const COUNTED_SIZE_MIN: usize = 4096;
 
 pub(crate) struct Scope<'a> {
@@ -32,7 +32,7 @@ impl Scope<'_> {
         }
     }
 
-    /// The parser has checked the number of operands.
+    /// Evaluates an operation. The parser has checked the number of operands.
     fn operate(&self, operator: Operator, operands: &[Expression]) -> Result<Value> {
         let values = |from: usize| operands[from..].iter().map(|operand| self.evaluate(operand));
         match operator {
@@ -61,7 +61,7 @@ impl Scope<'_> {
         }
     }
 
-    /// Counts the value of `expression` as held while `then` evaluates others.
+    /// Evaluates `expression`, and reserves memory for its value while `then` runs.
     fn holding(&self, expression: &Expression, then: impl FnOnce(Value) -> Result<Value>) -> Result<Value> {
         let value = self.evaluate(expression)?;
         let _lease = self.session.memory.lease(counted_size(&value))?;
@@ -98,7 +98,7 @@ fn counted_size(value: &Value) -> usize {
     }
 }
 
-/// `OR`, which stops at the first that is true.
+/// Evaluates `OR`, and stops at the first true operand.
 fn any(truths: impl Iterator<Item = Result<Option<bool>>>) -> Result<Option<bool>> {
     let mut result = Some(false);
     for truth in truths {
@@ -111,7 +111,7 @@ fn any(truths: impl Iterator<Item = Result<Option<bool>>>) -> Result<Option<bool
     Ok(result)
 }
 
-/// `AND`, by De Morgan.
+/// Evaluates `AND` with De Morgan's law.
 fn all(truths: impl Iterator<Item = Result<Option<bool>>>) -> Result<Option<bool>> {
     let not = |truth: Result<Option<bool>>| Ok(truth?.map(|truth| !truth));
     not(any(truths.map(not)))

@@ -12,11 +12,11 @@ const TABLE: &str = "S3Object";
 
 pub(crate) struct Statement {
     pub(crate) projection: Projection,
-    /// Leads from each root value of a JSON object to its rows.
+    /// The `FROM` path, which leads from each top-level JSON value to its rows.
     pub(crate) source: Vec<Step>,
     pub(crate) filter: Expression,
     pub(crate) limit: u64,
-    /// All that is read of a row. An empty path is the row itself.
+    /// The paths that the statement reads from a row. An empty path is the row itself.
     pub(crate) columns: Vec<Vec<Step>>,
     pub(crate) aggregates: Vec<(Aggregate, Expression)>,
 }
@@ -45,7 +45,7 @@ impl Statement {
         }
         let row_names = row_names(&source, alias.as_ref());
         for path in &mut columns {
-            // In CSV a name alone is a column, whatever the row is called.
+            // In CSV a single name is always a column, even if it equals the alias of the row.
             let is_column = matches!(format, InputFormat::Csv(_)) && path.len() == 1;
             if !is_column && matches!(&path[0], Step::Member(name) if row_names.iter().any(|row| name.matches(row))) {
                 path.remove(0);
@@ -83,7 +83,7 @@ fn projection(parser: &mut Parser<'_>) -> Result<Projection> {
     Ok(Projection::Items(items))
 }
 
-/// Refuses wildcards.
+/// Rejects a path that contains wildcards.
 pub(super) fn check_plain(path: &[Step]) -> Result<()> {
     if path.iter().any(|step| matches!(step, Step::AllItems | Step::AllMembers)) {
         return refuse(Code::ParseInvalidPathComponent, "A wildcard can stand in FROM, or alone behind SELECT.");
@@ -105,7 +105,7 @@ fn source(tokens: &mut Tokens<'_>, format: &InputFormat) -> Result<Vec<Step>> {
     }
 }
 
-/// What a statement may call its row.
+/// Returns the names by which a statement can refer to its row.
 fn row_names<'a>(source: &'a [Step], alias: Option<&'a Name>) -> Vec<&'a str> {
     match (alias, source.last()) {
         (Some(alias), _) => vec![&alias.text],

@@ -1,12 +1,13 @@
-//! [`Tokens`]: a statement, one token at a time.
+//! [`Tokens`]: the SQL lexer.
 
 use crate::error::{Code, Result, excerpt, refuse};
 
-/// A token is its text, with its quotes; the end of the statement is an empty one. Copy it to look ahead.
+/// A cursor over the tokens of a statement. A token is its source text, including quotes. The empty token marks the
+/// end. Copy the cursor to look ahead.
 #[derive(Clone, Copy)]
 pub(super) struct Tokens<'a> {
     statement: &'a str,
-    /// Where the next token begins.
+    /// The offset of the next token.
     position: usize,
     pub(super) next: &'a str,
 }
@@ -24,7 +25,7 @@ impl<'a> Tokens<'a> {
         std::mem::replace(&mut self.next, &rest[..token_length(rest)])
     }
 
-    /// The token behind the next one.
+    /// Returns the token after the next one.
     pub(super) fn second(mut self) -> &'a str {
         self.take();
         self.next
@@ -46,14 +47,14 @@ impl<'a> Tokens<'a> {
         if self.eat(word) { Ok(()) } else { self.lacks(Code::ParseUnexpectedToken, word) }
     }
 
-    /// Takes the next token if it is one of `choices`.
+    /// Consumes the next token if it is one of `choices`.
     pub(super) fn choose<T: Copy>(&mut self, choices: &[(&str, T)]) -> Option<T> {
         let (_, chosen) = choices.iter().find(|(word, _)| self.is_any(&[word]))?;
         self.take();
         Some(*chosen)
     }
 
-    /// Takes the next token if it stands in such quotes, and returns what is between them.
+    /// Consumes the next token if it is enclosed in `quote`, and returns its unescaped content.
     pub(super) fn quoted(&mut self, quote: &str) -> Option<String> {
         let inner = self.next.strip_prefix(quote)?.strip_suffix(quote)?;
         self.take();
@@ -66,7 +67,7 @@ impl<'a> Tokens<'a> {
         Ok(count)
     }
 
-    /// Fails, saying what stands where something else was expected.
+    /// Returns a syntax error with the position, the expected token and the actual one.
     pub(super) fn lacks<T>(&self, code: Code, expected: &str) -> Result<T> {
         let position = self.statement[..self.position].chars().count() + 1;
         let (code, found) = match self.next {
@@ -104,7 +105,7 @@ fn token_length(text: &str) -> usize {
     }
 }
 
-/// A doubled quote does not end the token.
+/// Returns the length of a quoted token. A doubled quote does not end the token.
 fn quoted_length(text: &str, quote: char) -> Option<usize> {
     let mut length = 0;
     while text[length..].starts_with(quote) {
@@ -113,7 +114,8 @@ fn quoted_length(text: &str, quote: char) -> Option<usize> {
     Some(length)
 }
 
-/// Letters belong to it, so that `1x` is a wrong number and not a number with an alias.
+/// Returns the length of a number token. It includes trailing letters, so that `1x` is an invalid number instead of a
+/// number with an alias.
 fn number_length(text: &[u8]) -> usize {
     let goes_on =
         |pair: &&[u8]| pair[1].is_ascii_alphanumeric() || matches!(pair, [_, b'.'] | [b'e' | b'E', b'+' | b'-']);

@@ -1,4 +1,4 @@
-//! Requests, CSV and JSON.
+//! Tests of request parsing and of the CSV and JSON formats.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Whole queries on objects in memory.
+//! End-to-end tests of queries on objects in memory.
 
 #![expect(clippy::disallowed_methods, reason = "reads the repository itself, not anybody's data")]
 
@@ -12,19 +12,19 @@ use crate::Query;
 use crate::fuzzing::{self, ALL, CSV, JSON, LINES, NAMED_CSV, PARQUET, query, request};
 use crate::query::ScanRange;
 
-/// The records, or the code of the error.
+/// Returns the records of a query, or its error code.
 fn answer(query: &Query, object: impl AsRef<[u8]>) -> String {
     fuzzing::run(query, object.as_ref(), 1000).unwrap_or_else(|error| error.code().as_str().to_owned())
 }
 
-/// The answers to the two scan ranges that meet at `cut`.
+/// Returns the results for the two scan ranges that meet at `cut`.
 fn halves(format: &str, object: &[u8], cut: usize) -> [String; 2] {
     let ranges = [(Some(0), Some(cut as u64 - 1)), (Some(cut as u64), None)];
     ranges
         .map(|(start, end)| answer(&Query { scan_range: ScanRange { start, end }, ..query(ALL, format, JSON) }, object))
 }
 
-/// Changes a few bytes of `input` in `count` ways.
+/// Runs the fuzz target on `count` mutations of `input`.
 fn fuzz(input: &[u8], count: u64) {
     for seed in 0..count {
         let (entropy, mut changed) = (SeededEntropy::new(seed), input.to_vec());

@@ -1,4 +1,4 @@
-//! Parquet as pyarrow and DuckDB write it (`tests/samples/write.py`), and as nobody should.
+//! Tests with Parquet files from pyarrow and DuckDB (`tests/samples/write.py`), and with malformed files.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn sample(name: &str) -> Vec<u8> {
     std::fs::read(format!("{}/tests/samples/{name}.parquet", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
-/// A file whose schema has a field inside `depth` groups, and whose one row group claims 2^34 rows.
+/// Builds a file whose schema has a field inside `depth` groups, and whose only row group declares 2^34 rows.
 fn forged(depth: u8, page: &[u8]) -> Vec<u8> {
     let size = u8::try_from(2 * page.len()).unwrap();
     let footer = [

@@ -1,8 +1,8 @@
-//! The dialect.
+//! Tests of the SQL dialect.
 
 use super::*;
 
-/// Each line of `table` is a case, `=>`, and its answer with spaces between records.
+/// Checks each line of `table`, which is a case, `=>`, and the expected records separated by spaces.
 fn check(table: &str, ask: impl Fn(&str) -> String) {
     let cases = table.trim().lines().map(|line| line.trim().split_once(" => ").unwrap());
     let answers = cases.map(|(case, expected)| (case, expected, ask(case).trim_end().replace('\n', " ")));

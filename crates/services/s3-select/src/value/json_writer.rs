@@ -1,10 +1,10 @@
-//! [`JsonWriter`]: values as JSON.
+//! [`JsonWriter`]: serializes values as JSON.
 
 use super::{Number, Value};
 use crate::error::Result;
 use crate::memory::check_record_size;
 
-/// Appends to a text, and fails as soon as it has added more than a record may have.
+/// Appends JSON to a string, and fails as soon as the appended text exceeds the record size limit.
 pub(crate) struct JsonWriter<'a> {
     text: &'a mut String,
     start: usize,
@@ -24,7 +24,7 @@ impl<'a> JsonWriter<'a> {
     pub(crate) fn value(&mut self, value: &Value) -> Result<()> {
         match value {
             Value::Missing | Value::Null => self.text.push_str("null"),
-            // JSON has no such numbers.
+            // JSON has no infinity or NaN.
             Value::Number(Number::Float(number)) if !number.is_finite() => self.string(&value.to_text()?),
             Value::Bool(_) | Value::Number(_) | Value::Numeral(_) => self.text.push_str(&value.to_text()?),
             Value::Text(_) | Value::Timestamp(_) => self.string(&value.to_text()?),

@@ -1,4 +1,4 @@
-//! [`Value`]: what rows hold and expressions compute, with conversions and comparisons.
+//! [`Value`]: the SQL values of rows and expressions, with conversions and comparisons.
 
 mod json_writer;
 mod number;
@@ -15,15 +15,15 @@ pub(crate) use timestamp::{DatePart, Timestamp};
 
 use crate::error::{Code, Error, Result, excerpt};
 
-/// Clones share their content.
+/// An SQL value. Clones share their content.
 #[derive(Clone, Debug)]
 pub(crate) enum Value {
-    /// What a path leads to that does not exist.
+    /// The result of a path that does not exist.
     Missing,
     Null,
     Bool(bool),
     Number(Number),
-    /// A number as the object spells it, so that selecting it loses no digit.
+    /// A number in its source text, so that selecting it loses no digits.
     Numeral(Rc<str>),
     Text(Rc<str>),
     Timestamp(Timestamp),
@@ -31,7 +31,7 @@ pub(crate) enum Value {
     Struct(Rc<[(Rc<str>, Value)]>),
 }
 
-/// What `CAST` converts to.
+/// The target type of a `CAST`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Type {
     Bool,
@@ -55,7 +55,7 @@ impl Value {
         matches!(self, Self::Missing | Self::Null)
     }
 
-    /// `None` is unknown.
+    /// Converts the value to a truth value. `None` means unknown.
     pub(crate) fn truth(&self) -> Result<Option<bool>> {
         if self.is_unknown() { Ok(None) } else { self.as_bool().map(Some).ok_or_else(|| self.is_no("BOOL")) }
     }
@@ -72,7 +72,7 @@ impl Value {
         self.as_timestamp().ok_or_else(|| self.is_no("TIMESTAMP"))
     }
 
-    /// As a field of CSV has it: nothing for what is unknown, JSON for what is nested.
+    /// Formats the value as a CSV field. `NULL` and `MISSING` are empty, and nested values are JSON.
     pub(crate) fn to_text(&self) -> Result<Cow<'_, str>> {
         Ok(match self {
             Self::Missing | Self::Null => "".into(),
@@ -105,7 +105,8 @@ impl Value {
         })
     }
 
-    /// Text is read as the type of the other side. `None`: the two have no order.
+    /// Compares two values. Text is converted to the type of the other operand. Returns `None` if they are not
+    /// comparable.
     pub(crate) fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
             (Self::Text(left), Self::Text(right)) => Some(left.cmp(right)),
@@ -117,13 +118,13 @@ impl Value {
         }
     }
 
-    /// `=`; `None` is unknown.
+    /// Evaluates `=`. `None` means unknown.
     pub(crate) fn equals(&self, other: &Self) -> Option<bool> {
         let is_known = !self.is_unknown() && !other.is_unknown();
         is_known.then(|| self.compare(other).map_or_else(|| self.is_same(other), Ordering::is_eq))
     }
 
-    /// Equality without conversions of text, in which what is unknown equals itself.
+    /// Tests for equality without converting text. `NULL` and `MISSING` equal themselves and each other.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Missing | Self::Null, _) => other.is_unknown(),

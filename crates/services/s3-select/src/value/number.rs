@@ -1,4 +1,4 @@
-//! [`Number`]: integers, decimals and floats. An operation on two kinds is done in the later one.
+//! [`Number`]: integers, decimals and floats. Mixed operands are promoted in this order.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,7 +8,7 @@ use rust_decimal::prelude::{FromPrimitive, ToPrimitive};
 
 use crate::error::{Code, Result, refuse};
 
-/// No decimal is spelled longer; its parser recurses for each digit.
+/// The maximum length of a decimal literal. The decimal parser recurses for each digit.
 const DECIMAL_LENGTH_MAX: usize = 48;
 
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +28,7 @@ pub(crate) enum Arithmetic {
 }
 
 impl Number {
-    /// What has an exponent, or lies outside the range of decimals, is a float.
+    /// Parses a number. It is a float if it has an exponent or is outside the range of decimals.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if let Ok(number) = text.parse() {
             return Some(Self::Int(number));
@@ -60,7 +60,8 @@ impl Number {
     pub(crate) fn to_float(self) -> f64 {
         match self {
             Self::Int(number) => number as f64,
-            // By way of text it is the nearest float, so that a literal equals the float that is spelled the same.
+            // The conversion through text yields the nearest float, so a decimal literal equals the float with the same
+            // digits.
             Self::Decimal(number) => number.to_string().parse().unwrap_or(f64::NAN),
             Self::Float(number) => number,
         }
@@ -102,7 +103,7 @@ impl Arithmetic {
     }
 }
 
-/// Without the zeros that long division leaves at the end.
+/// Divides, and removes trailing zeros from the result.
 fn divide(left: Decimal, right: Decimal) -> Option<Decimal> {
     Some(left.checked_div(right)?.normalize())
 }
@@ -112,7 +113,7 @@ impl fmt::Display for Number {
         match self {
             Self::Int(number) => number.fmt(formatter),
             Self::Decimal(number) => number.fmt(formatter),
-            // This form has an exponent where the other has hundreds of zeros.
+            // `Debug` uses an exponent where `Display` would print hundreds of zeros.
             Self::Float(number) => write!(formatter, "{number:?}"),
         }
     }

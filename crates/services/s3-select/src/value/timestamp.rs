@@ -1,4 +1,4 @@
-//! [`Timestamp`]: a moment with an offset and a precision, as in Amazon Ion.
+//! [`Timestamp`]: a point in time with a UTC offset and a precision, as in Amazon Ion.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,7 +8,7 @@ use time::{Date, Duration, Month, OffsetDateTime, UtcOffset};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timestamp {
     pub(super) moment: OffsetDateTime,
-    /// The last part that is written.
+    /// The least significant part that is printed.
     precision: DatePart,
     fraction_digits: u8,
 }
@@ -26,7 +26,7 @@ pub(crate) enum DatePart {
 }
 
 impl Timestamp {
-    /// The moment `count` units after 1970 began, a unit being a second with so many digits behind the point.
+    /// Returns the timestamp `count` units after the Unix epoch. A unit is one second divided by 10^`fraction_digits`.
     pub(crate) fn from_unix(count: i128, fraction_digits: u8) -> Option<Self> {
         let moment = OffsetDateTime::from_unix_timestamp_nanos(count * 10_i128.pow((9 - fraction_digits).into()));
         Self { moment: moment.ok()?, precision: DatePart::Second, fraction_digits }.checked()
@@ -36,7 +36,8 @@ impl Timestamp {
         Some(Self { precision: DatePart::Day, ..Self::from_unix(i128::from(days) * 86_400, 0)? })
     }
 
-    /// Reads `2007T`, `2007-02T`, `2007-02-23` and so on to `2007-02-23T12:14:33.079-08:00`. No offset means UTC.
+    /// Parses `2007T`, `2007-02T`, `2007-02-23` and so on, up to `2007-02-23T12:14:33.079-08:00`. The default offset is
+    /// UTC.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (date, rest) = text.split_once(['T', ' ']).or((text.len() == 10).then_some((text, "")))?;
         let (clock, zone) = rest.split_at(rest.find(['Z', '+', '-']).unwrap_or(rest.len()));
@@ -80,7 +81,8 @@ impl Timestamp {
         }
     }
 
-    /// A day that the new month lacks becomes its last. `None` outside the years 1 to 9999.
+    /// Adds `count` units of `part`. The day is clamped to the length of the new month. Returns `None` outside the
+    /// years 1 to 9999.
     pub(crate) fn plus(self, part: DatePart, count: i64) -> Option<Self> {
         let units = count.checked_mul(part.length())?;
         let moment = if part <= DatePart::Month {
@@ -95,7 +97,7 @@ impl Timestamp {
         Self { moment, precision: self.precision.max(part), ..self }.checked()
     }
 
-    /// How many whole parts lie between this and `end`.
+    /// Returns the number of whole units of `part` between `self` and `end`.
     pub(crate) fn until(self, part: DatePart, end: Self) -> Option<i64> {
         if DatePart::Month < part {
             return Some((end.moment - self.moment).whole_seconds() / part.length());
@@ -108,7 +110,7 @@ impl Timestamp {
 }
 
 impl DatePart {
-    /// In months for years and months, otherwise in seconds.
+    /// Returns the length of the unit: in months for years and months, otherwise in seconds.
     fn length(self) -> i64 {
         match self {
             Self::Year => 12,
@@ -142,7 +144,7 @@ fn digits(text: &str) -> Option<&str> {
     (!text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())).then_some(text)
 }
 
-/// Numbers of two digits each.
+/// Parses two-digit numbers that are separated by `separator`.
 fn pairs(text: &str, separator: char) -> Option<Vec<u8>> {
     text.split(separator).map(|pair| digits(pair).filter(|pair| pair.len() == 2)?.parse().ok()).collect()
 }

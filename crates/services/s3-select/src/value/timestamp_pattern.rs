@@ -5,7 +5,7 @@ use time::UtcOffset;
 use super::Timestamp;
 
 impl Timestamp {
-    /// `None` for a pattern with an unknown letter or an open quote.
+    /// Formats the timestamp. Returns `None` if the pattern has an unknown letter or an unclosed quote.
     pub(crate) fn format(self, mut pattern: &str) -> Option<String> {
         let (mut text, mut is_quoted) = (String::new(), false);
         while let Some(letter) = pattern.chars().next() {

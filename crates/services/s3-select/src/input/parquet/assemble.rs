@@ -1,4 +1,5 @@
-//! [`Assembler`]: rows from columns, by their repetition and definition levels (Melnik et al., "Dremel", VLDB 2010).
+//! [`Assembler`]: record assembly from columns, using their repetition and definition levels (Melnik et al., "Dremel",
+//! VLDB 2010).
 
 use std::rc::Rc;
 
@@ -36,7 +37,7 @@ impl Assembler<'_> {
         }
     }
 
-    /// One occurrence of a field that is there.
+    /// Reads one occurrence of a field that is present.
     fn content(&mut self, field: &Field) -> Result<Value> {
         match field.shape {
             Shape::Leaf => self.columns[field.leaves.start].take(&mut self.meter),
@@ -62,7 +63,8 @@ impl Assembler<'_> {
         Ok(items.into())
     }
 
-    /// A field that is absent has one entry without a value in each of its columns.
+    /// Skips a field if it is absent, and returns whether it was. An absent field has one entry without a value in each
+    /// of its columns.
     fn skip_absent(&mut self, field: &Field) -> Result<bool> {
         let columns = &mut self.columns[field.leaves.clone()];
         let is_absent = columns[0].peek()?.is_some_and(|next| next.definition < field.levels.definition);

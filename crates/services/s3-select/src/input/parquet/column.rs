@@ -1,4 +1,4 @@
-//! [`Column`]: the entries of one column chunk, each a pair of levels and perhaps a value.
+//! [`Column`]: reads the entries of one column chunk. Each entry has two levels and an optional value.
 
 use bytes::Bytes;
 
@@ -18,9 +18,9 @@ pub(super) struct Column<'a> {
     pages: Pages<'a>,
     dictionary: (Dictionary, Lease<'a>),
     page: Option<(DataPage, Lease<'a>)>,
-    /// Of the entry that was looked at and not yet taken.
+    /// The levels of the entry that was peeked but not yet consumed.
     next: Option<Levels>,
-    /// The last value in its plain form.
+    /// The last value in plain encoding.
     plain: (Vec<u8>, Lease<'a>),
 }
 
@@ -38,7 +38,7 @@ impl<'a> Column<'a> {
         Self { leaf, pages: Pages::new(session, chunk), dictionary, page: None, next: None, plain }
     }
 
-    /// The levels of the next entry; `None` at the end.
+    /// Returns the levels of the next entry, or `None` at the end.
     pub(super) fn peek(&mut self) -> Result<Option<Levels>> {
         while self.next.is_none() {
             if let Some((page @ DataPage { left: 1.., .. }, _)) = &mut self.page {
@@ -52,7 +52,8 @@ impl<'a> Column<'a> {
         Ok(self.next)
     }
 
-    /// Columns that disagree about a list would otherwise mix the values of several rows.
+    /// Checks that the next entry starts a row. Columns that disagree about a list would otherwise mix the values of
+    /// several rows.
     pub(super) fn check_row_begins(&mut self) -> Result<()> {
         if self.peek()?.is_some_and(|next| next.repetition == 0) { Ok(()) } else { Err(unreadable(self.leaf)) }
     }

@@ -1,4 +1,4 @@
-//! [`Values`]: the values of a page in any encoding, each given as the bytes of its plain form.
+//! [`Values`]: decodes the values of a page from any encoding to the bytes of their plain encoding.
 
 use bytes::{Buf, Bytes};
 
@@ -30,7 +30,7 @@ pub(super) enum Values {
 pub(super) struct Dictionary {
     page: Bytes,
     size: Option<usize>,
-    /// Where each value begins, if their sizes differ. Never larger than the page.
+    /// The offset of each value, if values have variable size. It is never larger than the page.
     starts: Vec<u32>,
 }
 
@@ -38,7 +38,7 @@ impl Values {
     pub(super) fn new(encoding: i64, physical: Physical, mut input: Bytes) -> Option<Self> {
         let size = physical.size();
         Some(match (encoding, physical) {
-            // A page of nulls may lack even the head of its encoding.
+            // A page that contains only nulls may lack even the header of its encoding.
             _ if input.is_empty() => Self::Plain { input, size },
             (PLAIN, Physical::Boolean) => Self::Bits(Packed::new(&mut input, 1, u32::MAX.into())?),
             (RLE, Physical::Boolean) => Self::BitRuns(Runs::new(take_sized(&mut input)?, 1)),
@@ -60,7 +60,7 @@ impl Values {
         })
     }
 
-    /// Replaces `value`, which is the one before, by the next.
+    /// Replaces `value`, which holds the previous value, with the next one.
     pub(super) fn next(&mut self, dictionary: &Dictionary, value: &mut Vec<u8>) -> Option<()> {
         let kept = if let Self::Strings { prefixes: Some(prefixes), .. } = self { prefixes.next_size()? } else { 0 };
         value.truncate(value.get(..kept)?.len());

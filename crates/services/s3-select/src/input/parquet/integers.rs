@@ -1,8 +1,9 @@
-//! How Parquet packs integers (`Encodings.md`). Each decoder gives one at a time, whatever count its input claims.
+//! Parquet's integer encodings (`Encodings.md`). Each decoder yields one value at a time, regardless of the count that
+//! its input declares.
 
 use bytes::{Buf, Bytes};
 
-/// Takes a ULEB128 number.
+/// Reads a ULEB128 integer.
 pub(super) fn unsigned(input: &mut impl Buf) -> Option<u64> {
     let mut number = 0;
     for shift in (0..64).step_by(7) {
@@ -15,7 +16,7 @@ pub(super) fn unsigned(input: &mut impl Buf) -> Option<u64> {
     None
 }
 
-/// Takes a zigzag number.
+/// Reads a zigzag-encoded integer.
 pub(super) fn signed(input: &mut impl Buf) -> Option<i64> {
     unsigned(input).map(|number| (number >> 1).cast_signed() ^ -(number & 1).cast_signed())
 }
@@ -24,13 +25,13 @@ pub(super) fn take(input: &mut Bytes, size: usize) -> Option<Bytes> {
     (size <= input.len()).then(|| input.split_to(size))
 }
 
-/// Takes bytes that follow their length.
+/// Reads a length-prefixed byte string.
 pub(super) fn take_sized(input: &mut Bytes) -> Option<Bytes> {
     let size = input.try_get_u32_le().ok()?;
     take(input, size as usize)
 }
 
-/// Numbers of `width` bits each, the least significant bit first.
+/// Bit-packed integers of `width` bits each, least significant bit first.
 #[derive(Clone, Default)]
 pub(super) struct Packed {
     bytes: Bytes,
@@ -39,7 +40,7 @@ pub(super) struct Packed {
     left: u64,
 }
 
-/// `RLE`: runs of one number, and packed runs.
+/// The `RLE` encoding: a hybrid of run-length encoding and bit packing.
 pub(super) struct Runs {
     input: Bytes,
     width: u8,
@@ -48,13 +49,13 @@ pub(super) struct Runs {
     repeats_left: u64,
 }
 
-/// `DELTA_BINARY_PACKED`.
+/// The `DELTA_BINARY_PACKED` encoding.
 #[derive(Clone, Default)]
 pub(super) struct Deltas {
     input: Bytes,
     miniblock_count: usize,
     miniblock_length: u64,
-    /// Deltas behind the current miniblock.
+    /// The number of deltas after the current miniblock.
     left: u64,
     last: i64,
     has_begun: bool,
@@ -64,7 +65,7 @@ pub(super) struct Deltas {
 }
 
 impl Packed {
-    /// Takes `count` numbers off `input`. Some writers leave out the padding of the last ones.
+    /// Consumes `count` integers from `input`. Some writers omit the final padding.
     pub(super) fn new(input: &mut Bytes, width: u8, count: u64) -> Option<Self> {
         let size = usize::try_from(count.checked_mul(width.into())?.div_ceil(8)).ok()?;
         (width <= 64).then(|| Self {
@@ -110,7 +111,7 @@ impl Runs {
 }
 
 impl Deltas {
-    /// Takes all its blocks off `input`.
+    /// Creates a decoder, and consumes all its blocks from `input`.
     pub(super) fn new(input: &mut Bytes) -> Option<Self> {
         let (block_length, miniblock_count) = (unsigned(input)?, unsigned(input)?);
         let deltas = Self {

@@ -1,8 +1,9 @@
-//! Parquet (apache/parquet-format), one page of each needed column at a time. Why not by a library: decision 0031.
+//! The Parquet reader (apache/parquet-format). It holds one page of each needed column at a time. Decision 0031
+//! explains why it uses no library.
 //!
-//! The footer is `thrift`, and holds the `schema`. `pages` fetches and decompresses, `column` reads a page's levels and
-//! values (`encoding`, `integers`), `leaf` says what they mean, and `assemble` nests them into rows. Numbers of fields
-//! and variants are those of `parquet.thrift`. Parts that do no I/O answer `None` for what is damaged.
+//! `thrift` parses the footer, which contains the `schema`. `pages` fetches and decompresses pages. `column` reads
+//! their levels and values (`encoding`, `integers`). `leaf` converts the values, and `assemble` nests them into rows.
+//! Field and variant numbers are those of `parquet.thrift`. Functions that do no I/O return `None` for corrupt input.
 
 mod assemble;
 mod column;
@@ -31,7 +32,7 @@ const ROW_GROUPS: usize = 4;
 const COLUMNS: usize = 1;
 const NUM_ROWS: usize = 3;
 
-/// What an element of the schema takes in memory, with the reader of its column.
+/// The memory that is reserved for each schema element, including the reader of its column.
 const ELEMENT_SIZE: usize = 1024;
 
 pub(super) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
@@ -40,7 +41,7 @@ pub(super) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
     let _lease = scan.session.memory.lease(file.list(SCHEMA).count().saturating_mul(ELEMENT_SIZE))?;
     let is_needed = |name: &str| {
         let reads = |path: &Vec<Step>| !matches!(path.first(), Some(Step::Member(first)) if !first.matches(name));
-        // Both lists may be long.
+        // The schema and the statement's columns may both be long, so check for cancellation.
         !scan.session.host.is_abandoned() && scan.statement.columns.iter().any(reads)
     };
     let schema = Schema::read(&mut file.list(SCHEMA), &is_needed).ok_or_else(|| damaged("the schema"))?;
@@ -60,7 +61,7 @@ fn read_footer<'a>(session: &'a Session<'a>) -> Result<(Vec<u8>, Lease<'a>)> {
     };
     let size = u32::from_le_bytes(*size);
     let start = end.checked_sub(size.into()).ok_or_else(|| damaged("the footer"))?;
-    // Names are copied out of it.
+    // Twice the size is reserved, because names are copied out of the footer.
     let lease = session.memory.lease((size as usize).saturating_mul(2))?;
     let mut footer = Vec::with_capacity(size as usize);
     session.read_into(start..end, &mut footer)?;

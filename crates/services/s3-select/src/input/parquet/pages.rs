@@ -1,4 +1,4 @@
-//! [`Pages`]: fetches the pages of a column chunk, checks them and decompresses them.
+//! [`Pages`]: fetches, verifies and decompresses the pages of a column chunk.
 
 use std::io::Read;
 use std::ops::Range;
@@ -33,16 +33,16 @@ const GZIP: i64 = 2;
 const ZSTD: i64 = 6;
 const LZ4_RAW: i64 = 7;
 
-/// Is read with a page, so that the next header, and small pages, take no read of their own.
+/// The number of extra bytes read with a page, so that the next header and small pages need no separate read.
 const READ_AHEAD: usize = 32 << 10;
 
-/// A header may hold the least and the greatest value of its page.
+/// The maximum size of a page header, which may contain the minimum and maximum value of its page.
 const HEADER_SIZE_MAX: usize = 4 << 20;
 
 /// The window that every decoder of zstd should support (RFC 8878, 3.1.1.1.2).
 const ZSTD_WINDOW_SIZE: usize = 8 << 20;
 
-/// Where the pages of one column of a row group are.
+/// The byte range and the codec of one column in a row group.
 #[derive(Clone)]
 pub(super) struct Chunk {
     pub(super) range: Range<u64>,
@@ -51,7 +51,7 @@ pub(super) struct Chunk {
 
 pub(super) struct Pages<'a> {
     session: &'a Session<'a>,
-    /// What is behind `buffer`.
+    /// The part of the chunk after `buffer`.
     rest: Chunk,
     buffer: Bytes,
     lease: Lease<'a>,
@@ -75,9 +75,9 @@ pub(super) enum Kind {
 
 #[derive(Clone, Copy)]
 pub(super) enum LevelLayout {
-    /// Version 1 names the encoding.
+    /// A version 1 page specifies the encoding.
     Encoded(i64),
-    /// Version 2 names the size.
+    /// A version 2 page specifies the size.
     Sized(usize),
 }
 
@@ -85,7 +85,7 @@ struct Header {
     kind: Kind,
     size: usize,
     stored_size: usize,
-    /// So many bytes at the beginning are not compressed.
+    /// The number of uncompressed bytes at the start of the page.
     plain_size: usize,
     crc: Option<i64>,
 }
@@ -93,7 +93,7 @@ struct Header {
 impl Chunk {
     pub(super) fn read(chunk: &Struct<'_>, file_size: u64) -> Option<Self> {
         let chunk = chunk.child(META_DATA)?;
-        // Some writers say 0 for a page that they do not have.
+        // Some writers use offset 0 for a page that does not exist.
         let offsets = [DICTIONARY_PAGE_OFFSET, DATA_PAGE_OFFSET].into_iter().filter_map(|field| chunk.size(field));
         let start = offsets.filter(|offset| 0 < *offset).min().unwrap_or(0) as u64;
         let end = start + chunk.size(TOTAL_COMPRESSED_SIZE)? as u64;
@@ -139,7 +139,7 @@ impl<'a> Pages<'a> {
         Err(damaged("the header of a page"))
     }
 
-    /// Has `size` bytes in the buffer, unless the chunk ends before.
+    /// Fills the buffer to at least `size` bytes, unless the chunk ends first.
     fn fetch(&mut self, size: usize) -> Result<()> {
         if size <= self.buffer.len() { Ok(()) } else { self.refill(size.saturating_add(READ_AHEAD)) }
     }
@@ -164,7 +164,7 @@ impl<'a> Pages<'a> {
             SNAPPY => snap::raw::Decoder::new().decompress(source, target).ok(),
             GZIP => {
                 let mut decoder = flate2::bufread::MultiGzDecoder::new(source);
-                // Only a read at the end has the checksum compared.
+                // The decoder verifies the checksum only on a read at the end of the stream.
                 decoder.read_exact(target).and_then(|()| decoder.read(&mut [0])).ok().map(|more| target.len() + more)
             }
             ZSTD => {

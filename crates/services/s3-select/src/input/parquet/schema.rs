@@ -18,17 +18,18 @@ pub(super) const LOGICAL_TYPE: usize = 10;
 const REQUIRED: i64 = 0;
 const REPEATED: i64 = 2;
 
-/// Names do not count towards the size of a record, but each of its items may be compared by them.
+/// The maximum size of a field name. Names do not count towards the record size, but they may be compared for each item
+/// of a record.
 const NAME_SIZE_MAX: usize = 4096;
 
-/// The tree in preorder.
+/// The schema elements in preorder.
 type Elements<'a, 'b> = &'b mut dyn Iterator<Item = Struct<'a>>;
 
 #[derive(Default)]
 pub(super) struct Schema {
     pub(super) fields: Vec<Field>,
     pub(super) leaves: Vec<Leaf>,
-    /// Of the file, needed or not.
+    /// The number of columns in the file, including those that are not needed.
     pub(super) column_count: usize,
 }
 
@@ -36,7 +37,7 @@ pub(super) struct Field {
     pub(super) name: Rc<str>,
     pub(super) is_repeated: bool,
     pub(super) levels: Levels,
-    /// Which of [`Schema::leaves`] are below it: at least one.
+    /// The range of [`Schema::leaves`] below this field. It is never empty.
     pub(super) leaves: Range<usize>,
     pub(super) shape: Shape,
     pub(super) children: Vec<Field>,
@@ -46,13 +47,13 @@ pub(super) struct Field {
 pub(super) enum Shape {
     Leaf,
     Struct,
-    /// Stands for its only child, as the two upper levels of a list do.
+    /// A group that is replaced by its only child, like the two outer levels of a list.
     Wrapper,
-    /// Its only child repeats a key and a value.
+    /// A group whose only child is a repeated pair of key and value.
     Map,
 }
 
-/// How many fields on a path may be absent, and how many of them repeat.
+/// The definition and repetition levels: how many fields on a path may be absent, and how many repeat.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Levels {
     pub(super) definition: u64,

@@ -13,7 +13,7 @@ const LIST: u8 = 9;
 const SET: u8 = 10;
 const STRUCT: u8 = 12;
 
-/// Parquet's own structures nest half as deep.
+/// The maximum nesting depth, which is twice that of Parquet's own structures.
 const DEPTH_MAX: usize = 16;
 
 /// The type and the bytes of each field, by its number. Fields with higher numbers are not needed.
@@ -21,7 +21,7 @@ const DEPTH_MAX: usize = 16;
 pub(super) struct Struct<'a>([Option<(u8, &'a [u8])>; 16]);
 
 impl<'a> Struct<'a> {
-    /// Takes a struct off `input`, and checks that all in it is well-formed.
+    /// Consumes a struct from `input`, and checks that all its content is well-formed.
     pub(super) fn read(input: &mut &'a [u8]) -> Option<Self> {
         Self::read_at(input, 0)
     }
@@ -65,14 +65,14 @@ impl<'a> Struct<'a> {
         Self::read(&mut bytes)
     }
 
-    /// The number and the content of the variant that a union holds.
+    /// Returns the number and the content of the variant that a union holds.
     pub(super) fn variant(&self, number: usize) -> Option<(usize, Self)> {
         let union = self.child(number)?;
         let variant = union.0.iter().position(Option::is_some)?;
         Some((variant, union.child(variant)?))
     }
 
-    /// The structs of a list; none of anything else.
+    /// Returns the items of a list of structs. A field of any other type yields nothing.
     pub(super) fn list(&self, number: usize) -> impl Iterator<Item = Self> {
         let structs = |(kind, mut bytes)| (kind == LIST && list_head(&mut bytes)?.0 == STRUCT).then_some(bytes);
         let mut bytes = self.0[number].and_then(structs).unwrap_or_default();
@@ -80,13 +80,13 @@ impl<'a> Struct<'a> {
     }
 }
 
-/// The type and the number of the items.
+/// Reads the type and the number of a list's items.
 fn list_head(input: &mut &[u8]) -> Option<(u8, u64)> {
     let head = *input.split_off_first()?;
     Some((head & 15, if head >> 4 == 15 { unsigned(input)? } else { (head >> 4).into() }))
 }
 
-/// Takes at least a byte, so no count makes it loop for longer than the input is.
+/// Skips one value. It consumes at least one byte, so the input length bounds the loop for any declared count.
 fn skip(input: &mut &[u8], kind: u8, depth: usize) -> Option<()> {
     let size = match kind {
         _ if DEPTH_MAX < depth => return None,
