@@ -22,7 +22,7 @@ enum Known {
 }
 
 impl Known {
-    /// Returns `None` for an MD5.
+    /// Returns the checksum algorithm, or `None` for an MD5 ETag.
     fn kind(&self) -> Option<ChecksumKind> {
         if let Self::Checksum(kind, _) = self { Some(*kind) } else { None }
     }

@@ -233,7 +233,8 @@ fn own_folder(target: &Place, source: &Place) -> Result<Place> {
     })
 }
 
-/// Returns whether objects exist below a key that is no object itself. A user who may not list sees no folder.
+/// Returns whether objects exist below a key that is not itself an object. Returns false if the user may not list the
+/// bucket.
 async fn is_only_folder(target: &Remote) -> Result<bool> {
     let scope = Scope { prefix: &target.as_folder().key, is_folded: true };
     match target.service.list(&target.bucket, scope, None).await {

@@ -21,9 +21,9 @@ pub(crate) struct Remote {
     pub(crate) service: Service,
     /// The text before the bucket name: `s3://`, or an alias and a slash.
     pub(crate) start: String,
-    /// Empty for the service itself.
+    /// The bucket name. It is empty if the location is the whole service.
     pub(crate) bucket: String,
-    /// Empty for the bucket itself.
+    /// The key or prefix. It is empty if the location is the whole bucket.
     pub(crate) key: String,
     /// The version ID, or `None` for the current version.
     version: Option<String>,

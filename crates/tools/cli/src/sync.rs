@@ -33,7 +33,7 @@ pub enum Existing {
 pub struct DeletionLimits {
     /// Whether a source without files may empty the target. A mistyped prefix and an unmounted disk look like that.
     pub allows_empty_source: bool,
-    /// Nothing is deleted if there are more files to delete.
+    /// The maximum number of deletions. If there are more, nothing is deleted.
     pub count_max: Option<u64>,
 }
 

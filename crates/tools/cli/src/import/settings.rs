@@ -16,7 +16,7 @@ use super::report::Kind;
 use crate::minio_export::{self, BucketPolicy, complete_denials};
 use crate::{Error, Result};
 
-/// When a configuration is set.
+/// The stage of an import at which a configuration is set.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// For configurations that determine how objects are stored, or that protect them.

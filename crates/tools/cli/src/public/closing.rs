@@ -70,9 +70,9 @@ pub(super) async fn check_closed(target: &Remote, policy: &Value) -> Result<()> 
 
 /// The effects of a bucket's public access block on the listed grants.
 pub(super) struct Block {
-    /// Public ACLs of objects may be in force.
+    /// Whether public ACLs of objects may be in effect.
     pub(super) admits_acls: bool,
-    /// The statements of a public policy have no effect (`RestrictPublicBuckets`).
+    /// Whether `RestrictPublicBuckets` disables the statements of a public policy.
     pub(super) restricts_policy: bool,
 }
 
