@@ -12,12 +12,12 @@ const SERVICE: &str = "s3.amazonaws.com";
 
 /// One event, in the forms that sinks need.
 pub(crate) struct Message {
-    /// `BUCKET/KEY`.
+    /// The object, as `BUCKET/KEY`.
     pub(crate) key: String,
     /// The id is stable across retries. It differs between targets and between clusters, because
     /// JetStream and Elasticsearch keep one message for each id.
     pub(crate) id: String,
-    /// Such as `s3:ObjectCreated:Put`.
+    /// The event name, such as `s3:ObjectCreated:Put`.
     pub(crate) name: String,
     /// The time of the event.
     pub(crate) time: UnixMillis,

@@ -52,7 +52,8 @@ pub(super) const KIND: Kind = Kind {
 
 type Broker = Messenger<BufStream<Box<dyn Stream>>>;
 
-/// After any failure the sink is dropped, so the next attempt finds the leaders again.
+/// The connections to the partition leaders of a topic. After any failure the sink is dropped, so the next attempt
+/// looks up the leaders again.
 struct Kafka {
     topic: String,
     /// The leader of each partition.
