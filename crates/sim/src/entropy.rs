@@ -13,11 +13,12 @@ thread_local! {
     static SEEDED: RefCell<Option<SeededEntropy>> = const { RefCell::new(None) };
 }
 
-/// Runs `work` on a thread of its own, on which all randomness follows from `seed`: hash maps draw once a thread.
+/// Runs `work` on a new thread whose randomness derives from `seed`. A new thread is needed because hash maps draw
+/// their keys once per thread.
 ///
 /// # Panics
 ///
-/// Panics when the machine has no thread left, or with `work`.
+/// Panics if the thread cannot be spawned, or if `work` panics.
 pub(crate) fn with_seed<T: Send>(seed: u64, work: impl FnOnce() -> T + Send) -> T {
     const STACK_SIZE: usize = 64 << 20;
     let seeded = || {
@@ -31,25 +32,25 @@ pub(crate) fn with_seed<T: Send>(seed: u64, work: impl FnOnce() -> T + Send) -> 
     })
 }
 
-/// `getrandom(2)` as the C library has it.
+/// Replaces the C library's `getrandom(2)`.
 ///
 /// # Safety
 ///
-/// `length` bytes at `buffer` may be written.
+/// `buffer` must be valid for writes of `length` bytes.
 #[expect(unsafe_code, reason = "there is no other way to the randomness of the libraries that the product uses")]
-// SAFETY: the C library's function has this signature, and everyone who calls it by name is served as by that one.
+// SAFETY: this function has the signature and the behaviour that callers expect of the C library's symbol.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {
-    // SAFETY: the caller promises it.
+    // SAFETY: the caller guarantees that the buffer is valid for writes.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer, length) };
-    // A thread that ends has no seed any more.
+    // The seed is unavailable while the thread's locals are being destroyed.
     let seeded = SEEDED.try_with(|seeded| seeded.borrow().as_ref().map(|entropy| entropy.fill(bytes)).is_some());
     if seeded == Ok(true) {
         return isize::try_from(length).unwrap_or(isize::MAX);
     }
     match rustix::rand::getrandom(bytes, GetRandomFlags::from_bits_retain(flags)) {
         Ok(count) => isize::try_from(count).unwrap_or(isize::MAX),
-        // The callers try again, or take another way.
+        // Callers retry or use a fallback.
         Err(_) => -1,
     }
 }

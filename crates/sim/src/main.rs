@@ -58,7 +58,7 @@ struct Arguments {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     if let Some(filter) = &arguments.log {
-        // Without the time, which is not the simulation's.
+        // Omit timestamps, which would show real time instead of simulated time.
         tracing_subscriber::fmt().without_time().with_env_filter(filter).with_ansi(false).init();
     }
     #[cfg(feature = "probes")]
@@ -77,7 +77,7 @@ fn main() -> ExitCode {
     if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Begins the line that names the moments that a world came to.
+/// Prefix of the output line that lists the coverage points that a run reached.
 #[cfg(feature = "probes")]
 const REACHED: &str = "came to: ";
 
@@ -92,8 +92,8 @@ fn bug_of(name: &str) -> Result<env::Bug, String> {
     found.ok_or_else(|| format!("there are: {}", names_of(env::Bug::ALL)))
 }
 
-/// Runs many worlds until one fails; whether all have passed. A process runs one: what the libraries of a world count
-/// in static variables would differ in a second one, and with it the second world.
+/// Runs many seeds until one fails, and returns whether all passed. Each run gets its own process, because static
+/// counters in libraries would make a second run in the same process differ.
 fn sweep(arguments: &Arguments) -> bool {
     let jobs = arguments.jobs.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZero::get);
     let seeds = Mutex::new(arguments.seed..arguments.seed.saturating_add(arguments.runs));
@@ -116,7 +116,7 @@ fn sweep(arguments: &Arguments) -> bool {
     passed == arguments.runs
 }
 
-/// Runs one world in another process; whether it has passed.
+/// Runs one seed in a child process, and returns whether it passed.
 fn run_apart(seed: u64, arguments: &Arguments) -> bool {
     let mut command = Command::new(std::env::current_exe().expect("the program has a file"));
     command.args(flags(seed, arguments));
@@ -129,7 +129,7 @@ fn run_apart(seed: u64, arguments: &Arguments) -> bool {
     output.status.success()
 }
 
-/// What makes the world of this seed.
+/// Returns the flags that reproduce the run with this seed.
 fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
     let Arguments { nodes, seconds, past, shadow, sites, .. } = *arguments;
     let kinds = [("--past", past), ("--shadow", shadow), ("--sites", sites)];
@@ -139,7 +139,7 @@ fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
     flags
 }
 
-/// Prints what came of a world; whether it has passed.
+/// Prints the result of a run, and returns whether it passed.
 fn print(arguments: &Arguments, report: &Report) -> bool {
     let seed = arguments.seed;
     report.trace.iter().for_each(|line| println!("{line}"));

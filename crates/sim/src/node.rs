@@ -10,7 +10,7 @@ use store::{Background, Store, StoreConfig};
 /// Small extents, so that sealing and compaction happen in every run.
 const EXTENT_SIZE: u64 = 8 << 20;
 
-/// Memory for the index of a disk: most of it lies on the disk in every run.
+/// Memory for a disk's index. It is so small that most of the index spills to disk in every run.
 const INDEX_SIZE: usize = 2 << 10;
 
 /// A running node.
@@ -41,7 +41,7 @@ impl Node {
         Ok(Self { store, cluster, background })
     }
 
-    /// Ends the node. After a power cut nothing can be closed cleanly, and nothing needs to.
+    /// Stops the node. After a power cut, a clean close is neither possible nor needed.
     pub(crate) async fn stop(self) -> anyhow::Result<()> {
         self.background.stop().await;
         drop(self.store);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-/// A body that was written once: its bytes follow from these numbers, and no two are equal in all three.
+/// Identifies a written body. The three fields are unique together and determine its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Written {
     pub(crate) writer: u64,
@@ -13,7 +13,8 @@ pub(crate) struct Written {
 }
 
 impl Written {
-    /// The bytes: writer and sequence at the start of each 16, so that any piece tells where it belongs.
+    /// Generates the content. Each 16-byte block encodes the writer, the sequence number and its position, so that any
+    /// fragment identifies its origin.
     pub(crate) fn content(self) -> Bytes {
         let mut bytes = Vec::with_capacity(self.size + 16);
         let mut position = 0_u64;
@@ -27,10 +28,10 @@ impl Written {
     }
 }
 
-/// `None`: the key does not exist.
+/// The state of a key. `None` means that the key does not exist.
 pub(crate) type State = Option<Written>;
 
-/// The store lost, resurrected or tore something that it had acknowledged.
+/// An invariant violation, such as acknowledged data that the store lost, resurrected or tore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation(pub String);
 
@@ -42,30 +43,30 @@ impl std::fmt::Display for Violation {
 
 impl std::error::Error for Violation {}
 
-/// For each key the states that a reader may find: one when the last operation was answered, several while one is under
-/// way or was cut off.
+/// The states that a read may find for each key. There is one after an acknowledged operation, and several while an
+/// operation is in progress or after one was interrupted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Oracle {
     states: BTreeMap<String, Vec<State>>,
 }
 
 impl Oracle {
-    /// An operation that would turn `key` into `state` is about to begin.
+    /// Records the start of an operation that would set `key` to `state`.
     pub(crate) fn begin(&mut self, key: &str, state: State) {
         self.states.entry(key.to_owned()).or_insert_with(|| vec![None]).push(state);
     }
 
-    /// The operation was acknowledged: nothing else may be found from now on.
+    /// Records that the operation was acknowledged. From now on, only `state` is allowed.
     pub(crate) fn acknowledge(&mut self, key: &str, state: State) {
         self.states.insert(key.to_owned(), vec![state]);
     }
 
-    /// Keys of which anything is known, in order.
+    /// Returns all known keys in order.
     pub(crate) fn keys(&self) -> Vec<String> {
         self.states.keys().cloned().collect()
     }
 
-    /// A key that certainly exists, chosen by `choose` among all such.
+    /// Returns a key that certainly exists. `choose` selects among the candidates.
     pub(crate) fn existing(&self, choose: impl FnOnce(u64) -> u64) -> Option<(String, Written)> {
         let certain: Vec<_> = self
             .states
@@ -79,7 +80,7 @@ impl Oracle {
         certain.into_iter().nth(usize::try_from(position).expect("below a length"))
     }
 
-    /// Compares what was found under `key` with what may be there, and remembers it.
+    /// Checks the body read from `key` against the allowed states, and makes the matching state the only allowed one.
     pub(crate) fn found(&mut self, key: &str, body: Option<&Bytes>) -> Result<(), Violation> {
         let states = self.states.entry(key.to_owned()).or_insert_with(|| vec![None]);
         let matches = |state: &&State| match (state, body) {

@@ -11,36 +11,37 @@ use crate::dice::Dice;
 use crate::node::Node;
 use crate::writer::{BUCKET, Writer};
 
-/// I/O calls that a round makes at most before the power goes.
+/// Maximum number of I/O calls in a round before the power cut.
 const CALLS_MAX: u64 = 1500;
-/// I/O calls that fail before a kill.
+/// Number of I/O calls that fail before a kill.
 const FAILURES: u64 = 6;
-/// Operations of a writer before a kill, and between it and the power cut.
+/// Operations per writer before a kill, and again between the kill and the power cut.
 const OPERATIONS_OF_KILLED: u64 = 15;
-/// Operations of a writer in one round; the power is usually gone before.
+/// Maximum operations per writer in one round. The power cut usually comes first.
 const OPERATIONS_MAX: u64 = 200;
 const WRITERS: u64 = 4;
-/// Cuts that one cluster lives through; the next has the next seed. A node lives too shortly here to compact what it
-/// deletes, and its disks are in memory: 100 MiB more with each cut.
+/// Power cuts per cluster. The next cluster uses the next seed. A node does not live long enough here to compact
+/// deleted data, so its in-memory disks grow by 100 MiB per cut.
 const CUTS_PER_CLUSTER: usize = 40;
 
 /// A series of power cuts.
 #[derive(Clone, Copy, Debug)]
 pub struct PowerCuts {
-    /// How many.
+    /// Number of power cuts.
     pub cuts: u64,
-    /// Disks of the node.
+    /// Number of disks of the node.
     pub disk_count: usize,
-    /// Decides workload, moments and damage. Threads interleave freely, so a run is similar, not identical.
+    /// Determines the workload, the fault timing and the damage. Threads interleave freely, so runs are similar but not
+    /// identical.
     pub seed: u64,
 }
 
-/// What a series without violations did.
+/// Statistics of a series without violations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Power cuts.
     pub cuts: u64,
-    /// Kills after calls that failed.
+    /// Process kills after injected I/O failures.
     pub kills: u64,
     /// Operations that were acknowledged.
     pub acknowledged: u64,
@@ -53,8 +54,7 @@ impl PowerCuts {
     ///
     /// # Errors
     ///
-    /// [`crate::Violation`] when anything acknowledged is not found; any other error when the node does not start
-    /// again.
+    /// Returns [`crate::Violation`] if acknowledged data is not found, and another error if the node fails to restart.
     pub async fn run(self) -> anyhow::Result<Counts> {
         let mut counts = Counts::default();
         for (seed, first) in (self.seed..).zip((0..self.cuts).step_by(CUTS_PER_CLUSTER)) {
@@ -97,7 +97,7 @@ impl PowerCuts {
             }
             files.fail_call(files.calls() + dice.below(CALLS_MAX), Failure::Crash);
             join_all(writers.iter_mut().map(|writer| writer.work(&node.store, operations_max))).await;
-            // Unclean on purpose: the disks are gone already, or go now.
+            // The stop is deliberately unclean: the disks have already lost power, or lose it now.
             let _ = node.stop().await;
             files = files.power_cut(dice.below(u64::MAX));
             counts.cuts += 1;

@@ -14,15 +14,15 @@ use store::{Deletion, Error, Store};
 use crate::dice::Dice;
 use crate::oracle::{Oracle, State, Violation, Written};
 
-/// The bucket that everything happens in.
+/// The bucket that all writers use.
 pub(crate) const BUCKET: &str = "disasters";
 
 const KEYS: u64 = 10;
-/// Around the borders of inline bodies, blocks and small stripes.
+/// Body sizes around the boundaries of inline bodies, blocks and small stripes.
 const SIZES: [usize; 8] = [0, 1, 900, 16_384, 16_385, 65_537, 200_000, 700_001];
 const PART_SIZE: usize = 5 << 20;
 
-/// A client that works on keys of its own, one operation at a time, and remembers every answer.
+/// A sequential client that operates on its own keys and records every response.
 pub struct Writer {
     name: u64,
     dice: Dice,
@@ -39,17 +39,17 @@ enum Operation {
 }
 
 impl Writer {
-    /// Writer number `name`, whose choices follow from `seed`.
+    /// Creates writer number `name`, whose random choices derive from `seed`.
     pub fn new(name: u64, seed: u64) -> Self {
         Self { name, dice: Dice::new(seed), oracle: Oracle::default(), sequence: 0, acknowledged: 0 }
     }
 
-    /// Operations that the store acknowledged so far.
+    /// Returns the number of operations that the store has acknowledged.
     pub fn acknowledged(&self) -> u64 {
         self.acknowledged
     }
 
-    /// Works until the store fails, which it does when its disks are cut off, or for `operations_max` operations.
+    /// Runs up to `operations_max` operations. Stops at the first error, such as that of a power cut.
     pub async fn work(&mut self, store: &Store, operations_max: u64) {
         for _ in 0..operations_max {
             if self.operate(store).await.is_err() {
@@ -129,11 +129,12 @@ impl Writer {
         Ok(Some(written))
     }
 
-    /// Reads every key and the listing, and compares both with what was acknowledged. Returns how many keys it read.
+    /// Reads every key and the listing, and compares both with the acknowledged operations. Returns the number of keys
+    /// read.
     ///
     /// # Errors
     ///
-    /// [`Violation`] names the key and what was wrong.
+    /// Returns a [`Violation`] that names the key and the mismatch.
     pub async fn verify(&mut self, store: &Store) -> Result<u64, Violation> {
         let failed = |what: &str, error: Error| Violation(format!("{what} cannot be read: {error:?}"));
         let prefix = format!("{}/", self.name);

@@ -23,7 +23,7 @@ fn snapshots_stay_as_they_were_whatever_happens() {
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// Worlds of one machine are quick, and come to the most copies and walks.
+/// Single-machine runs are fast, so they cover the most copies and garbage collection scans.
 #[test]
 fn no_copy_loses_its_bytes_on_one_machine() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "4", "--nodes", "1", "--seconds", "2", "--past"]);
@@ -63,7 +63,7 @@ fn sites_end_the_same_and_their_status_is_true_at_each_step() {
 #[test]
 fn nightly_pairs_lose_and_revive_nothing_in_return_passes() {
     let (mut returned, mut failed) = (0, Vec::new());
-    // Every third world replicates one way.
+    // Every third seed uses one-way replication.
     for seed in (1..=60).filter(|seed| seed % 3 != 0) {
         let (output, text) = simulate(&["--seed", &seed.to_string(), "--seconds", "30", "--sites", "--trace"]);
         // The status has this error only after a return pass has ended.

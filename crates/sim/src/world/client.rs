@@ -24,22 +24,22 @@ use crate::dice::Dice;
 use crate::oracle::{Violation, Written};
 
 pub(super) const BUCKET: &str = "world";
-/// Keys in use at a time: few, so that clients meet.
+/// Number of keys in use at a time. It is small, so that clients conflict.
 const KEYS: u64 = 5;
-/// Around the borders of inline bodies, blocks and stripes. None is empty: no two bodies are equal.
+/// Body sizes around the boundaries of inline bodies, blocks and stripes. No body is empty, so all bodies differ.
 pub(super) const SIZES: [usize; 8] = [16, 900, 16_384, 16_385, 65_537, 200_000, 700_001, 1_500_000];
 const PART_SIZE: usize = 5 << 20;
-/// How long a client waits for an answer.
+/// The request timeout of a client.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Why an operation has no result.
+/// The reason that an operation has no result.
 enum Failed {
     Missed(Missed),
     TimedOut,
     Store(Error),
 }
 
-/// A client.
+/// A simulated client.
 pub(super) struct Client {
     number: usize,
     machines: Arc<Vec<Arc<Machine>>>,
@@ -58,7 +58,7 @@ impl Client {
         Self { number, machines, history, dice: Dice::new(seed), sequence: 0 }
     }
 
-    /// Creates the bucket; tries until it is there.
+    /// Creates the bucket, retrying until it exists.
     pub(super) async fn prepare(&self) {
         loop {
             let created = self
@@ -70,7 +70,7 @@ impl Client {
         }
     }
 
-    /// Works until virtual time `until`.
+    /// Runs random operations until virtual time `until`.
     pub(super) async fn work(mut self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
             sleep(Duration::from_millis(self.dice.below(60))).await;
@@ -92,11 +92,11 @@ impl Client {
         Ok(())
     }
 
-    /// Reads everything once more, at a time when nothing fails any more.
+    /// Reads all keys and the listing after all faults have ended.
     ///
     /// # Errors
     ///
-    /// [`Violation`] when something stays unreadable until `deadline`.
+    /// Returns [`Violation`] if a read is wrong, or still fails at `deadline`.
     pub(super) async fn look(self, deadline: Duration) -> Result<(), Violation> {
         let keys = self.history.lock().keys();
         for key in &keys {
@@ -116,7 +116,7 @@ impl Client {
         Ok(())
     }
 
-    /// A key that takes more operations.
+    /// Picks a key whose history has space for more operations.
     fn key(&self) -> String {
         let has_shadow = self.machines[0].old_store.get().is_some();
         let number = self.dice.below(KEYS) + if has_shadow { shadow::first_key(turmoil::elapsed()) } else { 0 };
@@ -125,7 +125,7 @@ impl Client {
         generations.into_iter().find(|key| history.has_space(key)).expect("generations do not end")
     }
 
-    /// A version of that many, to put a condition on: mostly the newest, which may be the current one.
+    /// Picks one of `count` versions for a precondition. It prefers the newest, which may be the current version.
     fn choose_version(&self, count: u64) -> u64 {
         if self.dice.below(4) == 0 { self.dice.below(count) } else { count - 1 }
     }
@@ -155,7 +155,7 @@ impl Client {
         history.begin(key, effect)
     }
 
-    /// Takes note of how a write ended that began with `effect`.
+    /// Records the outcome of a write that started with `effect`.
     fn end_write<T>(&self, begun: &Begun, effect: Effect, result: &Result<T, Failed>) -> Result<(), Violation> {
         let mut history = self.history.lock();
         let Effect::Write { condition, .. } = effect else { unreachable!("writes write") };
@@ -171,7 +171,7 @@ impl Client {
                 history.end(begun, Effect::Refused { condition });
                 "refused".to_owned()
             }
-            // "Disk full" is a promise that nothing was stored.
+            // A "disk full" error guarantees that nothing was stored.
             Err(Failed::Missed(Missed::Refused) | Failed::Store(Error::DiskFull)) => {
                 history.forget(begun);
                 "not taken".to_owned()
@@ -205,7 +205,7 @@ impl Client {
         }
     }
 
-    /// `content`, now and then with a pause in the middle.
+    /// Wraps `content` in a body that sometimes stalls halfway.
     fn body(&self, content: Bytes) -> Box<dyn Body> {
         if self.dice.below(6) != 0 {
             return Box::new(content);
@@ -258,7 +258,7 @@ impl Client {
         }
     }
 
-    /// Reads a key; whether there was an answer.
+    /// Reads a key, and returns whether there was a response.
     async fn get(&self, key: &str) -> Result<bool, Violation> {
         let begun = self.begin(key, Effect::Read(None));
         let owned = key.to_owned();
@@ -313,7 +313,7 @@ impl Client {
         found.is_ok()
     }
 
-    /// Lists the bucket: a read of every key at once. Whether there was an answer.
+    /// Lists the bucket, which counts as a read of every key. Returns whether there was a response.
     async fn list(&self) -> Result<bool, Violation> {
         let keys = self.history.lock().keys();
         let begun: Vec<(String, Begun)> = {
@@ -350,7 +350,7 @@ pub(super) fn key_name(number: u64, generation: u32) -> String {
     format!("key-{number}-{generation:03}")
 }
 
-/// The time of the whole simulation; `turmoil::elapsed` begins with each client.
+/// Returns the elapsed time of the whole simulation. `turmoil::elapsed` starts at zero for each client.
 fn now() -> Duration {
     turmoil::sim_elapsed().unwrap_or_default()
 }
@@ -360,13 +360,13 @@ pub(super) async fn sleep(span: Duration) {
     tokio::time::sleep(span).await;
 }
 
-/// What a client hears that completes an upload again.
+/// The result of repeating the completion of an upload.
 enum Completed {
     Known,
     Forgotten,
 }
 
-/// Uploads in parts. `repeats` completes it twice, as clients do that have missed the answer.
+/// Performs a multipart upload. With `repeats`, completes it twice, like a client that missed the response.
 async fn upload(store: &Store, key: &str, pieces: [Bytes; 2], repeats: bool) -> Result<Completed, Error> {
     let bucket = bucket(store).await?;
     let upload = store.uploads().create(&bucket, key, CreateUploadRequest::default()).await?;
@@ -382,12 +382,12 @@ async fn upload(store: &Store, key: &str, pieces: [Bytes; 2], repeats: bool) -> 
     Ok(if let Some(Error::NoSuchUpload) = again { Completed::Forgotten } else { Completed::Known })
 }
 
-/// Finds the bucket anew for each request, as the front door does.
+/// Looks up the bucket for each request, as the S3 frontend does.
 async fn bucket(store: &Store) -> Result<Bucket, Error> {
     store.buckets().find(BUCKET).await
 }
 
-/// Reads an object of the bucket, or snapshot, of this name.
+/// Reads an object from the named bucket or snapshot.
 pub(super) async fn read(store: &Store, bucket: &str, key: &str) -> Result<(Etag, Bytes), Error> {
     let reader = store.get_object(&store.buckets().find(bucket).await?, key, GetRequest::default()).await?;
     let whole = reader.body.try_fold(Vec::new(), |mut whole, chunk| async move {

@@ -7,26 +7,27 @@ use std::time::Duration;
 
 use env::{Clock, UnixMillis};
 
-/// When every simulation begins: 2026-01-01T00:00:00Z, in milliseconds since 1970.
+/// The start time of every simulation, 2026-01-01T00:00:00Z, in milliseconds since 1970.
 pub(super) const EPOCH_MILLIS: u64 = 1_767_225_600_000;
 
-/// One machine's clocks. The monotonic one follows the simulation, the wall clock is as wrong as the machine has it.
+/// The clocks of one machine. The monotonic clock follows the simulation, and the wall clock adds the machine's skew.
 #[derive(Default)]
 pub(super) struct SimClock {
     skew_millis: AtomicI64,
-    /// The last time asked for, in nanoseconds; answers what is dropped with a crashed machine.
+    /// The last time read, in nanoseconds. It is returned to destructors that run when a machine crashes.
     last: AtomicU64,
-    /// Which start of which machine this is.
+    /// The boot id, which combines the machine number and its boot count.
     boot: AtomicU64,
 }
 
 impl SimClock {
-    /// The clock of the machine numbered `number`.
+    /// Creates the clock of machine `number`.
     pub(super) fn new(number: u64) -> Self {
         Self { boot: AtomicU64::new(number << 32), ..Self::default() }
     }
 
-    /// When in the simulation the wall clock showed `time`, as it goes now; `None` outside of the simulation so far.
+    /// Converts the wall clock time `time` to simulation time, using the current skew. Returns `None` if the result is
+    /// before the start or in the future.
     pub(super) fn moment_of(&self, time: UnixMillis) -> Option<Duration> {
         let shown = time.0.saturating_add_signed(-self.skew_millis.load(Ordering::Relaxed));
         let moment = shown.checked_sub(EPOCH_MILLIS).map(Duration::from_millis);
@@ -38,7 +39,7 @@ impl SimClock {
         self.skew_millis.store(millis, Ordering::Relaxed);
     }
 
-    /// The machine starts anew.
+    /// Records a reboot by changing the boot id.
     pub(super) fn boot(&self) {
         self.boot.fetch_add(1, Ordering::Relaxed);
     }

@@ -7,7 +7,7 @@ use super::clock::EPOCH_MILLIS;
 use super::machine::Machine;
 use crate::dice::Dice;
 
-/// How far a clock that is right may be ahead or behind.
+/// Maximum skew of a healthy clock, in either direction.
 const ERROR_MILLIS: i64 = 20_000;
 const DAY_MILLIS: i64 = 24 * 3600 * 1000;
 
@@ -18,11 +18,11 @@ pub(super) struct Clocks {
 }
 
 enum Fault {
-    /// From then on one clock is going to be wrong.
+    /// The clock fault is injected at or after this time.
     From(Duration),
-    /// The next machine that boots has a wrong one.
+    /// The next machine that boots gets a wrong clock.
     AtNextBoot,
-    /// This machine has it until it boots again.
+    /// This machine has a wrong clock until it reboots.
     Of(usize),
     Over,
 }
@@ -34,7 +34,7 @@ impl Clocks {
         Self { dice, fault }
     }
 
-    /// What is due; says what has happened.
+    /// Injects the fault if it is due, and returns a description of the event.
     pub(super) fn act(&mut self, now: Duration, machines: &[Arc<Machine>]) -> Option<String> {
         let Fault::From(from) = self.fault else { return None };
         if now < from {
@@ -44,12 +44,12 @@ impl Clocks {
         if self.dice.below(2) == 0 {
             return None;
         }
-        // Somebody sets it while the machine runs.
+        // Change the clock while the machine runs.
         let number = usize::try_from(self.dice.below(machines.len() as u64)).expect("below a length");
         Some(self.spoil(number, &machines[number]))
     }
 
-    /// The machine, at the place `number`, boots.
+    /// Sets the clock of the machine at index `number` when it boots.
     pub(super) fn boot(&mut self, number: usize, machine: &Machine) -> Option<String> {
         match self.fault {
             Fault::AtNextBoot => return Some(self.spoil(number, machine)),
@@ -60,7 +60,7 @@ impl Clocks {
         None
     }
 
-    /// From now on all clocks are right.
+    /// Ends the clock fault permanently.
     pub(super) fn relent(&mut self, machines: &[Arc<Machine>]) {
         if let Fault::Of(wrong) = self.fault {
             machines[wrong].clock.set_skew(self.error());

@@ -24,12 +24,12 @@ use super::{LOOK_PERIOD, names};
 use crate::dice::Dice;
 use crate::oracle::Violation;
 
-/// What the names of its buckets start with.
+/// The name prefix of this workload's buckets.
 const PREFIX: &str = "copies-";
 const KEYS: [&str; 2] = ["a", "b"];
-/// Just too large for the metadata.
+/// Slightly too large to be stored inline in the metadata.
 const BODY_SIZE: usize = 17_000;
-/// How long it waits for a step, which may go on then.
+/// Timeout for one step. The step may continue after it.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
@@ -58,7 +58,7 @@ impl Step {
     }
 }
 
-/// Who copies.
+/// The copy workload.
 pub(super) struct Copyist {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
@@ -66,7 +66,7 @@ pub(super) struct Copyist {
 }
 
 impl Copyist {
-    /// Takes steps until virtual time `until`, and has machines walk meanwhile.
+    /// Runs steps until virtual time `until`, and triggers garbage collection scans between them.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
             let (step, dice) = (Step::draw(&self.dice), Dice::new(self.dice.below(u64::MAX)));
@@ -90,7 +90,7 @@ impl Copyist {
         Ok(())
     }
 
-    /// Reads all that it has left and deletes it, at a time when nothing fails any more.
+    /// Verifies and deletes all remaining data of this workload after all faults have ended.
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
         loop {
             match self.any_machine().door.visit(|node| async move { read_and_remove(&node.store).await }).await {
@@ -106,7 +106,7 @@ impl Copyist {
     }
 }
 
-/// Its buckets, those that are deleted too, each behind its snapshots.
+/// Returns this workload's buckets, each preceded by its snapshots. Deleted buckets contribute only their snapshots.
 async fn states(store: &Store) -> Result<Vec<Bucket>, Error> {
     let mut states = Vec::new();
     for prefix in [format!("{}{PREFIX}", deleted::PREFIX), PREFIX.to_owned()] {
@@ -118,14 +118,14 @@ async fn states(store: &Store) -> Result<Vec<Bucket>, Error> {
     Ok(states)
 }
 
-/// Takes a step in one of the buckets, or makes that first.
+/// Runs a step in one of the buckets. If the bucket is missing, creates it instead.
 async fn take(store: &Store, step: Step, dice: &Dice) -> Result<(), Error> {
     let states = states(store).await?;
     let any = |is_wanted: &dyn Fn(&Bucket) -> bool| {
         let wanted: Vec<&Bucket> = states.iter().filter(|state| is_wanted(state)).collect();
         if wanted.is_empty() { Err(Error::NoSuchBucket) } else { Ok(dice.pick(&wanted)) }
     };
-    // Mostly a bucket: what is in a snapshot is safe anyway.
+    // Prefer a live bucket as the source, because data in a snapshot stays referenced anyway.
     let may_be_past = dice.below(4) == 0;
     let from = any(&|state| may_be_past || state.snapshot_of.is_none());
     let name = format!("{PREFIX}{}", dice.below(2));
@@ -168,7 +168,7 @@ async fn take(store: &Store, step: Step, dice: &Dice) -> Result<(), Error> {
     }
 }
 
-/// The one upload of a bucket, which is never completed.
+/// Returns the bucket's single multipart upload, creating it if needed. The upload is never completed.
 async fn upload(store: &Store, bucket: &Bucket) -> Result<UploadId, Error> {
     let first = ListUploadsRequest { limit: 1, ..ListUploadsRequest::default() };
     match store.uploads().list(bucket, &first).await?.uploads.pop() {

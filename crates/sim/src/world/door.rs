@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use store::{Maintenance, Store};
 use tokio::sync::{mpsc, oneshot};
 
-/// What runs on a machine. Clones share everything.
+/// The node that runs on a machine. Clones share all state.
 #[derive(Clone)]
 pub(super) struct Node {
     pub(super) cluster: Arc<Cluster>,
@@ -17,36 +17,36 @@ pub(super) struct Node {
     pub(super) maintenance: Maintenance,
 }
 
-/// What a client has a machine do with its node.
+/// A client request, to be run on a machine's node.
 pub(super) type Visit = Box<dyn FnOnce(Node) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
 
-/// Requests that may wait at a door.
+/// Capacity of a machine's request queue.
 const QUEUE_LENGTH: usize = 256;
 
-/// Why a request has no answer.
+/// The reason that a request has no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Missed {
-    /// Nobody took it: it has no effect.
+    /// The request was not accepted and has no effect.
     Refused,
-    /// The machine went down with it: it may have taken effect.
+    /// The machine crashed after accepting the request, which may have taken effect.
     Lost,
 }
 
-/// The entrance of one machine; open while it serves.
+/// The request queue of one machine. It is open while the machine serves.
 #[derive(Default)]
 pub(super) struct Door {
     queue: Mutex<Option<mpsc::Sender<Visit>>>,
 }
 
 impl Door {
-    /// Opens the door for whoever starts to serve; it closes when the receiver is dropped.
+    /// Opens the queue for a starting node. The queue closes when the receiver is dropped.
     pub(super) fn open(&self) -> mpsc::Receiver<Visit> {
         let (sender, receiver) = mpsc::channel(QUEUE_LENGTH);
         *self.queue.lock() = Some(sender);
         receiver
     }
 
-    /// Has the machine run `work` on its node, on its own runtime, so that the work ends with the machine.
+    /// Runs `work` on the machine's node. The work runs on the machine's runtime, so a crash cancels it.
     pub(super) async fn visit<T, F>(&self, work: impl FnOnce(Node) -> F + Send + 'static) -> Result<T, Missed>
     where
         T: Send + 'static,
@@ -56,7 +56,7 @@ impl Door {
         let visit: Visit = Box::new(move |node| {
             let work = work(node);
             Box::pin(async move {
-                // A client that gave up needs no answer.
+                // The client may have timed out.
                 let _ = sender.send(work.await);
             })
         });

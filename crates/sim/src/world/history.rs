@@ -8,15 +8,15 @@ use store::Etag;
 use super::linear::{Effect, OPERATIONS_MAX, Operation, Version, is_linearizable};
 use crate::oracle::{Violation, Written};
 
-/// Operations on a key after which clients turn to another: the rest is for the last look.
+/// Operations per key after which clients move to another key. The remainder is reserved for the final verification.
 const OPERATIONS_WANTED: usize = OPERATIONS_MAX - 28;
-/// Unanswered operations on a key after which they do: each doubles the orders to check.
+/// Operations without a response after which clients move to another key. Each one doubles the orderings to check.
 const UNANSWERED_WANTED: usize = 8;
 
-/// Everything that happened, as clients see it.
+/// The history of a run, as seen by the clients.
 pub(super) struct History {
     keys: BTreeMap<String, KeyHistory>,
-    /// Operations of other kinds than those on keys.
+    /// Number of operations that are not recorded per key.
     pub(super) others: usize,
     events: u64,
     trace: blake3::Hasher,
@@ -26,11 +26,11 @@ pub(super) struct History {
 #[derive(Default)]
 struct KeyHistory {
     operations: Vec<Operation>,
-    /// What was or may have been written, by version.
+    /// The bodies that were or may have been written, indexed by version.
     bodies: Vec<(Written, Etag)>,
 }
 
-/// An operation that has begun.
+/// A handle to an operation that has started.
 #[derive(Clone)]
 pub(super) struct Begun {
     key: String,
@@ -38,7 +38,7 @@ pub(super) struct Begun {
 }
 
 impl History {
-    /// An empty history; keeps a line of text for each event if `is_verbose`.
+    /// Creates an empty history. With `is_verbose`, it keeps a line of text for each event.
     pub(super) fn new(is_verbose: bool) -> Self {
         Self {
             keys: BTreeMap::new(),
@@ -49,7 +49,7 @@ impl History {
         }
     }
 
-    /// Takes note of an event at virtual time `now`.
+    /// Records an event at virtual time `now`.
     pub(super) fn note(&mut self, now: Duration, what: &str) {
         let line = format!("{:>9.3} {what}", now.as_secs_f64());
         tracing::debug!("{line}");
@@ -60,23 +60,23 @@ impl History {
         }
     }
 
-    /// Hash of all events.
+    /// Returns the hash of all events.
     pub(super) fn trace_hash(&self) -> String {
         self.trace.finalize().to_hex()[..32].to_owned()
     }
 
-    /// A line for each event, if they were kept.
+    /// Takes the event lines, if they were kept.
     pub(super) fn take_lines(&mut self) -> Vec<String> {
         self.lines.take().unwrap_or_default()
     }
 
-    /// How many operations there were, and how many of them were never answered.
+    /// Returns the total number of operations, and the number without a response.
     pub(super) fn counts(&self) -> (usize, usize) {
         let all = || self.keys.values().flat_map(|key| &key.operations);
         (all().count() + self.others, all().filter(|operation| operation.ended.is_none()).count())
     }
 
-    /// Whether `key` takes more operations.
+    /// Returns whether the history of `key` has space for more operations.
     pub(super) fn has_space(&self, key: &str) -> bool {
         self.keys.get(key).is_none_or(|key| {
             let unanswered = key.operations.iter().filter(|operation| operation.ended.is_none()).count();
@@ -95,11 +95,11 @@ impl History {
         Version::try_from(bodies.len() - 1).expect("runs are short")
     }
 
-    /// The version of `key` with this tag.
+    /// Returns the version of `key` with this ETag.
     ///
     /// # Errors
     ///
-    /// Nobody ever wrote it.
+    /// Fails if no such version was ever written.
     pub(super) fn version_of(&self, key: &str, etag: &Etag) -> Result<Version, Violation> {
         let bodies = self.keys.get(key).map(|key| &key.bodies[..]).unwrap_or_default();
         let position = bodies.iter().position(|(_, written)| written == etag);
@@ -107,18 +107,18 @@ impl History {
         Ok(Version::try_from(position).expect("runs are short"))
     }
 
-    /// What was written as `version` of `key`.
+    /// Returns the body and ETag of `version` of `key`.
     pub(super) fn written(&self, key: &str, version: Version) -> (Written, Etag) {
         self.keys[key].bodies[version as usize].clone()
     }
 
-    /// A random version of `key`, chosen by `choose`, to put conditions on.
+    /// Returns a version of `key` for use in a precondition. `choose` selects it.
     pub(super) fn some_version(&self, key: &str, choose: impl FnOnce(u64) -> u64) -> Option<Version> {
         let count = self.keys.get(key)?.bodies.len();
         (0 < count).then(|| Version::try_from(choose(count as u64)).expect("below a length"))
     }
 
-    /// `client` begins an operation on `key` that would have `effect`.
+    /// Records the start of an operation on `key` with the intended `effect`.
     pub(super) fn begin(&mut self, key: &str, effect: Effect) -> Begun {
         self.events += 1;
         let operations = &mut self.keys.entry(key.to_owned()).or_default().operations;
@@ -126,7 +126,7 @@ impl History {
         Begun { key: key.to_owned(), number: operations.len() - 1 }
     }
 
-    /// The operation was answered: it had `effect`.
+    /// Records the response to an operation, and its actual `effect`.
     pub(super) fn end(&mut self, begun: &Begun, effect: Effect) {
         self.events += 1;
         let now = self.events;
@@ -135,12 +135,12 @@ impl History {
         operation.ended = Some(now);
     }
 
-    /// The operation certainly had no effect, and found nothing.
+    /// Records that an operation certainly had no effect and read nothing.
     pub(super) fn forget(&mut self, begun: &Begun) {
         self.events += 1;
         let now = self.events;
         let operation = &mut self.key_of(begun).operations[begun.number];
-        // In no order does it matter.
+        // The check ignores a read without a response.
         operation.effect = Effect::Read(None);
         operation.ended = None;
         operation.begun = now;
@@ -150,11 +150,11 @@ impl History {
         self.keys.get_mut(&begun.key).expect("an operation began on it")
     }
 
-    /// Checks every key.
+    /// Checks that the history of every key is linearizable.
     ///
     /// # Errors
     ///
-    /// The first key whose answers no order explains.
+    /// Fails for the first key whose history is not linearizable.
     pub(super) fn check(&self) -> Result<(), Violation> {
         for (key, history) in &self.keys {
             let matters =

@@ -16,12 +16,12 @@ use crate::dice::Dice;
 use crate::oracle::Violation;
 
 const NAME: &str = "simulation/ledger";
-/// Longest pause between two changes.
+/// Maximum interval between two changes.
 const PAUSE_MILLIS: u64 = 20;
-/// Pause before the ledger is looked for again.
+/// Interval between attempts to read the ledger.
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
-/// Who keeps the ledger, alone.
+/// The only writer of the ledger.
 pub(super) struct Ledger {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
@@ -29,14 +29,14 @@ pub(super) struct Ledger {
     pub(super) told: Mutex<Told>,
 }
 
-/// What became of the changes, by number, as the cluster told it.
+/// The outcomes that the cluster reported, by change number.
 #[derive(Default)]
 pub(super) struct Told {
     made: BTreeSet<u32>,
     refused: BTreeSet<u32>,
 }
 
-/// The ledger and its version.
+/// The version and content of the ledger.
 type Page = (u64, Vec<u32>);
 
 impl Ledger {
@@ -44,7 +44,7 @@ impl Ledger {
     ///
     /// # Errors
     ///
-    /// The ledger is not what was told.
+    /// Fails if the ledger contradicts the reported outcomes.
     #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         let mut known = None;
@@ -71,11 +71,11 @@ impl Ledger {
         Ok(())
     }
 
-    /// Compares the ledger with what was told, once there is an answer.
+    /// Compares the ledger with the reported outcomes, retrying until a read succeeds.
     ///
     /// # Errors
     ///
-    /// It is not what was told, or there is no answer until virtual time `deadline`.
+    /// Fails if they differ, or if no read succeeds before virtual time `deadline`.
     #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
         while self.read().await?.is_none() {
@@ -118,7 +118,7 @@ impl Ledger {
         match proposed.await {
             Ok(Ok(Ok(Reply::Version(version)))) => Set::Made(version),
             Ok(Ok(Err(_))) => Set::Refused,
-            // These say that nothing was changed.
+            // These errors guarantee that nothing changed.
             Ok(Err(meta::Error::Full | meta::Error::Overloaded | meta::Error::NoQuorum | meta::Error::Stopping)) => {
                 Set::Refused
             }
@@ -131,10 +131,10 @@ impl Ledger {
     }
 }
 
-/// What became of a change.
+/// The reported outcome of a change.
 #[derive(Clone, Copy, Debug)]
 enum Set {
-    /// The ledger has this version now.
+    /// The change committed, and the ledger has this version.
     Made(u64),
     Refused,
     Unknown,

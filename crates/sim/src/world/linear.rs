@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-/// A body that was written; no two writes have the same.
+/// Identifies a written body. Each write has its own.
 pub(super) type Version = u32;
 
-/// What a write demands of the state before it.
+/// The precondition of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Condition {
     Always,
@@ -25,30 +25,30 @@ impl Condition {
     }
 }
 
-/// What an operation does.
+/// The effect of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     /// Puts a version, or deletes.
     Write { version: Option<Version>, condition: Condition },
-    /// Found the condition not to hold, and did nothing.
+    /// A write whose precondition failed.
     Refused { condition: Condition },
-    /// Found this.
+    /// A read with this result.
     Read(Option<Version>),
 }
 
-/// An operation on one key. Moments are numbers of events.
+/// An operation on one key. Its start and end are event sequence numbers.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Operation {
     pub(super) begun: u64,
-    /// `None` when it was never answered: it takes effect at any time since, or never.
+    /// `None` if there was no response. The operation may then take effect at any time after its start, or never.
     pub(super) ended: Option<u64>,
     pub(super) effect: Effect,
 }
 
-/// Operations that one check can hold.
+/// Maximum number of operations in one check.
 pub(super) const OPERATIONS_MAX: usize = 128;
 
-/// Whether all answers can be explained by one order of the operations that keeps to real time.
+/// Returns whether some order of the operations respects real time and explains all responses.
 ///
 /// # Panics
 ///
@@ -60,7 +60,7 @@ pub(super) fn is_linearizable(operations: &[Operation]) -> bool {
         chosen.fold(0_u128, |mask, (number, _)| mask | 1 << number)
     };
     let answered = mask(&|operation| operation.ended.is_some());
-    // Whatever was answered before an operation began comes before it.
+    // An operation must follow all operations that completed before it started.
     let earlier: Vec<u128> =
         operations.iter().map(|later| mask(&|other| other.ended.is_some_and(|ended| ended < later.begun))).collect();
     let mut seen = BTreeSet::new();
@@ -82,7 +82,7 @@ pub(super) fn is_linearizable(operations: &[Operation]) -> bool {
     false
 }
 
-/// The state after `operation`; `None` if it cannot have come about in `state`.
+/// Returns the state after `operation`, or `None` if its result is impossible in `state`.
 fn apply(operation: &Operation, state: Option<Version>) -> Option<Option<Version>> {
     match operation.effect {
         Effect::Write { version, condition } => condition.holds(state).then_some(version),

@@ -23,62 +23,62 @@ use crate::dice::Dice;
 /// Small extents, so that sealing and compaction happen in every run.
 const EXTENT_SIZE: u64 = 4 << 20;
 
-/// Memory for the index of a disk: most of it lies on the disk in every run.
+/// Memory for a disk's index. It is so small that most of the index spills to disk in every run.
 const INDEX_SIZE: usize = 2 << 10;
 
-/// More than any disk has.
+/// A disk capacity that is never reached.
 const SPACE: u64 = 1 << 50;
 
-/// Where nodes listen for each other.
+/// The initial port for traffic between nodes.
 const PORT: u16 = 7000;
-/// After this time others take over what an absent disk held.
+/// The shards of an absent disk are rebuilt on other disks after this time.
 const ABSENCE_MAX: Duration = Duration::from_secs(4);
-/// No longer than disks are looked at.
+/// Interval between rereads of the log. It is no longer than the interval between disk checks.
 const LOG_REREAD_PERIOD: Duration = Duration::from_secs(1);
-/// How long a command may take to be decided.
+/// Timeout for committing a command.
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
-/// The worker that folds the metadata into trees.
+/// The name of the worker that flushes the metadata into trees.
 const FLUSHER: &str = "meta-worker";
-/// How long a machine waits before it asks again what it shall be.
+/// Interval at which a machine polls for its role.
 const ROLE_PAUSE: Duration = Duration::from_millis(100);
 
-/// A machine. What it runs ends at a crash; its files stay.
+/// A simulated machine. A crash ends its process but keeps its files.
 pub(super) struct Machine {
     pub(super) name: String,
     pub(super) door: Door,
-    /// What its shadows read, in a world that has any.
+    /// The migration source, in runs with a shadow.
     pub(super) old_store: OnceLock<OldStore>,
-    /// What it answers other sites with, in a world that has any.
+    /// The S3 endpoint for other sites, in runs with replication.
     pub(super) front: OnceLock<Arc<Front>>,
     pub(super) clock: Arc<SimClock>,
-    /// How often it has moved.
+    /// Number of address changes.
     moves: AtomicU16,
     disk_count: usize,
-    /// Redundancy to begin with.
+    /// The initial erasure coding profile.
     profile: Profile,
-    /// How it comes to the cluster; `None` as long as there is nothing to come to.
+    /// How the machine enters the cluster. `None` until the operator assigns a role.
     role: Mutex<Option<Role>>,
     files: Mutex<SimFiles>,
     dice: Arc<Dice>,
     pauses: Arc<Pauses>,
     node: Mutex<Option<Node>>,
-    /// When its process ended by itself, and why.
+    /// The time and reason of the last fatal error of its process.
     given_up: Mutex<Option<(Duration, String)>>,
-    /// What it is started with next.
+    /// The release for its next start.
     release: Mutex<Release>,
 }
 
-/// What a machine is started as.
+/// The role in which a machine starts.
 #[derive(Clone)]
 pub(super) enum Role {
-    /// It is the only one.
+    /// A single-node cluster.
     Alone,
-    /// It is one of several.
+    /// A member of a multi-node cluster.
     Member(Entry),
 }
 
 impl Machine {
-    /// The machine numbered `number`, from 1, with that many disks.
+    /// Creates machine `number`, counted from 1, with `disk_count` disks.
     pub(super) fn new(number: usize, disk_count: usize, profile: Profile, release: Release, seed: u64) -> Self {
         let files = SimFiles::new(seed);
         let dice = Arc::new(Dice::new(seed));
@@ -102,42 +102,42 @@ impl Machine {
         }
     }
 
-    /// Tells the machine what to be; until then it waits.
+    /// Assigns the machine's role. The machine does not start its node until it has one.
     pub(super) fn take_role(&self, role: Role) {
         *self.role.lock() = Some(role);
     }
 
-    /// Has it run another release from its next start on.
+    /// Installs a release for the next start.
     pub(super) fn install(&self, release: Release) {
         *self.release.lock() = release;
     }
 
-    /// What it runs, or is started with next.
+    /// Returns the installed release.
     pub(super) fn release(&self) -> Release {
         *self.release.lock()
     }
 
-    /// Whether what is lost with one disk can be rebuilt.
+    /// Returns whether the profile has parity, so that a lost disk can be rebuilt.
     pub(super) fn has_redundancy(&self) -> bool {
         0 < self.profile.parity()
     }
 
-    /// Whether it has a disk left when it loses one.
+    /// Returns whether the machine has more than one disk.
     pub(super) fn has_other_disks(&self) -> bool {
         1 < self.disk_count
     }
 
-    /// Where others reach it.
+    /// Returns the machine's node address.
     pub(super) fn address(&self) -> String {
         format!("{}:{}", self.name, PORT + self.moves.load(Ordering::Relaxed))
     }
 
-    /// The disks as the machine sees them since its last start.
+    /// Returns the machine's file system for its current boot.
     pub(super) fn files(&self) -> SimFiles {
         self.files.lock().clone()
     }
 
-    /// The directory of one of its disks.
+    /// Returns the directory of a random disk.
     pub(super) fn pick_disk(&self, dice: &Dice) -> PathBuf {
         disk_path(usize::try_from(dice.below(self.disk_count as u64)).expect("below a length"))
     }
@@ -147,23 +147,23 @@ impl Machine {
         *self.pauses.slow.lock() = Some((path.display().to_string(), span));
     }
 
-    /// Ends what [`Machine::slow_down`] began.
+    /// Undoes [`Machine::slow_down`].
     pub(super) fn speed_up(&self) {
         *self.pauses.slow.lock() = None;
     }
 
-    /// Leaves its first disk no more space than the metadata keeps in reserve: the node works, and adds nothing.
+    /// Shrinks the first disk until only the metadata reserve is free. The node keeps running but accepts no new data.
     pub(super) fn fill_disk(&self) {
         let (files, path) = (self.files(), disk_path(0));
         files.set_capacity(&path, files.used(&path) / 31 * 32);
     }
 
-    /// Gives all its disks space again.
+    /// Restores the capacity of all disks.
     pub(super) fn free_disks(&self) {
         (0..self.disk_count).for_each(|number| self.files().set_capacity(&disk_path(number), SPACE));
     }
 
-    /// The process is gone, and with a power cut what was not synced.
+    /// Simulates the end of the process. Without `has_power`, unsynced writes may also be lost.
     pub(super) fn lose_process(&self, has_power: bool) {
         let mut files = self.files.lock();
         *files = if has_power { files.kill() } else { files.power_cut(self.dice.below(u64::MAX)) };
@@ -174,13 +174,13 @@ impl Machine {
         *self.given_up.lock() = None;
     }
 
-    /// Gives a machine that is down other disks.
+    /// Replaces the disks of a machine that is down.
     pub(super) fn replace_disks(&self, files: SimFiles) {
         *self.files.lock() = files;
     }
 
-    /// From its next start on others reach it elsewhere. It is told where those are that have moved before, as it may
-    /// never have heard so, nor they where it is now.
+    /// Changes the machine's address from its next start on. Its seeds are the machines that have moved before, because
+    /// neither side may know the other's new address.
     pub(super) fn move_away(&self, others: &[Arc<Self>]) {
         self.moves.fetch_add(1, Ordering::Relaxed);
         let moved = others.iter().filter(|other| other.name != self.name && 0 < other.moves.load(Ordering::Relaxed));
@@ -188,34 +188,34 @@ impl Machine {
         self.take_role(Role::Member(Entry::Member { seeds }));
     }
 
-    /// What runs on it, while it does.
+    /// Returns the node, if it is running.
     pub(super) fn node(&self) -> Option<Node> {
         self.node.lock().clone()
     }
 
-    /// Whether it leads, as far as it knows.
+    /// Returns whether the node considers itself the leader.
     pub(super) fn is_leader(&self) -> bool {
         self.node().is_some_and(|node| node.cluster.is_leader())
     }
 
-    /// How the node stands, if it runs.
+    /// Returns the maintenance status, if the node is running.
     pub(super) fn status(&self) -> Option<Status> {
         self.node().map(|node| node.maintenance.status())
     }
 
-    /// Whether the node runs, and would keep its metadata if it lost a disk that is not its only one.
+    /// Returns whether the node is running and its metadata would survive the loss of one of several disks.
     pub(super) fn is_mirrored(&self) -> bool {
         self.node().is_some_and(|node| node.cluster.health().is_mirrored())
     }
 
-    /// Whether the node runs, and has found its log whole since `moment` of the simulation. A single disk has nothing
-    /// to compare it with, and does not rot there.
+    /// Returns whether the node has verified its log since simulation time `moment`. Always true with a single disk,
+    /// whose log has no mirror to compare with and is never corrupted.
     pub(super) fn has_reread_since(&self, moment: Duration) -> bool {
         let reread_at = self.node().and_then(|node| node.cluster.health().log_reread_at);
         !self.has_other_disks() || reread_at.and_then(|at| self.clock.moment_of(at)).is_some_and(|at| moment < at)
     }
 
-    /// Whether the node runs, and has found everything whole since `moment` of the simulation.
+    /// Returns whether the node is running, has no damage, and has passed a shard audit since simulation time `moment`.
     pub(super) fn is_whole_since(&self, moment: Duration) -> bool {
         let Some(status) = self.status() else { return false };
         let has_all = status.damaged_shards == 0
@@ -228,10 +228,10 @@ impl Machine {
         has_all && counted
     }
 
-    /// Runs a node until the machine crashes, or the node gives up.
+    /// Runs a node until the machine crashes or the node fails.
     pub(super) async fn serve(self: Arc<Self>) -> turmoil::Result {
         let error = self.run().await;
-        // The power went while it worked.
+        // Errors caused by a power cut are expected.
         if !self.files().has_crashed() {
             tracing::warn!(%error, machine = self.name, "a node gives up");
             *self.given_up.lock() = Some((turmoil::sim_elapsed().unwrap_or_default(), error.to_string()));
@@ -239,12 +239,12 @@ impl Machine {
         std::future::pending().await
     }
 
-    /// When the node that ran here has given up, and why: it waits to be started again.
+    /// Returns the time and reason of a fatal node error, if the machine is waiting for a restart.
     pub(super) fn given_up(&self) -> Option<(Duration, String)> {
         self.given_up.lock().clone()
     }
 
-    /// Runs a node; why it can no longer.
+    /// Runs a node, and returns the error that ends it.
     async fn run(&self) -> Box<dyn std::error::Error> {
         let env = self.env();
         let role = loop {
@@ -309,7 +309,7 @@ impl Machine {
     }
 }
 
-/// Small steps, so that flushes, purged logs and states that are fetched by those who were away happen in every run.
+/// Returns small limits, so that every run has flushes, log purges and snapshot transfers to lagging nodes.
 fn meta_config() -> MetaConfig {
     MetaConfig {
         overlay_bytes_min: 32 << 10,
@@ -322,17 +322,17 @@ fn meta_config() -> MetaConfig {
     }
 }
 
-/// Everything in the background often, so that it happens in every run.
+/// Returns short periods, so that all background work happens in every run.
 fn store_config() -> StoreConfig {
     StoreConfig {
         epoch_period: Duration::from_millis(500),
         census_period: Duration::from_secs(2),
         scrub_period: Duration::from_secs(6),
-        // Many stripes an object.
+        // Many stripes per object.
         shard_unit: 64 << 10,
-        // A few shards, so that reads come from memory and from disks.
+        // Space for a few shards, so that reads come from both the cache and the disks.
         cache_size_max: 512 << 10,
-        // A seek of a hard disk for each page, so that much happens during a walk.
+        // One hard disk seek per page, so that many operations overlap a garbage collection scan.
         walk_step_size: 8,
         walk_rest_min: Duration::from_millis(10),
         ..StoreConfig::default()
@@ -343,8 +343,8 @@ fn disk_path(number: usize) -> PathBuf {
     PathBuf::from(format!("/disk{number}"))
 }
 
-/// Workers pause for up to two milliseconds, those of a slow disk for as long as it was told. Flushes take long now and
-/// then, so that much happens during them.
+/// Injects delays into workers: up to two milliseconds normally, and the configured time for a slow disk. Metadata
+/// flushes are sometimes delayed longer, so that many operations overlap them.
 struct Pauses {
     dice: Arc<Dice>,
     slow: Mutex<Option<(String, Duration)>>,

@@ -1,10 +1,10 @@
 //! Deterministic simulation: machines, network, clients and time run on one thread and derive from one seed.
 //!
 //! ```text
-//! clients ──► door ──► Store ─► Cluster ─► disks (SimFiles)         nemesis: stops machines, harms disks
-//! │                 one runtime a machine, paused time           between any two steps
-//! ▼
-//! history ─► linearizability of every key, trace hash
+//!   clients ──► door ──► Store ─► Cluster ─► disks (SimFiles)         nemesis: stops machines, harms disks
+//!      │                 one runtime a machine, paused time           between any two steps
+//!      ▼
+//!   history ─► linearizability of every key, trace hash
 //! ```
 //!
 //! [`World::run`] runs the clients while the nemesis injects faults. It then ends all faults and requires that all data
@@ -58,50 +58,50 @@ use crate::entropy;
 use crate::oracle::Violation;
 
 const CLIENTS: usize = 5;
-/// All promises about time hold to a minute.
+/// Tolerance of all guarantees about time.
 const ERROR_MILLIS: u64 = 60_000;
-/// When a node that gave up is started again.
+/// Delay before a failed node is restarted.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
-/// How long the cluster may take to be founded, and clients to end their work.
+/// Timeout for the cluster bootstrap, and for clients to finish their work.
 const PATIENCE: Duration = Duration::from_secs(240);
-/// How long everything may take to become whole once nothing fails any more.
+/// Timeout for complete recovery after all faults have ended.
 const CONVALESCENCE: Duration = Duration::from_secs(240);
-/// How often that is looked at: a look costs as much as many steps.
+/// Interval between recovery checks. One check costs as much as many steps.
 const LOOK_PERIOD: Duration = Duration::from_millis(100);
 
-/// What to simulate.
+/// The parameters of a simulation run.
 #[derive(Clone, Copy, Debug)]
 pub struct World {
-    /// Decides everything else.
+    /// The seed, which determines all random choices.
     pub seed: u64,
-    /// How many machines; as the seed has it when `None`.
+    /// Number of machines. With `None`, the seed determines it.
     pub nodes: Option<usize>,
-    /// Virtual time in which clients work and things go wrong.
+    /// Virtual time during which clients run and faults are injected.
     pub span: Duration,
-    /// Whether somebody takes snapshots meanwhile.
+    /// Whether the snapshot workload runs.
     pub has_past: bool,
-    /// Whether the bucket shadows one of an old store.
+    /// Whether the bucket shadows a bucket of a migration source.
     pub has_shadow: bool,
-    /// Whether it has two clusters that replicate a bucket, and none of the above.
+    /// Whether to simulate two clusters that replicate a bucket. This overrides `nodes`, `has_past` and `has_shadow`.
     pub has_sites: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
 
-/// What happened.
+/// The result of a simulation run.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// Hash of all events: equal for equal seeds.
+    /// Hash of all events. Equal seeds give equal hashes.
     pub trace_hash: String,
-    /// A line for each event, if asked for.
+    /// One line per event, if requested.
     pub trace: Vec<String>,
-    /// Operations of clients.
+    /// Number of client operations.
     pub operations: usize,
-    /// Those of them that were never answered, or had no effect for sure.
+    /// Number of operations that had no response or certainly had no effect.
     pub unanswered: usize,
     /// Virtual time from the first event to the last.
     pub elapsed: Duration,
-    /// What should not have happened.
+    /// The first violation, if any.
     pub result: Result<(), Violation>,
 }
 
@@ -156,7 +156,7 @@ impl World {
 
     fn run_in(self, sim: &mut turmoil::Sim<'_>, history: &Arc<Mutex<History>>) -> Result<(), Violation> {
         let dice = Dice::new(self.seed);
-        // Dice of its own: what happens otherwise does not depend on it.
+        // The upgrade has its own RNG, so that it does not affect the other random choices.
         let upgrading = Arc::new(if self.has_shadow { Upgrading::finished() } else { Upgrading::new(!self.seed) });
         let machines = self.new_machines(&dice, &upgrading);
         let old = self.has_shadow.then(|| OldStore::new(&mut history.lock(), self.seed.rotate_left(16)));
@@ -175,7 +175,7 @@ impl World {
         let shadowing = shadow::begin(machines.clone());
         sim.client("operator", async move {
             founding.await?;
-            // Before the first fault, or clients might spend all their time waiting for their bucket.
+            // Create the bucket before the first fault, or clients might spend the whole run waiting for it.
             first.prepare().await;
             shadowing.await;
             Ok(())
@@ -240,11 +240,11 @@ impl World {
     }
 }
 
-/// Whether all machines have applied the same entries.
+/// Returns whether all machines have applied the same log entries.
 ///
 /// # Errors
 ///
-/// They have, and made different things of them.
+/// Fails if they have applied the same entries with different effects.
 fn agree(machines: &[Arc<Machine>]) -> Result<bool, Violation> {
     let states: Option<Vec<_>> =
         machines.iter().map(|machine| Some(machine.node()?.cluster.engine().effects_hash())).collect();
@@ -257,11 +257,11 @@ fn agree(machines: &[Arc<Machine>]) -> Result<bool, Violation> {
     Ok(is_level)
 }
 
-/// Steps until all clients have ended.
+/// Advances the simulation until all clients have finished.
 ///
 /// # Errors
 ///
-/// They have not within `span`.
+/// Fails on a violation, or if the clients do not finish within `span`.
 fn run_steps<'a>(
     sim: &mut turmoil::Sim<'a>,
     machines: &[Arc<Machine>],
@@ -278,11 +278,11 @@ fn run_steps<'a>(
     Ok(())
 }
 
-/// One step; nodes that have given up are started again after a while, as supervisors of processes do.
+/// Advances the simulation by one step. Restarts failed nodes after a delay, as a process supervisor would.
 fn step(sim: &mut turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> Result<bool, Violation> {
     let is_finished = sim.step().map_err(|error| Violation(format!("{error}")))?;
     panics::check()?;
-    // Most clocks are right, or the next boot's is.
+    // Confirmed time must never be in the future: a majority of clocks is correct, or the clock of the next boot is.
     let latest =
         clock::EPOCH_MILLIS + u64::try_from(sim.elapsed().as_millis()).expect("simulations are short") + ERROR_MILLIS;
     for machine in machines {

@@ -12,10 +12,10 @@ use meta::{BucketId, View};
 use super::door::Node;
 use crate::oracle::Violation;
 
-/// More than any world has.
+/// A listing limit that no run reaches.
 const ALL: usize = 100_000;
 
-/// Looks at the newest state of a node, unless its disks fail just now.
+/// Checks the invariant on the node's latest state. Read errors from failing disks are ignored.
 pub(super) fn check(node: &Node) -> Result<(), Violation> {
     if node.maintenance.reclaimer().is_faulty() {
         return Err(Violation("a walk has overlooked a name".to_owned()));

@@ -17,10 +17,10 @@ use super::power::PowerNemesis;
 use super::release::Upgrading;
 use crate::dice::Dice;
 
-/// How long a disk hangs at most: longer than anybody waits for it.
+/// Maximum time that a disk hangs. It exceeds every disk timeout.
 const HUNG_MILLIS: u64 = 20_000;
 
-/// Stops machines and harms disks.
+/// The fault injector of a run.
 pub(super) struct Nemesis {
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
@@ -28,12 +28,12 @@ pub(super) struct Nemesis {
     power: PowerNemesis,
     harm: Harm,
     network: NetworkNemesis,
-    /// Whether disks may be harmed.
+    /// Whether disk faults are injected.
     harms_disks: bool,
 }
 
 enum Harm {
-    /// `rotten` is the machine whose disk has rotted, if that was the last harm.
+    /// No disk fault is active. `rotten` is the affected machine if the last fault was bit rot.
     None {
         until: Duration,
         rotten: Option<usize>,
@@ -46,22 +46,22 @@ enum Harm {
     },
 }
 
-/// What may happen to a disk.
+/// The kinds of disk fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Trouble {
     /// Bits flip.
     Rot,
     /// Every call fails.
     Errors,
-    /// Everything takes long.
+    /// All I/O is slow.
     Slow,
-    /// Nothing that is asked of it ends.
+    /// No I/O completes.
     Hung,
     /// There is no space.
     Full,
     /// The directory is gone.
     Missing,
-    /// Another disk is there, without anything on it.
+    /// The disk is replaced by an empty one.
     Replaced,
 }
 
@@ -80,7 +80,7 @@ impl Nemesis {
         Self { machines, history, dice, power, harm, network, harms_disks }
     }
 
-    /// Does what is due. Call it between any two steps.
+    /// Starts and ends the faults that are due. Call it between simulation steps.
     pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>) {
         let now = sim.elapsed();
         let bereft =
@@ -100,7 +100,7 @@ impl Nemesis {
         }
     }
 
-    /// Ends everything that goes wrong.
+    /// Ends all faults.
     pub(super) fn relent(&mut self, sim: &mut turmoil::Sim<'_>) {
         let now = sim.elapsed();
         self.power.relent(sim, &mut self.network);
@@ -111,15 +111,15 @@ impl Nemesis {
         self.note(now, "nothing goes wrong any more");
     }
 
-    /// Whether everything has been whole since `moment`, no machine's metadata lies on one disk of several alone, and
-    /// the machine `rotten` has reread its log since.
+    /// Returns whether another disk fault is tolerable. All machines must be repaired since `moment` and have mirrored
+    /// metadata. The machine `rotten` must also have reread its log since then.
     fn bears_harm_since(&self, moment: Duration, rotten: Option<usize>) -> bool {
         self.is_whole_since(moment)
             && self.machines.iter().all(|machine| machine.is_mirrored())
             && rotten.is_none_or(|number| self.machines[number].has_reread_since(moment))
     }
 
-    /// Whether every machine has found everything whole since `moment`.
+    /// Returns whether every machine has verified since `moment` that it has no damage.
     pub(super) fn is_whole_since(&self, moment: Duration) -> bool {
         self.machines.iter().all(|machine| machine.is_whole_since(moment))
     }
@@ -136,7 +136,7 @@ impl Nemesis {
             Trouble::Hung,
             Trouble::Full,
             Trouble::Missing,
-            // Without its only working disk a machine has forgotten who it is.
+            // A machine that loses its only working disk also loses its identity.
             if machine.has_other_disks() && !self.power.fails_syncs_of(number) {
                 Trouble::Replaced
             } else {
@@ -148,7 +148,7 @@ impl Nemesis {
         match harm {
             Trouble::Rot => {
                 let count = u32::try_from(20 + self.dice.below(1000)).expect("few");
-                // The only copy of its metadata no machine can do without.
+                // A single-disk machine has only one copy of its metadata, so only its extents are corrupted.
                 let part = if machine.has_other_disks() { path.clone() } else { path.join("extents") };
                 files.flip_bits(&part, count, self.dice.below(u64::MAX));
             }

@@ -19,7 +19,7 @@ impl Net for SimNet {
     }
 
     fn listen(&self, address: String) -> NetFuture<'static, Box<dyn Listener>> {
-        // A machine has one address, and listens on that.
+        // A machine has a single IP address, so only the port matters.
         let port = address.rsplit(':').next().and_then(|port| port.parse::<u16>().ok());
         Box::pin(async move {
             let port = port.ok_or(io::ErrorKind::InvalidInput)?;

@@ -8,26 +8,26 @@ use super::machine::Machine;
 use super::usurper::{self, Usurpation, part};
 use crate::dice::Dice;
 
-/// What may happen to the links of one machine to others.
+/// The kinds of fault on the links between one machine and others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Trouble {
-    /// Nothing passes.
+    /// Messages are lost in both directions.
     Isolated,
-    /// What it sends is lost.
+    /// Outgoing messages are lost.
     Mute,
-    /// What others send is lost.
+    /// Incoming messages are lost.
     Deaf,
-    /// Everything is held back, and delivered in the end.
+    /// Messages are held back and delivered when the fault ends.
     Held,
-    /// What is sent meanwhile arrives much later than what is sent afterwards.
+    /// Messages sent during the fault arrive long after later messages.
     Late,
 }
 
-/// How long messages take that are late, at most.
+/// Maximum latency of delayed messages.
 const LATENESS_MILLIS: u64 = 4000;
-/// How long messages are sent that will be late: shortly, so that others overtake them.
+/// Range of the duration of a delay fault. It is short, so that later messages overtake the delayed ones.
 const LATE_MILLIS: (u64, u64) = (50, 600);
-/// How long messages take otherwise.
+/// Range of the normal latency.
 const LATENCY: [Duration; 2] = [Duration::from_millis(1), Duration::from_millis(10)];
 
 enum State {
@@ -36,7 +36,7 @@ enum State {
     },
     Troubled {
         machine: usize,
-        /// The machines that it cannot reach as usual.
+        /// The machines at the other end of the faulty links.
         others: BTreeSet<usize>,
         trouble: Trouble,
         until: Duration,
@@ -44,7 +44,7 @@ enum State {
     Usurped(Usurpation),
 }
 
-/// Harms the network.
+/// The network fault injector.
 pub(super) struct NetworkNemesis {
     machines: Arc<Vec<Arc<Machine>>>,
     dice: Dice,
@@ -58,7 +58,7 @@ impl NetworkNemesis {
         Self { machines, dice, state: State::Fine { until } }
     }
 
-    /// Does what is due; says what it did.
+    /// Starts or ends a fault if that is due, and returns a description of the event.
     pub(super) fn act(&mut self, sim: &turmoil::Sim<'_>) -> Option<String> {
         let now = sim.elapsed();
         match &mut self.state {
@@ -80,7 +80,7 @@ impl NetworkNemesis {
             State::Fine { until } if 1 < self.machines.len() && *until <= now => {
                 let machine = self.pick();
                 let mut others: BTreeSet<usize> = (0..self.machines.len()).filter(|other| *other != machine).collect();
-                // Now and then a single link: everybody is still reached by somebody.
+                // Sometimes spare one link, so that every machine stays reachable from some other machine.
                 if self.dice.below(4) == 0 {
                     let spared = self.pick();
                     others.retain(|other| *other != spared);
@@ -106,9 +106,9 @@ impl NetworkNemesis {
         }
     }
 
-    /// `machine` starts. Every other time its link to one that has trouble is whole again from then on, that one's
-    /// other links are not yet: whoever lost touch with a majority reaches somebody who has just begun. Says what it
-    /// did.
+    /// Handles the start of machine `started`. Half of the time, repairs only its link to the affected machine. A node
+    /// that has lost contact with the majority then reaches a node that has just started. Returns a description of the
+    /// event.
     pub(super) fn greet(&mut self, sim: &turmoil::Sim<'_>, started: usize) -> Option<String> {
         let is_lucky = self.dice.below(2) == 0;
         let State::Troubled { machine, others, trouble, .. } = &mut self.state else { return None };
@@ -120,7 +120,7 @@ impl NetworkNemesis {
         Some(format!("{} is no longer {trouble:?} for {}", self.machines[machine].name, self.machines[started].name))
     }
 
-    /// Ends what goes wrong; says what it was.
+    /// Ends the current fault, and returns a description of the event.
     pub(super) fn relent(&mut self, sim: &turmoil::Sim<'_>) -> Option<String> {
         let fine = State::Fine { until: sim.elapsed() + self.dice.millis(300, 6000) };
         match std::mem::replace(&mut self.state, fine) {

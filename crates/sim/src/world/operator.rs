@@ -12,12 +12,12 @@ use super::release::Upgrading;
 use crate::dice::Dice;
 use crate::oracle::Violation;
 
-/// How long a token to join with is good for.
+/// Lifetime of a join token.
 const TOKEN_SPAN: Duration = Duration::from_secs(3600);
-/// How often the operator looks whether a machine has come up.
+/// Interval at which the operator polls a machine.
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
-/// Begins the cluster on the first machine, and has the others join it.
+/// Bootstraps the cluster on the first machine, and joins the others to it.
 pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
     let (first, others) = machines.split_first().expect("a world has a machine");
     if others.is_empty() {
@@ -32,7 +32,7 @@ pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
         machine.take_role(Role::Member(Entry::Join { seeds: vec![first.address()], token: token.clone() }));
         wait_for(machine).await;
     }
-    // From now on their disks say whose they are.
+    // From now on, the disks of each machine identify its cluster.
     machines.iter().for_each(|machine| machine.take_role(Role::Member(Entry::Member { seeds: Vec::new() })));
     Ok(())
 }
@@ -44,7 +44,7 @@ async fn wait_for(machine: &Machine) {
     }
 }
 
-/// Empties disks, one at a time, and takes them into use again, until virtual time `until`.
+/// Drains and undrains disks, one at a time, until virtual time `until`.
 pub(super) struct Operator {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
@@ -58,7 +58,7 @@ impl Operator {
             tokio::time::sleep(self.dice.millis(1000, 6000)).await;
             let Ok(disk) = self.order(None, DiskCommand::Drain).await else { continue };
             tokio::time::sleep(self.dice.millis(500, 8000)).await;
-            // Until then it may have been replaced.
+            // The disk may have been replaced in the meantime.
             while let Err(refused) = self.order(Some(disk.clone()), DiskCommand::Undrain).await
                 && !matches!(refused, Some(cluster::Error::NoSuchDisk { .. }))
             {
@@ -68,7 +68,7 @@ impl Operator {
         Ok(())
     }
 
-    /// Has some machine carry out `command` for `disk`, or any disk; which one it was, or why it refused.
+    /// Runs `command` on a random machine, for `disk` or a random disk. Returns the disk's id, or the error.
     async fn order(&self, disk: Option<String>, command: DiskCommand) -> Result<String, Option<cluster::Error>> {
         let machine = self.dice.below(self.machines.len() as u64);
         let machine = &self.machines[usize::try_from(machine).expect("below a length")];
@@ -90,7 +90,7 @@ impl Operator {
     }
 }
 
-/// Orders the upgrade to be finished, again and again, until virtual time `until`.
+/// Repeatedly tries to finish the upgrade, until it succeeds or virtual time `until` is reached.
 pub(super) struct Upgrader {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
@@ -101,7 +101,7 @@ impl Upgrader {
     #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
     pub(super) async fn work(self, until: Duration, seed: u64) -> Result<(), Violation> {
         let dice = Dice::new(seed);
-        // Some upgrades are never finished: then the releases go on side by side.
+        // Some upgrades are never finished, so the cluster keeps running mixed releases.
         if !self.upgrading.is_under_way() || dice.below(3) == 0 {
             return Ok(());
         }

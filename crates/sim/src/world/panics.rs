@@ -10,7 +10,7 @@ thread_local! {
     static FIRST: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Runs a simulation; a panic in it that nobody else reports is its result.
+/// Runs a simulation, and converts a panic that was not yet reported into a violation.
 pub(super) fn catch(run: impl FnOnce() -> Result<(), Violation>) -> Result<(), Violation> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
@@ -26,7 +26,7 @@ pub(super) fn catch(run: impl FnOnce() -> Result<(), Violation>) -> Result<(), V
     result.unwrap_or_else(|_| Err(Violation("a panic without a message".to_owned())))
 }
 
-/// Whether anything has panicked on this thread.
+/// Fails if anything has panicked on this thread since the last check.
 pub(super) fn check() -> Result<(), Violation> {
     FIRST.take().map_or(Ok(()), |message| Err(Violation(format!("panic: {message}"))))
 }

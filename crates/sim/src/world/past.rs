@@ -25,14 +25,14 @@ use super::names;
 use crate::dice::Dice;
 use crate::oracle::Violation;
 
-/// Snapshots that are there at a time.
+/// Maximum number of snapshots and forks at a time.
 const KEPT_MAX: usize = 4;
-/// How long an answer may take.
+/// The request timeout.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Pause before something is tried again.
+/// Interval between retries.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// Who takes snapshots, and knows what was in them.
+/// The snapshot workload, with the expected content of each snapshot.
 pub(super) struct Historian {
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
@@ -45,7 +45,7 @@ pub(super) struct Historian {
 struct Kept {
     name: String,
     is_fork: bool,
-    /// `None` while nobody could list it, or knows whether it is there.
+    /// The expected content. `None` if it could not be listed, or if an operation on it had an unknown outcome.
     content: Option<BTreeMap<String, Version>>,
 }
 
@@ -55,7 +55,7 @@ impl Historian {
         Self { machines, history, copyist, dice: Dice::new(seed), kept: Mutex::default() }
     }
 
-    /// Takes, reads and deletes snapshots until virtual time `until`, beside its copyist.
+    /// Creates, reads and deletes snapshots until virtual time `until`, concurrently with the copy workload.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         tokio::try_join!(self.keep_snapshots(until), self.copyist.work(until)).map(drop)
     }
@@ -81,11 +81,11 @@ impl Historian {
         Ok(())
     }
 
-    /// Reads all snapshots once more and deletes them, at a time when nothing fails any more.
+    /// Verifies and deletes all snapshots after all faults have ended.
     ///
     /// # Errors
     ///
-    /// [`Violation`] when one is not as it was, or something is left of them until `deadline`.
+    /// Returns [`Violation`] if a snapshot has changed, or if a snapshot or unreferenced data remains at `deadline`.
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
         let late = |what: &str| Violation(format!("{what} though nothing fails any more"));
         while !self.kept.lock().is_empty() {
@@ -118,7 +118,7 @@ impl Historian {
         self.history.lock().note(turmoil::sim_elapsed().unwrap_or_default(), &format!("historian: {what}"));
     }
 
-    /// What some machine answers; `None` if it does not.
+    /// Runs `work` on a random machine. Returns `None` if there is no response.
     async fn ask<T, F>(&self, work: impl FnOnce(Store) -> F + Send + 'static) -> Option<Result<T, Error>>
     where
         T: Send + 'static,
@@ -172,7 +172,7 @@ impl Historian {
         versions.collect::<Result<_, _>>().map(Some)
     }
 
-    /// Compares a snapshot with what it was; whether all of it could be read.
+    /// Compares a snapshot with its expected content, and returns whether all of it was readable.
     async fn look_into(&self, position: usize) -> Result<bool, Violation> {
         let known = self.kept.lock().get(position).map(|kept| (kept.name.clone(), kept.content.clone()));
         let Some((name, Some(content))) = known else { return Ok(true) };
@@ -199,9 +199,9 @@ impl Historian {
         Ok(true)
     }
 
-    /// Deletes all objects of a fork, and brings them back from the snapshot that it began with.
+    /// Deletes all objects of a fork, and restores them from its base snapshot.
     async fn empty_and_restore(&self, position: usize, undo: String) -> Result<(), Violation> {
-        // Without an answer nobody knows what it holds, or when the last command takes effect.
+        // Without a response, neither the content nor the time at which the last command takes effect is known.
         let (name, content) = match &mut self.kept.lock()[position] {
             Kept { name, is_fork: true, content } => (name.clone(), content.take()),
             Kept { .. } => return Ok(()),
@@ -229,7 +229,7 @@ impl Historian {
         Ok(())
     }
 
-    /// Deletes a snapshot, or a fork with its snapshots, unless nobody answers.
+    /// Deletes a snapshot, or a fork with its snapshots. It stays tracked unless the deletion is confirmed.
     async fn delete(&self, position: usize) {
         let Some(name) = self.kept.lock().get(position).map(|kept| kept.name.clone()) else { return };
         let owned = name.clone();
@@ -250,12 +250,12 @@ impl Historian {
             self.note(&format!("{name} is deleted"));
             self.kept.lock().retain(|kept| kept.name != name);
         } else {
-            // It may go at any time.
+            // The deletion may still take effect at any time.
             self.kept.lock()[position].content = None;
         }
     }
 
-    /// Has some machine look for what nothing names; whether everything that is stored has a name then.
+    /// Triggers garbage collection on a random machine, and returns whether all stored data is referenced afterwards.
     async fn is_clean(&self) -> Result<bool, Violation> {
         let machine = &self.machines[self.any_of(self.machines.len())];
         let asked = machine.door.visit(|node| async move {

@@ -13,11 +13,11 @@ use super::network::NetworkNemesis;
 use super::release::{Release, Upgrading};
 use crate::dice::Dice;
 
-/// I/O calls within which the power goes, if they happen in time.
+/// Upper bounds for the number of I/O calls before the machine stops.
 const CALLS_MAX: [u64; 2] = [40, 400];
-/// How long the power waits for that call.
+/// Maximum time to wait for the chosen I/O call.
 const CALLS_SPAN: Duration = Duration::from_secs(2);
-/// Before another leader is elected, in milliseconds.
+/// A downtime too short for a leader election, in milliseconds.
 const SOON_MILLIS: u64 = 300;
 
 /// Stops machines, starts them, and sets their clocks.
@@ -40,12 +40,12 @@ enum State {
 /// How a machine stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stop {
-    /// Its process ends; the kernel keeps what was written.
+    /// The process is killed. The kernel keeps its unsynced writes.
     Kill,
-    /// What was not synced may be lost.
+    /// Power is lost, and unsynced writes may be lost with it.
     PowerCut,
-    /// Its syncs fail, and then its process ends. The next one reads bytes that no device has, and loses its power
-    /// soon after it has built on them.
+    /// Syncs fail, and then the process is killed. The next process reads data that never reached the device, and loses
+    /// power soon after it has relied on that data.
     FailedSyncs,
 }
 
@@ -58,17 +58,17 @@ impl PowerNemesis {
     ) -> Self {
         let dice = Dice::new(seed);
         let state = State::Fine { until: dice.millis(500, 6000) };
-        // Dice of their own: what happens otherwise does not depend on them.
+        // The clocks have their own RNG, so that they do not affect the other random choices.
         Self { machines, history, upgrading, dice, clocks: Clocks::new(!seed), state }
     }
 
-    /// Whether all syncs of this machine fail now.
+    /// Returns whether all syncs of this machine currently fail.
     pub(super) fn fails_syncs_of(&self, number: usize) -> bool {
         matches!(self.state, State::Going { machine, stop: Stop::FailedSyncs, .. } if machine == number)
     }
 
-    /// Does what is due. The machine `bereft` has just lost a disk for good: if its others failed too, no copy of its
-    /// log would be known to be complete.
+    /// Stops or starts a machine if that is due. The machine `bereft` has just lost a disk permanently. Its syncs must
+    /// not fail too, or no copy of its log would be known to be complete.
     pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>, network: &mut NetworkNemesis, bereft: Option<usize>) {
         let now = sim.elapsed();
         match self.state {
@@ -95,7 +95,7 @@ impl PowerNemesis {
         }
     }
 
-    /// From now on all machines run, with a release that may, and all clocks are right.
+    /// Ends all faults: every machine runs a compatible release, and all clocks are correct.
     pub(super) fn relent(&mut self, sim: &mut turmoil::Sim<'_>, network: &mut NetworkNemesis) {
         let gone = match self.state {
             State::Fine { .. } => None,
@@ -130,13 +130,13 @@ impl PowerNemesis {
             self.dice.millis(10, 150)
         } else {
             files.fail_call(files.calls() + self.dice.below(self.dice.pick(&CALLS_MAX)), Failure::Crash);
-            // Not always at a call: what a disk was asked for last, others have mostly been told.
+            // Do not always stop at an I/O call. By then, other nodes have usually learned of the previous write.
             self.dice.pick(&[Duration::ZERO, CALLS_SPAN, CALLS_SPAN])
         };
         State::Going { machine, stop, until: now + span }
     }
 
-    /// A machine to stop: every other time one that leads.
+    /// Picks a machine to stop, preferring the leader half of the time.
     fn pick_machine(&self) -> usize {
         let any = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("below a length");
         let wants_leader = self.dice.below(2) == 0;

@@ -9,27 +9,27 @@ use meta::level::{FIRST, HIGHEST, Level};
 
 use crate::dice::Dice;
 
-/// What a machine has installed.
+/// The release installed on a machine.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Release {
-    /// The highest level that it reaches.
+    /// The highest feature level that it supports.
     pub(super) highest: Level,
-    /// It is the older one, and was put back when the upgrade was about to be finished: the operator knows that it may
-    /// have to go again.
+    /// Whether this is the older release, reinstalled while the upgrade was being finished. The operator may have to
+    /// replace it again.
     is_late: bool,
 }
 
 impl Release {
-    /// This one.
+    /// The current release.
     pub(super) const NEWEST: Self = Self { highest: HIGHEST, is_late: false };
 }
 
-/// The upgrade of a world.
+/// The rolling upgrade of a run.
 pub(super) struct Upgrading {
     dice: Dice,
-    /// The highest level of the release that the world begins with.
+    /// The highest feature level of the initial release.
     first: Level,
-    /// Somebody has ordered to finish it.
+    /// Whether the operator has requested to finish the upgrade.
     is_finishing: AtomicBool,
 }
 
@@ -40,36 +40,36 @@ impl Upgrading {
         Self { dice, first, is_finishing: AtomicBool::new(false) }
     }
 
-    /// That of a world that has the newest level from the beginning.
+    /// Returns the state of a run that has the newest feature level from the start.
     pub(super) fn finished() -> Self {
         Self { first: HIGHEST, ..Self::new(0) }
     }
 
-    /// Whether there is anything to upgrade.
+    /// Returns whether the run starts with an older release.
     pub(super) fn is_under_way(&self) -> bool {
         self.first < HIGHEST
     }
 
-    /// What the machine numbered `number` begins with. The bootstrap node decides at which level.
+    /// Returns the initial release of machine `number`. The bootstrap node determines the cluster's feature level.
     pub(super) fn first_of(&self, number: usize) -> Release {
         if number == 1 { Release { highest: self.first, is_late: false } } else { self.next() }
     }
 
-    /// What a machine is started with.
+    /// Picks the release for a machine's next start.
     pub(super) fn next(&self) -> Release {
         let highest = self.dice.pick(&[self.first, HIGHEST, HIGHEST]);
         Release { highest, is_late: highest < HIGHEST && self.is_finishing.load(Ordering::Relaxed) }
     }
 
-    /// From now on the older release is put back at the operator's risk.
+    /// Marks the upgrade as finishing. From now on, a downgraded machine may fail to start.
     pub(super) fn begin_to_finish(&self) {
         self.is_finishing.store(true, Ordering::Relaxed);
     }
 }
 
 impl Release {
-    /// Whether the operator replaces it when the machine does not get ready, and in the end. Whoever has had the older
-    /// one all the time keeps it: then the level cannot have risen.
+    /// Returns whether the operator must replace this release, when the machine fails to start or at the end of the
+    /// run. A machine that has had the older release throughout keeps it, because the feature level cannot have risen.
     pub(super) fn is_late(self) -> bool {
         self.is_late
     }

@@ -28,22 +28,22 @@ use super::machine::Machine;
 use crate::dice::Dice;
 use crate::oracle::{Violation, Written};
 
-/// The numbers of its keys, which sort as their names do.
+/// The key numbers of the source. They have two digits, so they sort like their names.
 const KEYS: Range<u64> = 10..40;
-/// After this time clients take up another key.
+/// Interval at which clients move on to the next key.
 const KEY_PERIOD: Duration = Duration::from_millis(200);
-/// Most keys of a page of objects, and of a page of histories.
+/// Maximum keys per page of an object listing, and per page of a version listing.
 const PAGE_SIZES: (usize, usize) = (12, 2);
 /// No client has this number.
 const WRITER: u64 = 99;
-/// How long it fails now and then.
+/// The initial period in which the source fails intermittently.
 const FAILING_SPAN: Duration = Duration::from_secs(6);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// A version and its bytes.
 type Stored = (OldVersion, Bytes);
 
-/// The old store. It never changes. Clones share everything.
+/// The migration source. It is immutable, and clones share all state.
 #[derive(Clone)]
 pub(super) struct OldStore {
     keys: Arc<BTreeMap<String, Vec<Stored>>>,
@@ -57,7 +57,7 @@ impl OldStore {
         let (is_versioned, mut keys) = (dice.below(3) == 0, BTreeMap::<_, Vec<_>>::new());
         for (number, key) in KEYS.map(|number| (number, key_name(number, 0))) {
             for rank in 0..if is_versioned { dice.below(4) } else { dice.below(6).min(1) } {
-                // Few are large: all of them are scrubbed again and again.
+                // Few objects are large, because all of them are scrubbed repeatedly.
                 let written = Written {
                     writer: WRITER,
                     sequence: number * 10 + rank,
@@ -70,7 +70,7 @@ impl OldStore {
                 let effect = Effect::Write { version, condition: Condition::Always };
                 let begun = history.begin(&key, effect);
                 history.end(&begun, effect);
-                // Some are of the same millisecond.
+                // Some versions have the same timestamp.
                 let (id, modified) = (Some(rank.to_string()), UnixMillis(1000 + rank / 2));
                 let version = OldVersion { id, modified, size: content.len() as u64, etag };
                 keys.entry(key.clone()).or_default().push((version, content));
@@ -79,7 +79,7 @@ impl OldStore {
         Self { keys: Arc::new(keys), is_versioned, dice }
     }
 
-    /// Has a node read from it, and copy in the background until its machine stops.
+    /// Connects a node to this source, and runs the background copy until its machine stops.
     pub(super) fn serve(&self, env: &Env, store: Store) {
         store.shadows().connect_by(Arc::new(self.clone()));
         drop(env.spawn.task("shadows", Box::pin(async move { store.shadows().sweep().await })));
@@ -94,7 +94,7 @@ impl OldStore {
         }
     }
 
-    /// What `show` makes of the first keys that are asked for, and the last of them if others follow.
+    /// Returns one page of the requested keys mapped by `show`, and its last key if more follow.
     fn page<T>(
         &self,
         request: &ListRequest,
@@ -143,13 +143,13 @@ impl OldBucket for OldStore {
     }
 }
 
-/// The lowest number of the keys that clients use so long after they began.
+/// Returns the lowest key number that clients use at `elapsed` after their start.
 pub(super) fn first_key(elapsed: Duration) -> u64 {
     let passed = u64::try_from(elapsed.as_millis() / KEY_PERIOD.as_millis()).expect("simulations are short");
     (KEYS.end - 4).saturating_sub(passed)
 }
 
-/// Begins the shadow, in a world that has an old store.
+/// Configures the shadow, in runs that have a migration source.
 pub(super) async fn begin(machines: Arc<Vec<Arc<Machine>>>) {
     let Some(&OldStore { is_versioned, .. }) = machines[0].old_store.get() else { return };
     let set = move |store: Store| async move {
@@ -164,7 +164,7 @@ pub(super) async fn begin(machines: Arc<Vec<Arc<Machine>>>) {
     }
 }
 
-/// Waits until nothing is left of the shadow.
+/// Waits until the shadow is complete and removed.
 pub(super) async fn end(machines: Arc<Vec<Arc<Machine>>>, deadline: Duration) -> Result<(), Violation> {
     while machines[0].old_store.get().is_some() {
         let left = machines[0].door.visit(async |node| query::shadows(&*node.cluster.consensus().read().await?.view));

@@ -21,21 +21,21 @@ use super::{LOOK_PERIOD, PATIENCE, run_steps};
 use crate::dice::Dice;
 use crate::oracle::Violation;
 
-/// One world of so many ends with them: they take virtual seconds.
+/// One in this many runs ends with a scenario, because the scenarios take seconds of virtual time.
 const WORLDS: u64 = 4;
 const KEY: &str = "proposed-twice";
-/// Long enough for a command to be decided, and too short for an election.
+/// Long enough for a command to commit, and too short for an election.
 const MUTE_SPAN: Duration = Duration::from_millis(100);
-/// Long enough for the simulation to end its step.
+/// Long enough for the simulation to finish its current step.
 const STEP: Duration = Duration::from_millis(2);
 
 type Answer = Result<Result<(), Error>, Missed>;
 
-/// Plays what the world has machines for, if the dice say so.
+/// In a random share of runs, plays the scenario that fits the number of machines.
 ///
 /// # Errors
 ///
-/// Somebody was told that what took effect had failed.
+/// Fails if a command that took effect was reported as failed.
 pub(super) fn play(
     sim: &mut turmoil::Sim<'_>,
     machines: &Arc<Vec<Arc<Machine>>>,
@@ -60,8 +60,8 @@ pub(super) fn play(
     })
 }
 
-/// The leader loses the entry of an object to a usurper, which has no space when it is asked for the same; then the
-/// entry comes back. The usurpation is to begin when this is `ready`.
+/// Plays the lost entry scenario. A new leader overwrites the log entry of an object, and is out of space when the
+/// command is retried. The original entry then commits after all. `ready` signals that the partition should start.
 async fn lose_entry(machines: Arc<Vec<Arc<Machine>>>, leader: usize, ready: oneshot::Sender<()>) -> turmoil::Result {
     let leader = &machines[leader];
     let Some(bucket) = prepare(leader).await else { return Ok(()) };
@@ -72,7 +72,8 @@ async fn lose_entry(machines: Arc<Vec<Arc<Machine>>>, leader: usize, ready: ones
     Ok(check(&machines, answer).await?)
 }
 
-/// The leader stores an object, its answer is lost, and it has no space when it is asked again.
+/// Plays the lost response scenario. The leader stores an object, its response is lost, and it is out of space when the
+/// command is retried.
 async fn lose_answer(machines: Arc<Vec<Arc<Machine>>>, leader: usize) -> turmoil::Result {
     let (leader, follower) = (&machines[leader], &machines[(leader + 1) % machines.len()]);
     let Some(bucket) = prepare(follower).await else { return Ok(()) };
@@ -86,7 +87,7 @@ async fn lose_answer(machines: Arc<Vec<Arc<Machine>>>, leader: usize) -> turmoil
     Ok(check(&machines, answer).await?)
 }
 
-/// Does what a PUT needs and could not get during the fault: finds the bucket, and leaves connections open.
+/// Looks up the bucket and opens connections in advance, because a PUT could not do so during the fault.
 async fn prepare(machine: &Machine) -> Option<Bucket> {
     let bucket = machine.door.visit(|node| async move { node.store.buckets().find(BUCKET).await }).await.ok()?.ok()?;
     put(machine, bucket.clone(), "proposed-once").await.ok()?.ok()?;
@@ -101,7 +102,7 @@ async fn put(machine: &Machine, bucket: Bucket, key: &'static str) -> Answer {
         .await
 }
 
-/// Gives all disks space again, and looks whether an object that was refused is there.
+/// Restores all disk space, and checks that an object rejected with "disk full" does not exist.
 async fn check(machines: &[Arc<Machine>], answer: Answer) -> Result<(), Violation> {
     machines.iter().for_each(|machine| machine.free_disks());
     if !matches!(answer, Ok(Err(Error::DiskFull))) {

@@ -10,26 +10,26 @@ use std::time::Duration;
 use super::machine::Machine;
 use crate::dice::Dice;
 
-/// How many machines it takes.
+/// Number of machines that the scenario needs.
 pub(super) const MACHINES: usize = 5;
-/// How long an election may take before all links are whole again.
+/// Timeout for each election, after which all links are repaired.
 const PATIENCE: Duration = Duration::from_secs(6);
-/// How long the usurper has to replace the entries: longer than a call waits that was lost.
+/// Time for the usurper to overwrite the entries. It exceeds the timeout of a lost call.
 const HEAD_START: Duration = Duration::from_millis(1300);
 
-/// An usurpation under way.
+/// The state of the scenario in progress.
 pub(super) struct Usurpation {
     leader: usize,
-    /// Who shares a side with the leader: first the heir, then the usurper.
+    /// The machine in the leader's partition: first the heir, then the usurper.
     companion: usize,
     has_usurper: bool,
-    /// Until when the heir reaches nobody.
+    /// The time until which the heir is isolated.
     heir_waits: Option<Duration>,
     until: Duration,
 }
 
 impl Usurpation {
-    /// Leaves the leader of `machines`, if there is one, alone with another machine.
+    /// Partitions the leader and one other machine from the rest. Returns `None` if there is no leader.
     pub(super) fn begin(sim: &turmoil::Sim<'_>, machines: &[Arc<Machine>], dice: &Dice) -> Option<Self> {
         let leader = machines.iter().position(|machine| machine.is_leader())?;
         let step = 1 + usize::try_from(dice.below(machines.len() as u64 - 1)).expect("below a length");
@@ -38,7 +38,7 @@ impl Usurpation {
         Some(Self { leader, companion: heir, has_usurper: false, heir_waits: None, until: sim.elapsed() + PATIENCE })
     }
 
-    /// Does what is due. False once it is over: then all links are whole.
+    /// Advances the scenario. Returns false once it is over and all links are repaired.
     pub(super) fn act(&mut self, sim: &turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> bool {
         if self.heir_waits.take_if(|until| *until <= sim.elapsed()).is_some() {
             part(sim, machines, &[self.leader, self.companion]);
@@ -64,13 +64,13 @@ impl Usurpation {
         }
     }
 
-    /// What it looks like.
+    /// Describes the current partition.
     pub(super) fn describe(&self, machines: &[Arc<Machine>]) -> String {
         format!("{} and {} are alone", machines[self.leader].name, machines[self.companion].name)
     }
 }
 
-/// Cuts those of one `side` off from the others; whatever is under way between them is lost.
+/// Partitions the machines in `side` from the others. Messages in flight between the partitions are lost.
 pub(super) fn part(sim: &turmoil::Sim<'_>, machines: &[Arc<Machine>], side: &[usize]) {
     for (one, other) in (0..machines.len()).flat_map(|one| (0..one).map(move |other| (one, other))) {
         let [this, that] = [one, other].map(|number| machines[number].name.as_str());

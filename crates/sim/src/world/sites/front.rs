@@ -25,23 +25,23 @@ pub(super) const PORT: u16 = 9000;
 pub(super) const ACCESS_KEY: &str = "SIMULATEDROOTKEY";
 pub(super) const SECRET_KEY: &str = "simulated-root-secret";
 
-/// What a machine answers other sites with.
+/// The S3 endpoint through which a machine serves other sites.
 pub(in crate::world) struct Front {
     dice: Dice,
     pair_failures_max: usize,
     pub(super) link: Mutex<Link>,
-    /// Whether a second scheduler starts now and then, as that of a leader which does not know that it was deposed.
+    /// Whether a second scheduler runs intermittently, like that of a stale leader.
     pub(super) has_rival: AtomicBool,
     sites: Mutex<Option<Arc<Sites>>>,
 }
 
-/// How requests fare.
+/// The state of the link between the sites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Link {
     Sound,
-    /// Some requests and answers are lost, and others are late.
+    /// Some requests and responses are lost, and others are delayed.
     Lossy,
-    /// None arrives, and the answers of those under way are lost.
+    /// No request arrives, and the responses to requests in progress are lost.
     Cut,
 }
 
@@ -51,12 +51,12 @@ impl Front {
         Self { dice: Dice::new(seed), pair_failures_max, link, has_rival, sites: Mutex::new(None) }
     }
 
-    /// The replication of the node that runs now.
+    /// Returns the replication service of the running node.
     pub(super) fn sites(&self) -> Arc<Sites> {
         self.sites.lock().clone().expect("it is there before the door opens")
     }
 
-    /// Starts all that lasts until the machine stops.
+    /// Starts the listener and the replication tasks, which run until the machine stops.
     pub(in crate::world) async fn serve(self: Arc<Self>, env: &Env, node: &Node) -> Result<(), Box<dyn Error>> {
         let (access_key, secret_key) = (AccessKey::parse(ACCESS_KEY)?, SecretKey::parse(SECRET_KEY)?);
         let root = Credential { access_key, secret_key, account: Account::root() };
@@ -96,14 +96,14 @@ impl Front {
                     io::Result::Ok(response)
                 }
             });
-            // Its date would be that of the real clock.
+            // The `Date` header would use the real clock.
             let connection =
                 http1::Builder::new().auto_date_header(false).serve_connection(TokioIo::new(stream), service);
             drop(env.spawn.task("s3 connection", Box::pin(async move { drop(connection.await) })));
         }
     }
 
-    /// How long a request or an answer is late, unless it is lost.
+    /// Returns the delay of a request or response, or an error if it is lost.
     fn travel(&self) -> io::Result<Duration> {
         match (*self.link.lock(), self.dice.below(8)) {
             (Link::Cut, _) | (Link::Lossy, 0) => Err(io::ErrorKind::ConnectionReset.into()),

@@ -29,7 +29,7 @@ use crate::oracle::Violation;
 
 /// The name of the bucket on both sides, and of the site.
 const NAME: &str = "travels";
-/// The side that replicates, and the site.
+/// The indexes of the side that runs the replication and of the remote site.
 const HOME: usize = 0;
 const SITE: usize = 1;
 
@@ -41,13 +41,13 @@ enum Mode {
     LastWriterWins,
 }
 
-/// What users and nemesis share.
+/// The state shared by the users and the nemesis.
 struct Sides {
     mode: Mode,
     machines: Vec<Arc<Machine>>,
     history: Arc<Mutex<History>>,
     watch: Mutex<Watch>,
-    /// Whether old disks were put back. What was deleted may then come back.
+    /// Whether an old disk image was restored. Deleted versions may then reappear.
     has_lost_base: AtomicBool,
 }
 

@@ -10,11 +10,11 @@ use super::front::Link;
 use super::{HOME, Mode, SITE, Sides};
 use crate::dice::Dice;
 
-/// Harms sides and link.
+/// Injects faults into the two sides and their link.
 pub(super) struct Nemesis {
     sides: Arc<Sides>,
     dice: Dice,
-    /// Whether it puts old disks back. In the other worlds nothing that was deleted may come back.
+    /// Whether old disk images are restored. In the other runs, no deleted version may reappear.
     restores: bool,
     images: [Vec<SimFiles>; 2],
     down: Option<usize>,
@@ -43,7 +43,7 @@ impl Nemesis {
                 self.images[side].push(self.sides.machines[side].files().image(self.dice.below(u64::MAX)));
                 format!("the disks of side {side} are copied")
             }
-            // The source of a one-way replication stops for good once it is older than its target.
+            // The source of a one-way replication stops permanently once it is older than its target.
             3 | 4 if !self.images[side].is_empty() && (side, self.sides.mode) != (HOME, Mode::OneWay) => {
                 self.restore(sim, side)
             }
@@ -56,7 +56,7 @@ impl Nemesis {
         self.sides.note(sim.elapsed(), &what);
     }
 
-    /// From now on nothing goes wrong.
+    /// Ends all faults.
     pub(super) fn relent(&mut self, sim: &mut turmoil::Sim<'_>) {
         self.start(sim);
         *self.sides.front(SITE).link.lock() = Link::Sound;
@@ -71,13 +71,13 @@ impl Nemesis {
         format!("side {side} stops")
     }
 
-    /// Starts the machine that is down, if one is.
+    /// Starts the machine that is down, and returns whether there was one.
     fn start(&mut self, sim: &mut turmoil::Sim<'_>) -> bool {
         let side = self.down.take();
         side.inspect(|side| sim.bounce(self.sides.machines[*side].name.as_str())).is_some()
     }
 
-    /// Puts any of a side's old disks back, also those of a history that an earlier restore has left.
+    /// Restores a random disk image of a side. The image may belong to a history that an earlier restore abandoned.
     fn restore(&mut self, sim: &mut turmoil::Sim<'_>, side: usize) -> String {
         self.stop(sim, side);
         let image = self.dice.pick(&Vec::from_iter(&self.images[side])).image(self.dice.below(u64::MAX));
@@ -86,7 +86,7 @@ impl Nemesis {
         let mut watch = self.sides.watch.lock();
         let only_there = &watch.bodies(side) - &watch.bodies(1 - side);
         watch.gone_with_disks.extend(only_there);
-        // Until it runs again, nothing is known to be there.
+        // The side's contents are unknown until it runs again.
         watch.forget(side);
         format!("side {side} gets old disks")
     }

@@ -26,32 +26,32 @@ use crate::world::LOOK_PERIOD;
 use crate::world::client::{read, sleep};
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
-/// An object whose tag goes back and forth, and is changed only while both sides show the same.
+/// The key of an object whose tag is toggled. The tag changes only while both sides agree on it.
 const FLAG: &str = "flag";
-/// How long a user waits for a pass to meet.
+/// How long a user waits for a replication pass to race with.
 const RACE_PATIENCE: Duration = Duration::from_millis(1500);
 const UNANSWERED: &str = "no answer";
-/// How long a status may take before the users go on.
+/// Timeout for a status request during the workload.
 const STATUS_PATIENCE: Duration = Duration::from_millis(300);
 
-/// Who writes.
+/// The workload that writes to both buckets.
 pub(super) struct Users {
     sides: Arc<Sides>,
     dice: Dice,
     told: Mutex<Told>,
 }
 
-/// Bodies are known by their entity tags.
+/// The outcomes reported to the users. Bodies are identified by ETag.
 #[derive(Default)]
 struct Told {
     written: BTreeSet<String>,
-    /// Somebody has tried to replace or delete them.
+    /// Bodies whose replacement or deletion succeeded or had no response.
     given_up: BTreeSet<String>,
-    /// And was told that it has worked.
+    /// Bodies whose replacement or deletion was acknowledged.
     ended: BTreeSet<String>,
-    /// A change of their tags wins over a deletion on the other side.
+    /// Bodies whose tags may have changed. A tag change wins over a deletion on the other side.
     tagged: BTreeSet<String>,
-    /// The tag of the flag, unless its last change had no answer.
+    /// The tag of the flag object, or `None` if its last change was not acknowledged.
     flag: Option<String>,
 }
 
@@ -62,7 +62,7 @@ impl Users {
         Self { sides, dice: Dice::new(seed), told: Mutex::default() }
     }
 
-    /// Makes the bucket, with a null version or two, and has it replicated.
+    /// Creates the bucket with two null versions, and starts its replication.
     pub(super) async fn begin(&self) -> Result<(), Violation> {
         while self.sides.machines.iter().any(|machine| machine.node().is_none()) {
             sleep(LOOK_PERIOD).await;
@@ -91,7 +91,7 @@ impl Users {
         }
     }
 
-    /// Takes steps until virtual time `until`, in bursts, and asks for the status after each.
+    /// Runs steps in bursts until virtual time `until`, and queries the status after each.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
             let side = if self.sides.mode == Mode::OneWay { HOME } else { self.dice.pick(&[HOME, SITE]) };
@@ -113,7 +113,7 @@ impl Users {
         Ok(())
     }
 
-    /// Demands that both sides become the same, with all that nobody has given up and nothing that has ended.
+    /// Requires that both sides converge, that no live body is lost, and that no deleted body reappears.
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
         for side in [HOME, SITE] {
             while self.set_quota(side, None).await.is_err() && turmoil::elapsed() < deadline {
@@ -125,7 +125,7 @@ impl Users {
         let (told, watch) = (self.told.lock(), self.sides.watch.lock());
         let (there, has_lost_base) = (watch.bodies(HOME), self.sides.has_lost_base.load(Ordering::Relaxed));
         let excuses = [&there, &told.given_up, &losers, &watch.gone_with_disks];
-        // Conflicts, and the snapshots that keep them, go back with the disks too.
+        // A restored disk image also rolls back conflicts and the snapshots that preserve them.
         let is_sure = !has_lost_base || self.sides.mode != Mode::LastWriterWins;
         if let Some(lost) = told.written.iter().find(|body| is_sure && excuses.iter().all(|all| !all.contains(*body))) {
             return Err(Violation(format!("{lost} is lost on both sides")));
@@ -150,14 +150,14 @@ impl Users {
         }
     }
 
-    /// Asks for the status, and holds it against what both sides held meanwhile.
+    /// Queries the status, and checks it against the contents of both sides during the query.
     async fn status(&self, patience: Duration) -> Result<Option<TargetStatus>, Violation> {
         self.agreed_flag()?;
         self.sides.watch.lock().mark();
         let front = self.sides.front(HOME);
         let asked = self.at(HOME, async move |_, bucket| front.sites().status(&bucket).await);
         let Ok(Ok(mut status)) = tokio::time::timeout(patience, asked).await else { return Ok(None) };
-        // The watch looks between steps.
+        // The watch updates only between simulation steps.
         sleep(Duration::from_millis(2)).await;
         let (status, [home, site]) = (status.targets.pop(), &self.sides.watch.lock().seen);
         let is_true = |status: &TargetStatus| {
@@ -172,8 +172,8 @@ impl Users {
         }
     }
 
-    /// Writes at the other side, and meets the pass that brings this: just before its write, or right after it with the
-    /// link cut. Chance alone hardly hits these few milliseconds.
+    /// Writes on the other side, then races with the pass that replicates the write. It acts just before the pass
+    /// writes, or just after it with the link cut. Random timing would rarely hit these few milliseconds.
     async fn race(&self, side: usize) -> Outcome<()> {
         let key = self.dice.pick(&KEYS);
         self.put(1 - side, key).await?;
@@ -249,7 +249,7 @@ impl Users {
         Ok(())
     }
 
-    /// The tag of the flag if both sides run and show the same, which must be the one that was set last.
+    /// Returns the flag object's tag if both sides are running and agree on it. It must be the last value set.
     fn agreed_flag(&self) -> Result<Option<String>, Violation> {
         let shown = |side: usize| {
             self.sides.machines[side].node()?;
@@ -267,13 +267,13 @@ impl Users {
         }
     }
 
-    /// A quota of one byte refuses most writes, those of the replication too.
+    /// Sets the bucket quota. A quota of one byte rejects most writes, including those of replication.
     async fn set_quota(&self, side: usize, bytes: Option<u64>) -> Outcome<()> {
         let quota = bytes.map(|bytes| Quota { bytes: Some(bytes), objects: None });
         self.at(side, async move |store, bucket| store.buckets().set_quota(&bucket, quota).await).await
     }
 
-    /// The bodies that are listed as conflicts, each read from where it is said to be kept.
+    /// Returns the ETags of the bodies that lost a conflict. Each is read from the snapshot that should preserve it.
     async fn losers(&self) -> Result<BTreeSet<String>, Violation> {
         let (front, mut losers) = (self.sides.front(HOME), BTreeSet::new());
         let listed = self.at(HOME, async move |_, bucket| front.sites().conflicts(&bucket).await).await;
@@ -289,7 +289,7 @@ impl Users {
         Ok(losers)
     }
 
-    /// Waits for a step that ends `version`.
+    /// Awaits a step that replaces or deletes `version`, and records the outcome.
     async fn end<T>(&self, version: Option<&Version>, step: impl Future<Output = Outcome<T>>) -> Outcome<T> {
         let body = version.and_then(|version| Some(version.etag.as_ref()?.to_string()));
         let outcome = step.await;
@@ -312,7 +312,7 @@ impl Users {
         }
     }
 
-    /// Has the machine of `side` do something with its bucket.
+    /// Runs `work` on the bucket of `side`.
     async fn at<T, E, F>(&self, side: usize, work: impl FnOnce(Store, Bucket) -> F + Send + 'static) -> Outcome<T>
     where
         T: Send + 'static,

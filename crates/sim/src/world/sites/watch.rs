@@ -11,29 +11,29 @@ use store::Etag;
 use super::NAME;
 use crate::world::machine::Machine;
 
-/// All versions of a bucket, in the order in which they are listed.
+/// All versions of a bucket, in listing order.
 pub(super) type Contents = Vec<Version>;
 
-/// A version.
+/// An object version or delete marker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Version {
     pub(super) key: String,
     pub(super) name: VersionName,
-    /// `None` of a delete marker.
+    /// `None` for a delete marker.
     pub(super) etag: Option<Etag>,
     pub(super) tags: BTreeMap<String, String>,
 }
 
-/// What both buckets hold.
+/// The observed contents of both buckets.
 #[derive(Default)]
 pub(super) struct Watch {
-    /// All that each has held since [`Watch::mark`]; the last is what it held when it last ran.
+    /// All contents of each side since [`Watch::mark`]. The last entry is the most recent observation.
     pub(super) seen: [Vec<Contents>; 2],
-    /// The round of each, which changes when a pass begins.
+    /// The replication round of each side, which changes when a pass starts.
     pub(super) rounds: [Option<u64>; 2],
-    /// Of the metadata at the last look.
+    /// The effects hash of each side's metadata at the last observation.
     effects: [Option<[u8; 32]>; 2],
-    /// The bodies that old disks have taken from the only side that had them.
+    /// The bodies that existed on only one side when its old disk image was restored.
     pub(super) gone_with_disks: BTreeSet<String>,
 }
 
@@ -53,13 +53,13 @@ impl Watch {
         }
     }
 
-    /// Takes a side for empty until it is seen again.
+    /// Treats a side as empty until it is observed again.
     pub(super) fn forget(&mut self, side: usize) {
         self.seen[side].push(Contents::new());
         self.effects[side] = None;
     }
 
-    /// Forgets all but the present.
+    /// Discards all observations except the latest.
     pub(super) fn mark(&mut self) {
         self.seen.iter_mut().for_each(|seen| drop(seen.drain(..seen.len().saturating_sub(1))));
     }
@@ -68,7 +68,7 @@ impl Watch {
         self.seen[side].last().cloned().unwrap_or_default()
     }
 
-    /// The entity tags of a side's objects.
+    /// Returns the ETags of a side's objects.
     pub(super) fn bodies(&self, side: usize) -> BTreeSet<String> {
         self.now(side).into_iter().filter_map(|version| Some(version.etag?.to_string())).collect()
     }
