@@ -29,40 +29,40 @@ use crate::config::AcmeConfig;
 use crate::keys::read_text;
 use crate::secret_file::replace_file;
 
-/// Files in each storage directory: the account with its key, and the certificate with its own.
+/// The files in each storage directory for the account and the certificate. Each includes its private key.
 const ACCOUNT: &str = "acme-account.json";
 const CERTIFICATE: &str = "acme-certificate.pem";
 
-/// For one request to the ACME server.
+/// Limits for one request to the ACME server.
 const LIMITS: Limits = Limits { time: Duration::from_secs(60), size: 1024 * 1024 };
 
-/// For the ACME server to look at the names, and to issue the certificate.
+/// Polling policy while the ACME server validates the domains and issues the certificate.
 const RETRIES: RetryPolicy = RetryPolicy::new().timeout(Duration::from_secs(300));
 
-/// Between the first two attempts. Each further pause is four times as long: Let's Encrypt takes five failures an hour.
+/// The initial backoff. It quadruples after each failure, because Let's Encrypt allows five failures per hour.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(6 * 3600);
 
-/// Longest sleep until a renewal: somebody may set the clock meanwhile.
+/// Maximum sleep before the renewal time is checked again, because the clock may be changed.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
 
-/// The member of the account's file that names its ACME server.
+/// The field of the account file that identifies its ACME server.
 #[derive(serde::Deserialize)]
 struct AccountOrigin {
     directory: String,
 }
 
-/// Keeps the certificate of a server fresh.
+/// Obtains and renews the server's certificate.
 pub(crate) struct AcmeCertificate {
     pub(crate) env: Env,
     pub(crate) config: AcmeConfig,
     pub(crate) shown: Arc<Certificates>,
-    /// The storage directories, which keep account and certificate.
+    /// The storage directories, which hold the account and the certificate.
     pub(crate) directories: Vec<PathBuf>,
 }
 
 impl AcmeCertificate {
-    /// Shows clients the certificate that is kept, and has another issued whenever that is due. Never ends.
+    /// Serves the stored certificate, and renews it whenever that is due. Never returns.
     pub(crate) async fn follow(self) {
         let roots = self.env.blocking(Roots::of_system).await;
         let client = Client::new(&self.env, Reach::Everywhere, &roots);
@@ -70,7 +70,7 @@ impl AcmeCertificate {
         if let Some(certificate) = &current {
             self.show(certificate);
         }
-        // Clients see the certificate of another ACME server only until this one has issued its own.
+        // A certificate from a different ACME server is served only until the configured one has issued its own.
         if current.is_some() && !self.is_account_current().await {
             tracing::info!(directory = self.config.directory, "the ACME directory has changed: ordering a certificate");
             current = None;
@@ -110,7 +110,7 @@ impl AcmeCertificate {
         self.shown.replace(vec![certificate.clone()]);
     }
 
-    /// The certificate of an earlier start, if it is for the same names.
+    /// Returns the stored certificate, if it covers all configured domains.
     async fn kept(&self) -> Option<Certificate> {
         let texts = self.read(CERTIFICATE).await;
         let mut certificates = texts.iter().filter_map(|text| Certificate::read(text.as_bytes(), text.as_bytes()).ok());
@@ -124,7 +124,7 @@ impl AcmeCertificate {
         accounts.all(|account| account.directory == self.config.directory)
     }
 
-    /// Has a certificate issued, and keeps it.
+    /// Orders a certificate and stores it.
     async fn order(&self, client: &Client) -> anyhow::Result<Certificate> {
         let (account, credentials) = self.account(client).await?;
         let names: Vec<Identifier> = self.config.domains.iter().cloned().map(Identifier::Dns).collect();
@@ -144,7 +144,7 @@ impl AcmeCertificate {
         Ok(certificate)
     }
 
-    /// Answers the challenges of `order`, and waits until the ACME server has seen the answers.
+    /// Responds to the challenges of `order`, and waits until the ACME server has validated them.
     async fn prove(&self, order: &mut Order) -> anyhow::Result<()> {
         let (mut answers, mut authorizations) = (BTreeMap::new(), order.authorizations());
         while let Some(authorization) = authorizations.next().await {
@@ -170,7 +170,7 @@ impl AcmeCertificate {
         }
     }
 
-    /// The account of the key that is kept, or of a fresh one, and the content of its file.
+    /// Returns the account for the stored key, or for a new key, and the content of its file.
     async fn account(&self, client: &Client) -> anyhow::Result<(Account, Zeroizing<String>)> {
         let texts = self.read(ACCOUNT).await;
         let kept = texts.iter().find_map(|text| serde_json::from_str::<AccountCredentials>(text).ok());
@@ -194,7 +194,7 @@ impl AcmeCertificate {
         Ok((account, credentials))
     }
 
-    /// What the storage directories have under `name`.
+    /// Reads the file `name` from each storage directory that has it.
     async fn read(&self, name: &'static str) -> Vec<Zeroizing<String>> {
         let (files, directories) = (self.env.files.clone(), self.directories.clone());
         let read = move || {
@@ -204,7 +204,7 @@ impl AcmeCertificate {
         self.env.blocking(read).await
     }
 
-    /// Writes `text` into each storage directory. Where that is not possible, the next start has one copy less.
+    /// Writes `text` to each storage directory. Failures are only logged, and leave fewer copies.
     async fn write(&self, name: &'static str, text: Zeroizing<String>) {
         let (files, directories) = (self.env.files.clone(), self.directories.clone());
         let write = move || {
@@ -218,7 +218,7 @@ impl AcmeCertificate {
     }
 }
 
-/// What the ACME server says of each name that it could not reach this server by.
+/// Returns the ACME server's validation errors for each domain.
 async fn refusals(order: &mut Order) -> String {
     let (mut reasons, mut authorizations) = (Vec::new(), order.authorizations());
     while let Some(Ok(mut authorization)) = authorizations.next().await {
@@ -231,7 +231,7 @@ async fn refusals(order: &mut Order) -> String {
     reasons.join("; ")
 }
 
-/// Our own client, as instant-acme asks for one.
+/// Adapts the project's HTTP client to the interface of instant-acme.
 struct AcmeClient(Client);
 
 impl HttpClient for AcmeClient {

@@ -8,14 +8,14 @@ use https::Roots;
 use crate::config::{CertificateFiles, CertificateSource};
 use crate::keys::read_text;
 
-/// Where they are in the directory of certificates.
+/// The subdirectory of the certificate directory that holds the CAs.
 pub(crate) const DIRECTORY: &str = "CAs";
 
-/// Reads them, as PEM one after the other. Keys and notes that lie beside them mean nothing.
+/// Reads the CA certificates and returns them as concatenated PEM. Files without a certificate are ignored.
 ///
 /// # Errors
 ///
-/// What is wrong with a certificate.
+/// Fails if a file cannot be read or a certificate is invalid.
 pub(crate) fn read(files: &dyn Files, config: Option<&CertificateSource>) -> anyhow::Result<Vec<u8>> {
     let mut all = Vec::new();
     let Some(CertificateSource::Files(CertificateFiles::Directory(directory))) = config else { return Ok(all) };
@@ -25,7 +25,7 @@ pub(crate) fn read(files: &dyn Files, config: Option<&CertificateSource>) -> any
     }
     let mut names = files.list(&directory).with_context(|| format!("cannot read {directory:?}"))?;
     names.sort_unstable();
-    // Mounted secrets have everything once more in directories with a leading dot.
+    // Mounted secrets duplicate all files in directories whose names start with a dot.
     for path in names.iter().filter(|name| !name.starts_with('.')).map(|name| directory.join(name)) {
         let is_directory = files.list(&path).is_ok();
         if is_directory {
@@ -41,7 +41,7 @@ pub(crate) fn read(files: &dyn Files, config: Option<&CertificateSource>) -> any
     Ok(all)
 }
 
-/// Those that the machine trusts, and what [`read`] has found.
+/// Returns the system's trusted CAs plus the `authorities` from [`read`].
 pub(crate) async fn roots(env: &env::Env, authorities: &[u8]) -> anyhow::Result<https::Roots> {
     let roots = env.blocking(https::Roots::of_system).await;
     if authorities.is_empty() {

@@ -7,7 +7,7 @@ use cluster::{Health, Verdict};
 use crate::config::KeyPair;
 use crate::keyring::Origin;
 
-/// What there is to say.
+/// The contents of the startup banner.
 pub(crate) struct Banner<'a> {
     pub(crate) address: SocketAddr,
     pub(crate) public_url: Option<&'a str>,
@@ -19,18 +19,18 @@ pub(crate) struct Banner<'a> {
     pub(crate) redundancy: String,
     pub(crate) credentials: &'a KeyPair,
     pub(crate) origin: Origin,
-    /// Where the kept credentials are.
+    /// The location of the stored root credentials.
     pub(crate) kept_in: String,
-    /// Where others join this node's cluster, and the token, which is shown this once.
+    /// The address and token with which other nodes join. The token is shown only once.
     pub(crate) join: Option<(&'a str, &'a str)>,
 }
 
 impl Banner<'_> {
-    /// The text for standard output. The secret is in it only when it was generated just now.
+    /// Returns the text for standard output. It includes the secret key only if this start generated it.
     pub(crate) fn text(&self) -> String {
         let Self { address, public_url, console, has_tls, region, redundancy, credentials, origin, kept_in, join } =
             self;
-        // A client on this machine cannot connect to "any address".
+        // A client cannot connect to the unspecified address.
         let host = if address.ip().is_unspecified() { "127.0.0.1".to_owned() } else { host_of(*address) };
         let scheme = if *has_tls { "https" } else { "http" };
         let own = format!("{scheme}://{host}:{}", address.port());
@@ -70,7 +70,7 @@ Paste into a shell to use the aws CLI or any SDK:
     }
 }
 
-/// Disks and redundancy, and how they stand.
+/// Formats the disk count, the erasure coding profile and the health status.
 pub(crate) fn redundancy(health: &Health, verdict: &Verdict) -> String {
     let (data, parity) = (health.profile.data(), health.profile.parity());
     let count = health.disks.len();

@@ -10,7 +10,7 @@ use s3_client::load::{self, Load, Operation, Report};
 use crate::cli::{BenchArguments, BenchOperation};
 use crate::terminal::plain;
 
-/// Puts the load on the endpoint and prints the report.
+/// Runs the workload against the endpoint and prints the report.
 pub(crate) fn run(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
     ensure!((1..=10_000).contains(&arguments.concurrency), "--concurrency takes 1 to 10000");
     ensure!(0 < arguments.part_size, "--part-size takes at least 1");
@@ -27,7 +27,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A refusal in words instead of XML.
+/// Converts an XML error response into a readable message.
 fn explained(error: s3_client::Error) -> anyhow::Error {
     let (s3_client::Error::Refused { method, path, status, .. }, Some(refusal)) = (&error, error.refusal()) else {
         return error.into();

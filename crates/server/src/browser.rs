@@ -17,7 +17,8 @@ use s3::{Frontend, Logins};
 
 use crate::config::{Config, LoginConfig};
 
-/// The provider and the directory of `config`. `authorities` (PEM) vouch for them besides those of the machine.
+/// Creates the configured OIDC provider and LDAP directory. The CAs in `authorities` (PEM) are trusted in addition to
+/// the system's.
 pub(crate) fn logins(env: &Env, config: &LoginConfig, authorities: &[u8]) -> anyhow::Result<Logins> {
     let provider = |registration| Arc::new(RelyingParty::new(env.clone(), registration, authorities.to_vec()));
     let directory = |config| {
@@ -27,7 +28,7 @@ pub(crate) fn logins(env: &Env, config: &LoginConfig, authorities: &[u8]) -> any
     Ok(Logins { oidc: config.oidc.clone().map(provider), ldap: config.ldap.clone().map(directory).transpose()? })
 }
 
-/// The signed routes of `admin`, and the console as a client of them and of `frontend`.
+/// Adds the console to the signed routes of `admin`. The console is a client of these routes and of `frontend`.
 pub(crate) fn with_console(
     env: &Env,
     config: &Config,
@@ -65,7 +66,8 @@ async fn answer(frontend: &Frontend, console: Arc<Console>, request: Request) ->
     console.answer(browser, Request::from_parts(head, body)).await
 }
 
-/// IAM has `/`, too, and an S3 client that is at the wrong port should not get a page.
+/// Redirects only browsers from `/` to the console. IAM also uses `/`, and an S3 client at the wrong port should not
+/// get a page.
 async fn lead_to_console(request: Request, next: Next) -> Response {
     let accepted = request.headers().get("accept").and_then(|value| value.to_str().ok()).unwrap_or_default();
     let is_visit = request.method() == Method::GET && request.uri() == "/" && accepted.contains("text/html");

@@ -19,29 +19,29 @@ use crate::authorities;
 use crate::config::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
 use crate::keys::read_text;
 
-/// How often the files are read again: whoever renews certificates does so days before they expire.
+/// Interval between reloads of the files. Certificates are normally renewed days before they expire.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// Names of the files in a directory of certificates, as MinIO has them.
+/// The file names in a certificate directory, as in MinIO.
 const CERTIFICATE: &str = "public.crt";
 const KEY: &str = "private.key";
 
-/// A certificate and its key as they are written.
+/// A certificate and its private key, as PEM text.
 #[derive(PartialEq, Eq)]
 struct Pair {
-    /// Where the certificate is.
+    /// The path of the certificate file.
     path: PathBuf,
     certificate: Zeroizing<String>,
     key: Zeroizing<String>,
 }
 
-/// What clients are shown, and where it comes from.
+/// The server's certificates and their source.
 pub(crate) struct KeptCertificates {
     shown: Arc<Certificates>,
     source: Source,
-    /// Vouch for clients.
+    /// The CAs that sign client certificates.
     client_authorities: Option<Roots>,
-    /// Would end the process if nobody took it.
+    /// The SIGHUP handler. Without it, the signal would terminate the process.
     hangup: Signal,
 }
 
@@ -51,12 +51,11 @@ enum Source {
 }
 
 impl KeptCertificates {
-    /// Reads the files that `config` names. Until an ACME server has issued a certificate, clients are shown one that
-    /// vouches for itself.
+    /// Reads the files that `config` names. With ACME, a self-signed certificate is served until one is issued.
     ///
     /// # Errors
     ///
-    /// What is wrong with them.
+    /// Fails if a file cannot be read or is invalid.
     pub(crate) fn open(env: &Env, config: &TlsConfig) -> anyhow::Result<Self> {
         let hangup = signal(SignalKind::hangup()).context("cannot install a signal handler")?;
         let (certificates, source) = match &config.certificates {
@@ -76,16 +75,17 @@ impl KeptCertificates {
         Ok(Self { shown: Arc::new(Certificates::new(certificates)), source, client_authorities, hangup })
     }
 
-    /// What makes connections secure with them.
+    /// Returns a TLS acceptor that uses these certificates.
     ///
     /// # Errors
     ///
-    /// When the system gives no random numbers.
+    /// Fails if the system provides no random numbers.
     pub(crate) fn acceptor(&self, env: &Env) -> anyhow::Result<TlsAcceptor> {
         Ok(TlsAcceptor::from(self.shown.clone().config(env.clock.clone(), self.client_authorities.as_ref())?))
     }
 
-    /// Keeps them fresh until `shutdown`. What comes from an ACME server is kept in `directories`.
+    /// Reloads or renews the certificates until `shutdown`. The ACME account and certificate are stored in
+    /// `directories`.
     pub(crate) async fn follow(self, env: Env, directories: Vec<PathBuf>, shutdown: CancellationToken) {
         let Self { shown, source, hangup, .. } = self;
         let following: Pin<Box<dyn Future<Output = ()> + Send>> = match source {
@@ -99,7 +99,7 @@ impl KeptCertificates {
     }
 }
 
-/// Tells the admin API which certificates are shown at the moment.
+/// Returns a function through which the admin API lists the current certificates.
 pub(crate) fn reader(kept: Option<&KeptCertificates>) -> Arc<dyn Fn() -> Vec<activity::Certificate> + Send + Sync> {
     let Some(kept) = kept else { return Arc::new(Vec::new) };
     let (certificates, acme) = (kept.shown.clone(), matches!(kept.source, Source::Acme(_)));
@@ -112,18 +112,18 @@ pub(crate) fn reader(kept: Option<&KeptCertificates>) -> Arc<dyn Fn() -> Vec<act
     Arc::new(move || certificates.shown().iter().map(describe).collect())
 }
 
-/// Files with certificates, and what is known of them.
+/// The certificate files and the result of their last read.
 struct ReadFiles {
     config: CertificateFiles,
-    /// What was in them when they were read last.
+    /// The contents at the last successful read.
     read: Vec<Pair>,
-    /// Why that was not possible the last time.
+    /// The error of the last read, if it failed.
     failure: Option<String>,
 }
 
 impl ReadFiles {
-    /// Follows the files; a SIGHUP has them read at once. What cannot be used is logged once, and clients go on seeing
-    /// what they saw. Never ends.
+    /// Reloads the files periodically, and immediately on SIGHUP. An unusable file is logged once, and the previous
+    /// certificates stay in use. Never returns.
     async fn follow(mut self, env: Env, shown: Arc<Certificates>, mut hangup: Signal) {
         loop {
             tokio::select! {
@@ -171,7 +171,7 @@ fn read(files: &dyn Files, config: &CertificateFiles) -> anyhow::Result<Vec<Pair
     };
     let mut names = files.list(directory).with_context(|| format!("cannot read {directory:?}"))?;
     names.sort_unstable();
-    // Mounted secrets have everything once more in directories with a leading dot.
+    // Mounted secrets duplicate all files in directories whose names start with a dot.
     let inner = names.iter().filter(|name| !name.starts_with('.') && *name != authorities::DIRECTORY);
     let inner = inner.map(|name| directory.join(name));
     let mut pairs = Vec::new();
@@ -187,7 +187,7 @@ fn read(files: &dyn Files, config: &CertificateFiles) -> anyhow::Result<Vec<Pair
     Ok(pairs)
 }
 
-/// The certificates in `pairs`.
+/// Parses the certificates in `pairs`, and updates the expiry metric.
 fn parse(pairs: &[Pair]) -> anyhow::Result<Vec<Certificate>> {
     let certificates = pairs.iter().map(|pair| {
         let read = Certificate::read(pair.certificate.as_bytes(), pair.key.as_bytes());
@@ -198,7 +198,7 @@ fn parse(pairs: &[Pair]) -> anyhow::Result<Vec<Certificate>> {
     Ok(certificates)
 }
 
-/// Has the metrics say when the first of `certificates` expires.
+/// Sets the expiry metric to the earliest expiry among `certificates`.
 pub(crate) fn tell_expiry(certificates: &[Certificate]) {
     if let Some(first) = certificates.iter().map(Certificate::expires).min() {
         #[expect(clippy::cast_precision_loss, reason = "a date in seconds")]

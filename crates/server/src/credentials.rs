@@ -22,8 +22,8 @@ pub(crate) static ROOT: SecretFile<KeyPair> = SecretFile {
     decode,
 };
 
-/// The file in one of `directories` that has just this `pair`: there are others where it was set, or comes from another
-/// node.
+/// Returns the credentials file in `directories` that contains exactly `pair`. The files may differ from `pair` if it
+/// was configured or came from another node.
 pub(crate) fn file_of(env: &Env, directories: &[PathBuf], pair: &KeyPair) -> Option<PathBuf> {
     let is_same = |path: &PathBuf| {
         let kept = read_text(env.files.as_ref(), path).ok().and_then(|text| decode(text.as_bytes()));
@@ -42,7 +42,7 @@ struct CredentialsFile {
     secret_key: String,
 }
 
-/// 20 characters as AWS's keys have, and a secret of 240 random bits.
+/// Generates an access key of 20 characters, like those of AWS, and a secret of 240 random bits.
 fn generate(env: &Env) -> KeyPair {
     const ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
     let mut random = [0; 17 + 30];

@@ -2,27 +2,27 @@
 
 use s3::Limits;
 
-/// What the metadata has open at most: packs, log segments and what is written for a moment.
+/// Maximum number of open metadata files: packs, log segments and temporary files.
 const METADATA_FILES: usize = 320;
 
-/// What a disk has open besides the extents that it reads.
+/// Open files per disk, besides the extents that it reads.
 const DISK_FILES: usize = 16;
 
-/// Extents that a disk keeps open where there are enough descriptors.
+/// Maximum number of extents that a disk keeps open, given enough descriptors.
 const EXTENTS_MAX: usize = 256;
 
-/// The shares of the descriptors that the process may have. Those of the store are kept back: clients get what is left,
-/// and more of them wait to be accepted.
+/// The division of the process's file descriptors. The store's share is reserved first, and clients get the rest.
+/// Additional connections wait to be accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Descriptors {
     /// Files that each disk may keep open for reading.
     pub(crate) disk_files_max: usize,
-    /// Connections of clients to one address.
+    /// Maximum number of client connections per listener.
     pub(crate) connections_max: usize,
 }
 
 impl Descriptors {
-    /// Shares `limit` among the store, on so many disks, its clients, and other nodes.
+    /// Divides `limit` among a store with `disk_count` disks, its clients and other nodes.
     pub(crate) fn share(limit: u64, disk_count: usize) -> Self {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let disk_count = disk_count.max(1);
@@ -31,12 +31,12 @@ impl Descriptors {
         let disk_files_max = (store.saturating_sub(METADATA_FILES.min(store / 2)) / disk_count)
             .saturating_sub(DISK_FILES)
             .clamp(4, EXTENTS_MAX);
-        // As many go to the other listeners, and to connections to other nodes.
+        // The other half is for the other listeners and for connections to other nodes.
         let connections_max = ((limit - store) / 2).clamp(16, Limits::default().connections_max);
         Self { disk_files_max, connections_max }
     }
 
-    /// The limits of a listener for clients. Half of them may pause.
+    /// Returns the limits of a client listener. Half of its connections may be paused.
     pub(crate) fn limits(self) -> Limits {
         Limits { connections_max: self.connections_max, pauses_max: self.connections_max / 2, ..Limits::default() }
     }

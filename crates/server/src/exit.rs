@@ -8,16 +8,16 @@ use anyhow::Context;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
-/// Refused, failed, or a question whose answer is no.
+/// The command was rejected or failed, or a check had a negative result.
 pub(crate) const NO: u8 = 1;
 
-/// Settings that cannot be. What the command line parser finds wrong by itself ends the same way.
+/// A usage or configuration error. The command line parser exits with the same code.
 pub(crate) const WRONG_USE: u8 = 2;
 
-/// Ended at once by a second Ctrl-C or SIGTERM, as shells number it.
+/// Terminated by Ctrl-C after an earlier Ctrl-C or SIGTERM. Shells use the same code for SIGINT.
 pub(crate) const CUT_SHORT: u8 = 130;
 
-/// What people are told of it.
+/// The exit codes with their descriptions for users.
 pub(crate) const TABLE: [(u8, &str); 4] = [
     (0, "done, or the answer is yes"),
     (NO, "refused or failed, or the answer is no, as when a check finds problems"),
@@ -25,16 +25,16 @@ pub(crate) const TABLE: [(u8, &str); 4] = [
     (CUT_SHORT, "ended at once by a second Ctrl-C"),
 ];
 
-/// The code of a question that is answered.
+/// Returns the exit code for the result of a yes-or-no check.
 pub(crate) fn answer(is_yes: bool) -> ExitCode {
     if is_yes { ExitCode::SUCCESS } else { ExitCode::from(NO) }
 }
 
-/// Has Ctrl-C end the process at once when it has been asked to end before, whatever it waits for. What was
-/// acknowledged is durable, as after any crash. Returns what tells whether it has been asked.
+/// Makes Ctrl-C terminate the process immediately if a shutdown was already requested. Acknowledged writes stay
+/// durable, as after any crash. Returns the flag that records a shutdown request.
 pub(crate) fn end_on_second_interrupt() -> anyhow::Result<Arc<AtomicBool>> {
     let asked = Arc::new(AtomicBool::new(false));
-    // In this order: the first one must not find itself.
+    // The order matters: the first signal must test the flag before it sets the flag.
     flag::register_conditional_shutdown(SIGINT, CUT_SHORT.into(), asked.clone())
         .and_then(|_| flag::register(SIGINT, asked.clone()))
         .and_then(|_| flag::register(SIGTERM, asked.clone()))

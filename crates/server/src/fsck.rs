@@ -14,18 +14,18 @@ use crate::fsck_keys::KeyReport;
 use crate::stack::{Stack, StackConfig};
 use crate::terminal::{self, Tone, plain};
 
-/// What a check found, and what it could not look at.
+/// The findings of a check, and the disks that it could not examine.
 #[derive(Serialize)]
 struct Checked {
     #[serde(flatten)]
     report: FsckReport,
     #[serde(flatten)]
     keys: KeyReport,
-    /// Disks that are neither named nor where they were.
+    /// Disks that were not given and are not at their last known path.
     missing_disks: Vec<MissingDisk>,
     #[serde(skip)]
     disk_count: usize,
-    /// Shards that a stripe can do without.
+    /// Number of shards that a stripe can lose.
     #[serde(skip)]
     parity: usize,
 }
@@ -38,7 +38,7 @@ struct MissingDisk {
 
 /// Checks the directories and prints the report.
 pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
-    // Which disks are missing is in the report. Raft would report each other node as unreachable.
+    // The report already lists missing disks. Raft would log every other node as unreachable.
     crate::logging::start(None, "error,cluster::disks=off,openraft=off")?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
@@ -77,7 +77,7 @@ impl Checked {
         })
     }
 
-    /// Whether the disks that are missing may have all that a stripe lacks.
+    /// Returns whether the missing disks could hold enough shards to recover the stripe.
     fn explains(&self, problem: &Problem) -> bool {
         match problem {
             Problem::Stripe { missing, corrupt, unreachable, .. } => {
@@ -137,7 +137,7 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
     Ok(text)
 }
 
-/// The last line. It promises a repair only where the server can make one.
+/// Formats the final status line. It promises a repair only if the server can perform one.
 fn verdict(Checked { report, missing_disks, keys, .. }: &Checked) -> String {
     let has_damage = 0 < report.missing_shards + report.corrupt_shards;
     let (tone, title, advice) = if report.is_clean() && keys.is_clean() {
@@ -158,7 +158,7 @@ fn verdict(Checked { report, missing_disks, keys, .. }: &Checked) -> String {
     format!("{}: {advice}", tone.paint(title))
 }
 
-/// Which disks there should be besides.
+/// Formats the list of missing disks.
 fn missing_disks(checked: &Checked) -> Result<String, std::fmt::Error> {
     let mut text = String::new();
     if checked.missing_disks.is_empty() {

@@ -32,7 +32,7 @@ impl KeyReport {
     /// Fails if the key file or the metadata cannot be read.
     pub(crate) async fn check(stack: &Stack, key_file: Option<&Path>) -> anyhow::Result<Self> {
         let env = Env::real();
-        // A random key decrypts nothing, so all that needs the lost one is reported.
+        // A random key decrypts nothing, so every version that needs the lost key is reported.
         let master = stored_master_key(&env, &stack.cluster).await?.unwrap_or_else(|| (MASTER.generate)(&env));
         let service = key_file.map(|path| KeyServiceConfig::File(path.to_owned()));
         let config = KeysConfig { service, s3_key: None, lost_keys: Vec::new() };

@@ -23,7 +23,7 @@ use crate::secret_file::SecretFile;
 use crate::shell::with_shell;
 use crate::terminal;
 
-/// The key that encrypts where no named key is asked for.
+/// The master key, which is used when no named key is requested.
 pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
     what: "master key of encryption",
     file_name: "encryption-key.toml",
@@ -34,7 +34,7 @@ pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
     decode,
 };
 
-/// No sensible file of keys, tokens or certificates is larger.
+/// Maximum size of a key, token or certificate file, in bytes.
 const FILE_SIZE_MAX: u64 = 1024 * 1024;
 
 /// `key create` waits about 30 seconds for others that write the same file.
@@ -57,11 +57,12 @@ fn decode(bytes: &[u8]) -> Option<MasterKey> {
     MasterKey::parse(&file.master_key).ok()
 }
 
-/// What wraps the keys of objects, as `config` says. `authorities` (PEM) vouch for a Vault that has none of its own.
+/// Builds the envelope encryption that wraps object keys. The CAs in `authorities` (PEM) are trusted for a Vault
+/// without its own CA file.
 ///
 /// # Errors
 ///
-/// What is wrong with the files that it names.
+/// Fails if a file or setting in `config` is unusable.
 pub(crate) fn envelopes(
     env: &Env,
     master: MasterKey,
@@ -105,11 +106,11 @@ pub(crate) fn local_keys(env: &Env, config: Option<&KeyServiceConfig>) -> anyhow
     }
 }
 
-/// The text of a small file.
+/// Reads a small UTF-8 file.
 ///
 /// # Errors
 ///
-/// What is wrong with the file.
+/// Fails if the file is unreadable, too large or not UTF-8.
 pub(crate) fn read_text(files: &dyn Files, path: &Path) -> anyhow::Result<Zeroizing<String>> {
     let reading = || format!("cannot read {path:?}");
     let file = files.open(path, OpenMode::Read).with_context(reading)?;
@@ -129,7 +130,7 @@ pub(crate) fn read_text(files: &dyn Files, path: &Path) -> anyhow::Result<Zeroiz
 ///
 /// # Errors
 ///
-/// What is wrong with the file.
+/// Fails if the key name is invalid, or if the key file cannot be read or written.
 pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
     let env = Env::real();
     let (name, key_file, json) = match &arguments.action {
@@ -155,12 +156,12 @@ pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Adds a fresh key to the file at `path`, which is made if there is none.
+/// Adds a new key to the file at `path`, and creates the file if needed.
 ///
 /// The key is appended under a lock. The file keeps its owner and its links, and no earlier key is rewritten.
 fn create(env: &Env, path: &Path, name: &str) -> anyhow::Result<()> {
     let (files, writing) = (env.files.as_ref(), || format!("cannot write {path:?}"));
-    // The lock creates the file, which a bad name must not do.
+    // Validate the name first, because taking the lock creates the file.
     KeyFile::addition("", name, env.entropy.as_ref())?;
     let _lock = lock(files, path).with_context(writing)?;
     let text = read_text(files, path)?;
@@ -190,7 +191,7 @@ fn lock(files: &dyn Files, path: &Path) -> anyhow::Result<Box<dyn FileLock>> {
     bail!("another process has locked it")
 }
 
-/// The group keeps its access, because the server may read the file through it.
+/// Removes the permissions of others. The group keeps its access, because the server may read the file through it.
 #[expect(clippy::disallowed_methods, reason = "`Files` has no permissions")]
 fn hide_from_others(path: &Path) -> std::io::Result<()> {
     let mode = std::fs::metadata(path)?.permissions().mode();

@@ -16,7 +16,7 @@ use crate::cli::{LoginArguments, ServiceArguments};
 use crate::keys::read_text;
 use crate::{config, terminal};
 
-/// How long the user has, and how often the console is asked meanwhile.
+/// Timeout for the login. The console is polled every `PERIOD` until then.
 const WAIT_MAX: Duration = Duration::from_secs(600);
 const PERIOD: Duration = Duration::from_secs(1);
 const LIMITS: Limits = Limits { time: Duration::from_secs(30), size: 64 << 10 };
@@ -55,7 +55,7 @@ async fn wait_for_grant(arguments: &LoginArguments) -> anyhow::Result<Grant> {
     };
     let client = Client::new(&env, Reach::Everywhere, &roots);
     let login = TerminalLogin { secret: format!("{:032x}{:032x}", env.random_u128(), env.random_u128()) };
-    // Nobody is sent to an address at which there is no console.
+    // Check that the address serves a console before directing the user to it.
     ask(&client, url, &login).await?;
     eprintln!("Open this address in a browser:\n\n  {url}{}\n\nand enter the code {}", login.path(), login.code());
     let deadline = env.clock.monotonic() + WAIT_MAX;
@@ -79,7 +79,7 @@ async fn ask(client: &Client, url: &str, login: &TerminalLogin) -> anyhow::Resul
     }
 }
 
-/// Quoted, as a shell evaluates what the server has said.
+/// Formats `export` commands. The values come from the server, and are quoted because a shell evaluates them.
 fn exports(grant: &Grant) -> String {
     let variables = [
         ("ENDPOINT_URL", &grant.endpoint),

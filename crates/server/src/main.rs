@@ -49,8 +49,8 @@ use std::process::ExitCode;
 
 use cli::{Cli, Command};
 
-/// glibc's allocator gives each thread an arena of its own and takes little back from them: a node under mixed load
-/// grew to half as much again, and went on growing.
+/// jemalloc replaces glibc's allocator, which gives each thread an arena and reclaims little from them. With glibc, a
+/// node under mixed load grew by 50% and kept growing.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -21,7 +21,7 @@ pub(crate) fn print_completions(shell: Shell) -> ExitCode {
 ///
 /// # Errors
 ///
-/// What is wrong with the directory.
+/// Fails if the directory cannot be written.
 pub(crate) fn write(directory: &Path) -> anyhow::Result<ExitCode> {
     let written = clap_mangen::generate_to(Cli::described(), directory);
     written

@@ -14,16 +14,16 @@ use cli::{Afterwards, FolderNames, PatternScope, RemoveOptions};
 use crate::cli::{Openness, ShellCommand, With};
 use crate::shell::{carry_out, copy, mirror, remove_options, with_shell};
 
-/// Flags that change nothing here.
+/// Flags that are accepted and ignored.
 const IGNORED: [&str; 5] = ["--quiet", "-q", "--no-color", "--disable-pager", "--dp"];
 
 /// Flags that `mc` takes in any position.
 const GLOBAL: [&str; 2] = ["--json", "--insecure"];
 
-/// Those of `alias set` with a value: requests are always signed by version 4, with the bucket in the path.
+/// Ignored flags of `alias set` that take a value. Requests always use Signature Version 4 and path-style addressing.
 const IGNORED_OF_ALIAS: [&str; 3] = ["--api", "--path", "--lookup"];
 
-/// How commands begin in some release of `mc`, and how here.
+/// Command prefixes from various releases of `mc`, and their equivalents here.
 const SYNONYMS: [(&str, &str); 7] = [
     ("config host", "alias"),
     ("alias add", "alias set"),
@@ -94,12 +94,12 @@ struct Target {
     place: String,
 }
 
-/// Whether the first of `words` names the program `mc`.
+/// Returns whether the first of `words` is the program name `mc`.
 pub(crate) fn is_called(words: &[OsString]) -> bool {
     words.first().is_some_and(|program| Path::new(program).ends_with("mc"))
 }
 
-/// Carries out a command line of `mc`.
+/// Runs an `mc` command line.
 pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
     let done = |()| ExitCode::SUCCESS;
     match Mc::parse_from(normalized(words)) {
@@ -153,7 +153,7 @@ pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// `words` without what is ignored, in the newest spelling, and with global flags where our commands take them.
+/// Removes ignored flags, replaces synonyms, and moves global flags to where the parser accepts them.
 fn normalized(mut words: Vec<OsString>) -> Vec<OsString> {
     let literal = words.split_off(words.iter().position(|word| word == "--").unwrap_or(words.len()));
     let global = Vec::from_iter(GLOBAL.map(OsString::from).into_iter().filter(|flag| words.contains(flag)));

@@ -10,66 +10,63 @@ use s3::Limits;
 
 const MIB: u64 = 1 << 20;
 
-/// What everything takes at its usual size, the program and what the allocator cannot give back included, without the
-/// disks.
+/// The default total without the disks. It includes the program and the memory that the allocator cannot release.
 const USUAL: u64 = 768 * MIB;
 
-/// What a disk adds: as much may wait to be written to it, or be read, as two queues hold, and half of it is for its
-/// index.
+/// The default addition per disk: half for its read and write queues, and half for its index.
 const DISK: u64 = 256 * MIB;
 
-/// What is kept of objects that are read often: so much, and as much again for each disk, less what a server cannot do
-/// without.
+/// The base size of the read cache. Each disk adds the same amount, and the sum is scaled down to leave out `MINIMUM`.
 const SHARD_CACHE: u64 = 64 * MIB;
 
-/// The part of the machine's memory that a server takes for what is read often, unless it is told how much it may have.
+/// Without `--memory`, the read cache grows until the server uses the machine's memory divided by this number.
 const MACHINE_SHARE: u64 = 4;
 
-/// Below this a server cannot work: `test_memory.py` tries it in a control group.
+/// The minimum that a server needs. `test_memory.py` tests it in a control group.
 pub(crate) const MINIMUM: u64 = 256 * MIB;
 
-/// Bytes that a connection takes, with TLS in front of it or not.
+/// Bytes per connection, with or without TLS.
 const CONNECTION: usize = 16 << 10;
 
-/// A budget may not be smaller than what must pass through it at once.
+/// The minimum budget of a component. A budget must hold everything that passes through it at once.
 const PART_MIN: usize = 8 << 20;
 
-/// One query of S3 Select, with the window of a decompressor.
+/// The minimum for S3 Select: one query, including the window of a decompressor.
 const QUERIES_MIN: usize = 16 << 20;
 
-/// The index of a disk works with less than other parts need: the rest of it lies on the disk.
+/// The minimum for a disk's index. It is lower than for other components, because the index spills to disk.
 const INDEX_MIN: usize = 1 << 20;
 
-/// The memory of the process, and how its parts share it.
+/// The memory budget of the process, and its division among components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Memory {
-    /// For everything together but `spare`, in bytes.
+    /// The total without `spare`, in bytes.
     size: u64,
-    /// What would be the usual size.
+    /// The default total for this number of disks.
     usual: u64,
-    /// What there is besides for objects that are read often.
+    /// Additional memory for the read cache.
     spare: u64,
 }
 
-/// How much memory there is, in bytes, as far as the system says.
+/// The memory that the system reports, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct System {
-    /// What control groups allow.
+    /// The control group limit.
     pub(crate) allowed: Option<u64>,
-    /// What the machine has.
+    /// The machine's physical memory.
     pub(crate) installed: Option<u64>,
 }
 
 impl System {
-    /// What the system says now.
+    /// Reads the current values from the system.
     pub(crate) fn read() -> Self {
         Self { allowed: env::memory_allowed(), installed: env::memory_installed() }
     }
 }
 
 impl Memory {
-    /// As much as is `wanted`, or the usual size for so many disks; never more than the system has `allowed`, and never
-    /// less than what a server needs.
+    /// Creates a budget of `wanted` bytes, or the default for `disk_count` disks. It is capped at the control group
+    /// limit, but is never below the minimum.
     pub(crate) fn new(wanted: Option<u64>, system: System, disk_count: usize) -> Self {
         let usual = USUAL + DISK * disk_count as u64;
         let size = wanted.unwrap_or(usual).min(system.allowed.unwrap_or(u64::MAX)).max(MINIMUM);
@@ -78,12 +75,12 @@ impl Memory {
         Self { size, usual, spare: share.saturating_sub(size) }
     }
 
-    /// What everything together may take, in bytes.
+    /// Returns the total budget, in bytes.
     pub(crate) fn total(self) -> u64 {
         self.size + self.spare
     }
 
-    /// What a part gets whose usual size is `usual`, in bytes.
+    /// Returns the budget of a component whose default size is `usual`, in bytes.
     pub(crate) fn share(self, usual: usize) -> usize {
         self.share_above(usual.min(PART_MIN), usual)
     }
@@ -93,7 +90,7 @@ impl Memory {
         usize::try_from(share).unwrap_or(usize::MAX).max(minimum)
     }
 
-    /// What the objects get that are read often, in bytes: their share of what is more than the minimum.
+    /// Returns the size of the read cache, in bytes: its share of the memory above the minimum, plus `spare`.
     pub(crate) fn shard_cache(self) -> usize {
         let disks = (self.usual - USUAL) / DISK;
         let usual = usize::try_from(SHARD_CACHE * (1 + disks)).unwrap_or(usize::MAX);
@@ -101,7 +98,7 @@ impl Memory {
         share.saturating_add(usize::try_from(self.spare).unwrap_or(usize::MAX))
     }
 
-    /// Gives the metadata and the disks their shares.
+    /// Sets the budgets of the metadata and the disks.
     pub(crate) fn limit_cluster(self, config: &mut ClusterConfig) {
         let meta = &mut config.meta;
         for part in [
@@ -114,12 +111,12 @@ impl Memory {
             *part = self.share(*part);
         }
         config.disk_index_bytes = self.share_above(INDEX_MIN, config.disk_index_bytes);
-        // Longer queues than usual would only keep callers waiting for longer.
+        // Queues longer than the default would only add latency.
         let queue = self.share(config.disk_queue_bytes as usize);
         config.disk_queue_bytes = u32::try_from(queue).unwrap_or(u32::MAX).min(config.disk_queue_bytes);
     }
 
-    /// Gives the clients of one address their share.
+    /// Scales the limits of one client listener.
     pub(crate) fn limit_clients(self, limits: Limits) -> Limits {
         let connections = self.share(limits.connections_max * CONNECTION) / CONNECTION;
         let connections_max = connections.min(limits.connections_max);

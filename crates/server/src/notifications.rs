@@ -10,7 +10,7 @@ use store::Store;
 use crate::authorities;
 use crate::config::Config;
 
-/// The task may be aborted at any time: what is not acknowledged is sent again.
+/// Starts the notifier. Its task may be aborted at any time, because unacknowledged events are sent again.
 pub(crate) async fn start(
     env: &Env,
     config: &Config,

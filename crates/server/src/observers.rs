@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::ObserversConfig;
 
-/// Those that are configured, with their tasks.
+/// The configured observers and their tasks.
 #[derive(Default)]
 pub(crate) struct Observers {
     pub(crate) all: Vec<Arc<dyn Observer>>,
@@ -21,7 +21,7 @@ pub(crate) struct Observers {
 }
 
 impl Observers {
-    /// `authorities` (PEM) may vouch for receivers, besides those that the machine trusts.
+    /// Starts the configured observers. The CAs in `authorities` (PEM) are trusted in addition to the system's.
     pub(crate) async fn start(
         env: &Env,
         config: &ObserversConfig,
@@ -49,7 +49,7 @@ impl Observers {
         Ok(observers)
     }
 
-    /// Keeps or sends what is left. For when the last request is answered.
+    /// Flushes the remaining records and joins the tasks. Call it after the last request has completed.
     pub(crate) async fn stop(self) -> anyhow::Result<()> {
         self.stop.cancel();
         for task in self.tasks {

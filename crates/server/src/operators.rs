@@ -71,7 +71,7 @@ pub(crate) fn keep_history(env: &Env, state: &AdminState) -> env::Task {
     env.spawn.task("history", Box::pin(async move { history.record(clock.as_ref(), &cluster).await }))
 }
 
-/// The admin API, what earlier releases ask instead of it, and IAM for `stonecrop admin user` and its like.
+/// Returns the routes of the admin API, of its earlier version, and of IAM for commands such as `stonecrop admin user`.
 pub(crate) fn routes(frontend: &Arc<Frontend>, state: AdminState) -> Router {
     let commands = s3::signed(frontend.clone(), admin::command_routes(state.clone()));
     let refuse = |error: &s3::Error| admin::refuse(error.code().status(), error.code().as_str(), error.message());

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::cli::RecoverArguments;
 use crate::terminal;
 
-/// Tells what the stopped node knows, and has it take over if it was told to.
+/// Prints the Raft state of the stopped node. With `--take-over`, also makes it the only voter.
 pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     crate::logging::start(None, "error")?;
     let runtime =
@@ -29,7 +29,7 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// How the node stood before it took over.
+/// Performs the takeover if requested, and returns the node's log state from before it.
 async fn recover(node: &StoppedNode, take_over: bool) -> cluster::Result<Standing> {
     let standing = node.standing()?;
     if take_over {

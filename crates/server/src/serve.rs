@@ -43,7 +43,7 @@ use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
 use crate::supervisor;
 
-/// How long the token that the first start prints admits nodes.
+/// Lifetime of the join token that the first start prints.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
 /// Runs a server until a signal ends it.
@@ -86,7 +86,7 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// What there is for the parts of the server to share.
+/// The resources that the server's components share.
 #[derive(Clone, Copy)]
 struct Resources {
     descriptors: Descriptors,
@@ -94,18 +94,18 @@ struct Resources {
 }
 
 impl Resources {
-    /// The limits of a listener for clients.
+    /// Returns the limits of a client listener.
     fn limits(self) -> Limits {
         self.memory.limit_clients(self.descriptors.limits())
     }
 }
 
-/// How a server ended that has closed everything.
+/// The reason that a server shut down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    /// It was asked to.
+    /// A signal or a fatal failure ended it.
     Asked,
-    /// It can serve again what it could not, once it has started again.
+    /// The disks are writable again, and the server must restart to use them.
     Again,
 }
 
@@ -113,7 +113,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let certificates = config.tls.as_ref().map(|tls| KeptCertificates::open(&env, tls)).transpose()?;
     let authorities = authorities::read(env.files.as_ref(), config.tls.as_ref().map(|tls| &tls.certificates))?;
     let acceptor = certificates.as_ref().map(|certificates| certificates.acceptor(&env)).transpose()?;
-    // Bound before anything else: a taken port must not cost a recovery. Requests wait until all is ready.
+    // Bind first, so that a port conflict fails before a long recovery. Requests wait until the server is ready.
     let limits = resources.limits();
     let listener = bind(config.addresses.s3, "--address").await?;
     let admin_listener = match config.addresses.admin {
@@ -132,7 +132,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let mut signals = Signals::install()?;
     let opened = tokio::select! {
         opened = open(&env, &config, &authorities, resources) => opened?,
-        // A start may wait for other nodes; whatever it has done, a later one goes on with.
+        // A start may wait for other nodes. It is safe to interrupt, because the next start resumes it.
         () = signals.end() => {
             tracing::info!("stopped before the start was complete");
             return Ok(End::Asked);
@@ -241,7 +241,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         return Err(failure).context("this node can serve nobody any more: start it again");
     }
     match end {
-        // What could not be written is no news.
+        // Write errors are expected here, because the disks were not writable.
         End::Again => drop(closed.inspect_err(|error| tracing::debug!(%error, "closed as it was"))),
         End::Asked => closed?,
     }
@@ -249,16 +249,16 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     Ok(end)
 }
 
-/// What serves requests, once all that a start needs has been decided.
+/// The components that serve requests, after startup has completed.
 struct Opened {
-    /// With the clock of the cluster: a wrong one must not lock clients out of one of several nodes.
+    /// Uses the cluster's clock, so that a wrong local clock does not lock clients out of one node.
     env: Env,
     stack: Stack,
     /// The node's storage directories that are in service.
     directories: Vec<PathBuf>,
     pair: KeyPair,
     origin: Origin,
-    /// Admits other nodes; made by the first start of a cluster.
+    /// The join token, created by the first start of a cluster.
     token: Option<String>,
     directory: Arc<Directory>,
     keyring: Keyring,
@@ -289,8 +289,8 @@ async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resourc
 const FORMING_MAX: Duration = Duration::from_secs(15);
 const FORMING_PAUSE: Duration = Duration::from_millis(100);
 
-/// Waits until new disks have their places, and until the other machines have come if all are started together: a
-/// cluster takes moments to form, in which nothing is wrong with it.
+/// Waits until new disks are in the placement table and, if all machines start together, until the others have joined.
+/// A cluster takes a short time to form, and should not be reported as unhealthy during it.
 async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
     let Some(node) = config.cluster.node.as_ref().filter(|_| cluster.has_new_disks()) else { return };
     let begun = clock.monotonic();
@@ -305,7 +305,7 @@ async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
     }
 }
 
-/// Makes what the operator's plan asks for. What is stored is served even if it cannot be done.
+/// Applies the provisioning plan. Failures are only logged, so that stored data is still served.
 async fn carry_out(plan: &Plan, env: &Env, stack: &Stack, directory: &Directory) {
     match plan.carry_out(env, &stack.store, stack.cluster.consensus(), directory).await {
         Ok(left) => left.iter().for_each(|sentence| tracing::warn!("{sentence}")),
@@ -313,7 +313,7 @@ async fn carry_out(plan: &Plan, env: &Env, stack: &Stack, directory: &Directory)
     }
 }
 
-/// A plan withdraws only the access that a plan has granted.
+/// Warns of public buckets that the plan declares private. A plan revokes only access that a plan has granted.
 async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
     for bucket in plan.private_buckets() {
         if frontend.is_public(bucket).await == Some(true) {
@@ -325,10 +325,10 @@ async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
     }
 }
 
-/// How often what was measured is summed up. Until then every sample takes memory.
+/// Interval at which metric samples are aggregated. Each sample uses memory until then.
 const METRICS_PERIOD: Duration = Duration::from_secs(5);
 
-/// Keeps the metrics small whether somebody reads them or not.
+/// Aggregates the metrics periodically, which bounds their memory even if they are never scraped.
 fn keep_metrics(env: &Env, metrics: Metrics) -> env::Task {
     let clock = env.clock.clone();
     let upkeep = async move {
@@ -359,7 +359,7 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     StackConfig { cluster, store, work: Work::Background }
 }
 
-/// Writes down now and then, and at the end, which access keys were used.
+/// Persists the last use of access keys periodically and at shutdown.
 fn note_uses(env: &Env, directory: Arc<Directory>, shutdown: &CancellationToken) -> env::Task {
     let shutdown = shutdown.clone();
     let uses = async move {
@@ -371,7 +371,7 @@ fn note_uses(env: &Env, directory: Arc<Directory>, shutdown: &CancellationToken)
     env.spawn.task("uses of access keys", Box::pin(uses))
 }
 
-/// Copies what shadows lack until the server shuts down.
+/// Runs the background copy from migration sources until the server shuts down.
 fn sweep_shadows(env: &Env, store: Store, shutdown: &CancellationToken) -> env::Task {
     let shutdown = shutdown.clone();
     let sweep = async move { shutdown.run_until_cancelled(store.shadows().sweep()).await.unwrap_or_default() };
@@ -386,8 +386,8 @@ fn watch_keys(env: &Env, missing: MissingKeys, store: Store, shutdown: &Cancella
     env.spawn.task("missing keys", Box::pin(watch))
 }
 
-/// Delivers the logs and inventories of buckets until the server shuts down, and what is left of the logs once its last
-/// request is answered.
+/// Delivers bucket access logs and inventories until shutdown. Flushes the remaining logs after the last request has
+/// completed.
 fn deliver_logs(
     env: &Env,
     frontend: Arc<Frontend>,
@@ -403,7 +403,7 @@ fn deliver_logs(
     env.spawn.task("logs of buckets", Box::pin(logs))
 }
 
-/// Standard output is for people and scripts that start the server; the log carries the rest.
+/// Prints the banner to standard output, for the user or script that started the server, and logs readiness.
 fn announce(banner: &Banner<'_>) {
     println!("{}", banner.text());
     let generated = banner.origin == Origin::Generated;
@@ -454,7 +454,7 @@ impl Signals {
         }
     }
 
-    /// Returns when the process is asked to end; starts a scrub whenever it is asked to.
+    /// Waits for a shutdown signal. Starts a scrub on each SIGUSR1 in the meantime.
     async fn wait_for_end(&mut self, maintenance: &Maintenance) {
         loop {
             tokio::select! {

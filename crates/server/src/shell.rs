@@ -21,19 +21,19 @@ use crate::cli::{
 use crate::credentials::ROOT;
 use crate::exit::{self, WRONG_USE};
 
-/// Where storage directories usually are, for people who are on the server's machine, or in its container.
+/// Common storage directories, searched for root credentials on the server's machine or in its container.
 const USUAL_DISKS: [&str; 4] = ["data", "/data/1", "/data", "/var/lib/stonecrop/data"];
 
-/// Carries the command out.
+/// Runs the command.
 ///
 /// # Errors
 ///
-/// Those of the machine: what goes wrong with the command is told here.
+/// Fails only if the runtime cannot start. Errors of the command are printed and reflected in the exit code.
 pub(crate) fn run(command: ShellCommand) -> anyhow::Result<ExitCode> {
     with_shell(&command.service().clone(), async |shell| carry_out(shell, command).await)
 }
 
-/// As [`run`], for any work with a shell.
+/// Works like [`run`], for any work that needs a `Shell`.
 pub(crate) fn with_shell(
     service: &ServiceArguments,
     work: impl AsyncFnOnce(&Shell) -> cli::Result<ExitCode>,
@@ -42,12 +42,12 @@ pub(crate) fn with_shell(
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let shell = open(service);
     let done = runtime.block_on(work(&shell));
-    // What still waits for standard input, or for a file system that hangs, is of no use to anybody.
+    // Do not wait for tasks that are blocked on standard input or on a hung file system.
     runtime.shutdown_background();
     Ok(match done {
         Ok(code) if shell.failures() == 0 => code,
         Ok(_) => ExitCode::FAILURE,
-        // `stonecrop ls | head` has what it wanted.
+        // A broken pipe is normal, as in `stonecrop ls | head`.
         Err(cli::Error::Pipe(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
         Err(error) => {
             shell.fail(&error);
@@ -56,7 +56,7 @@ pub(crate) fn with_shell(
     })
 }
 
-/// As [`with_shell`], for work that has no exit code of its own.
+/// Works like [`with_shell`], for work without its own exit code.
 pub(crate) fn just(
     service: &ServiceArguments,
     work: impl AsyncFnOnce(&Shell) -> cli::Result<()>,
@@ -64,7 +64,7 @@ pub(crate) fn just(
     with_shell(service, async |shell| work(shell).await.map(|()| ExitCode::SUCCESS))
 }
 
-/// A shell with what the arguments of a command and the environment say.
+/// Creates a `Shell` from the command's arguments and the environment.
 pub(crate) fn open(service: &ServiceArguments) -> Shell {
     let env = Env::real();
     let variables: BTreeMap<String, String> = std::env::vars_os()
@@ -89,7 +89,7 @@ pub(crate) fn open(service: &ServiceArguments) -> Shell {
     Shell::new(&env, surroundings, Output::new(if json { Form::Json } else { Form::Text }))
 }
 
-/// The root credentials of the server on this machine, if this user may read them.
+/// Returns the root credentials of the local server, if this user can read them.
 fn kept_keys(env: &Env, variables: &BTreeMap<String, String>) -> Option<Keys> {
     let given = |name: &str| variables.get(name).filter(|value| !value.is_empty()).cloned();
     if let Some((access_key, secret_key)) = given("STONECROP_ACCESS_KEY").zip(given("STONECROP_SECRET_KEY")) {
@@ -157,7 +157,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> cli::Resu
     Ok(ExitCode::SUCCESS)
 }
 
-/// Commands that change buckets, or what others may do with them.
+/// Runs the commands that change buckets or their access.
 async fn change(shell: &Shell, command: ShellCommand) -> cli::Result<()> {
     match command {
         ShellCommand::Mb(With { own, .. }) => {

@@ -8,24 +8,24 @@ use cluster::{Cluster, ClusterConfig, Purpose};
 use env::Env;
 use store::{Background, Maintenance, Store, StoreConfig};
 
-/// What the stack is opened with.
+/// The configuration of the stack.
 pub(crate) struct StackConfig {
     pub(crate) cluster: ClusterConfig,
     pub(crate) store: StoreConfig,
     pub(crate) work: Work,
 }
 
-/// Whether the stack repairs, scrubs and collects by itself.
+/// Whether the stack runs repair, scrubbing and garbage collection in the background.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Work {
-    /// A server: it does.
+    /// Background work runs, as in a server.
     Background,
-    /// A check: nothing is changed behind its back.
+    /// No background work runs, so that a check sees unchanging data.
     None,
 }
 
 impl StackConfig {
-    /// For a check of stopped directories.
+    /// Returns the configuration for checking a stopped store.
     pub(crate) fn offline(disks: &[PathBuf]) -> Self {
         let cluster = ClusterConfig { purpose: Purpose::Inspect, ..ClusterConfig::new(disks.to_vec()) };
         Self { cluster, store: StoreConfig::default(), work: Work::None }
@@ -41,7 +41,7 @@ pub(crate) struct Stack {
 }
 
 impl Stack {
-    /// Opens disks and metadata, then the objects on them.
+    /// Opens the disks and the metadata, then the object store.
     pub(crate) async fn open(env: Env, config: StackConfig) -> anyhow::Result<Self> {
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
@@ -52,7 +52,7 @@ impl Stack {
         Ok(Self { cluster, store, maintenance, background })
     }
 
-    /// Ends background work, then metadata and disks, with everything flushed.
+    /// Stops background work, then flushes and closes the metadata and the disks.
     pub(crate) async fn close(self) -> anyhow::Result<()> {
         if let Some(background) = self.background {
             background.stop().await;

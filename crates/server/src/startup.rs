@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::serve::start;
 
-/// What serves a listener until the node is open.
+/// A temporary server for one listener, which runs until the node is open.
 pub(crate) struct Startup {
     listener: TcpListener,
     router: watch::Sender<Option<Router>>,
@@ -20,14 +20,14 @@ pub(crate) struct Startup {
 }
 
 impl Startup {
-    /// Begins to answer health checks on `listener`. All other requests wait.
+    /// Starts serving health checks on `listener`. All other requests wait.
     pub(crate) fn begin(
         env: &Env,
         listener: TcpListener,
         acceptor: Option<TlsAcceptor>,
         limits: Limits,
     ) -> anyhow::Result<Self> {
-        // Two handles of one socket: no connection is refused when the second server takes over.
+        // Duplicate the socket, so that no connection is refused when the main server takes over.
         let first = listener.into_std().context("cannot share a listener")?;
         let second = first.try_clone().context("cannot share a listener")?;
         let [first, second] = [first, second].map(TcpListener::from_std);
@@ -37,8 +37,8 @@ impl Startup {
         Ok(Self { listener: second.context("cannot share a listener")?, router, shutdown, task })
     }
 
-    /// Has `router` answer the requests that wait. Returns the listener for all others, and what ends with the last of
-    /// those that waited.
+    /// Passes the waiting requests to `router`. Returns the listener for new requests, and a task that ends when the
+    /// waiting requests have completed.
     pub(crate) fn end(self, router: &Router) -> (TcpListener, env::Task) {
         self.router.send_replace(Some(router.clone()));
         self.shutdown.cancel();

@@ -11,7 +11,7 @@ unsafe extern "C" {
     fn __nss_configure_lookup(database: *const c_char, services: *const c_char) -> c_int;
 }
 
-/// Has hosts looked up in `/etc/hosts` and DNS only, and users in `/etc/passwd`. For the start of `main`.
+/// Restricts host lookups to `/etc/hosts` and DNS, and user lookups to `/etc/passwd`. Call it at the start of `main`.
 pub(crate) fn use_builtin_resolvers() {
     // SAFETY: the declaration is that of <nss.h>, both strings end with NUL, and no lookup is under way.
     unsafe { __nss_configure_lookup(c"hosts".as_ptr(), c"files dns".as_ptr()) };

@@ -7,24 +7,24 @@ use std::path::Path;
 use env::UserFiles;
 use sd_notify::NotifyState;
 
-/// Requests are served. Ends `systemctl start` of a unit with `Type=notify`.
+/// Reports that the server is ready. This completes `systemctl start` for a unit with `Type=notify`.
 pub(crate) fn ready(url: &str) {
     notify(&[NotifyState::Ready, NotifyState::Status(&format!("serves S3 on {url}"))]);
 }
 
-/// The process is about to end.
+/// Reports that the server is shutting down.
 pub(crate) fn stopping() {
     notify(&[NotifyState::Stopping, NotifyState::Status("finishes requests in progress")]);
 }
 
-/// Does nothing without `NOTIFY_SOCKET`.
+/// Notifies the service manager. Does nothing without `NOTIFY_SOCKET`.
 fn notify(states: &[NotifyState]) {
     if let Err(error) = sd_notify::notify(states) {
         tracing::warn!(%error, "cannot notify the service manager");
     }
 }
 
-/// Where this machine reaches a listener.
+/// Returns the URL at which this machine reaches a listener.
 pub(crate) fn local_url(scheme: &str, mut address: SocketAddr) -> String {
     if address.ip().is_unspecified() {
         address.set_ip(Ipv4Addr::LOCALHOST.into());
@@ -32,7 +32,7 @@ pub(crate) fn local_url(scheme: &str, mut address: SocketAddr) -> String {
     format!("{scheme}://{address}")
 }
 
-/// For `--url-file`. Objects are served even if it cannot be written.
+/// Writes the file of `--url-file`. A failure is only logged.
 pub(crate) fn write_url(path: &Path, url: &str) {
     let written = UserFiles.create_or_open(path).and_then(|mut file| {
         file.set_len(0)?;

@@ -7,7 +7,7 @@ use admin_wire::trace::{Trace, TracedRequest};
 use futures_util::FutureExt;
 use s3::RequestTrace;
 
-/// Reads `trace`, which is that of `node`.
+/// Returns a reader for `trace`, the request trace of `node`.
 pub(crate) fn reader(node: u64, trace: Arc<RequestTrace>) -> TraceReader {
     Arc::new(move |question| {
         let trace = trace.clone();

@@ -12,7 +12,7 @@ use store::Maintenance;
 /// The age at which a backup is overdue without `--backup-max-age`. Weekly backups stay below it.
 const BACKUP_AGE_DEFAULT: Duration = Duration::from_secs(8 * 24 * 3600);
 
-/// Most warnings of one kind, and most characters of the reason in one.
+/// Maximum number of warnings of one kind. `REASON_LENGTH_MAX` limits the characters of each reason.
 const WARNINGS_MAX: usize = 20;
 const REASON_LENGTH_MAX: usize = 200;
 
@@ -87,7 +87,8 @@ impl Warnings {
             let mut newest: Option<Duration> = None;
             let has_several = 1 < holders.len();
             for (holder, age) in holders {
-                // A site can be told to keep its snapshots as long as a backup does. The usual case skips the check.
+                // A site can be configured to keep its snapshots as long as a backup does. The common case skips this
+                // check.
                 let is_site = (has_several || limit < age) && self.frontend.sites.is_holder(&bucket, holder).await?;
                 if !is_site && newest.is_none_or(|newest| age < newest) {
                     newest = Some(age);

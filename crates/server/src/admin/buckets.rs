@@ -5,10 +5,10 @@ use admin_wire::buckets::{BucketQuota, Buckets};
 use super::quantity::{bytes, day};
 use crate::terminal::{Column, Table, Tone};
 
-/// From which part of a quota on a bucket is almost full: a tenth is left.
+/// A bucket is almost full when it uses this many tenths of its quota.
 const ALMOST_FULL_TENTHS: u128 = 9;
 
-/// All buckets, a line each.
+/// Formats the bucket list, one line per bucket.
 pub(super) fn list(Buckets { buckets }: &Buckets) -> String {
     if buckets.is_empty() {
         return "there are no buckets\n".to_owned();
@@ -44,7 +44,7 @@ fn tone(used: u64, limit: Option<u64>) -> Tone {
     }
 }
 
-/// What one bucket holds and may hold.
+/// Formats the usage and quota of one bucket.
 pub(super) fn quota(BucketQuota { bucket, quota, usage }: &BucketQuota) -> String {
     let of = |limit: Option<u64>, write: fn(u64) -> String| limit.map_or_else(|| "unlimited".to_owned(), write);
     format!(

@@ -12,15 +12,16 @@ use crate::config::{self, KeyPair};
 use crate::credentials::ROOT;
 use crate::keys::read_text;
 
-/// What there is to do without.
+/// The error message for missing credentials.
 const LACKING: &str =
     "no credentials are given: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the root credentials";
 
-/// Reads the file that the server names. It does so to its own machine only, and who may read the file decides.
+/// Reads the credentials file whose path the server reports. The server reports it only to local clients, and the
+/// file's permissions control access.
 pub(super) async fn find(asking: &Session) -> anyhow::Result<KeyPair> {
     let lacking = || config::Error::Together(LACKING);
     let answer = asking.request(Request::plain("/-/credentials-file")).await.map_err(|error| {
-        // Who cannot be asked would not take credentials either.
+        // Credentials would not help if the server is unreachable or the address is wrong.
         let is_elsewhere = error.is::<s3_client::Error>() || error.is::<S3Address>();
         if is_elsewhere { error } else { error.context(lacking()) }
     })?;
@@ -29,7 +30,7 @@ pub(super) async fn find(asking: &Session) -> anyhow::Result<KeyPair> {
     (ROOT.decode)(text.as_bytes()).with_context(|| format!("{path:?} is damaged")).with_context(lacking)
 }
 
-/// The keys that a server takes from this environment, as in its container.
+/// Returns the root credentials from the server's environment variables, which are set in its container.
 pub(super) fn of_server_variables() -> Option<(String, String)> {
     let given = |name| std::env::var_os(name)?.into_string().ok().filter(|value| !value.is_empty());
     let pairs = [("STONECROP_ACCESS_KEY", "STONECROP_SECRET_KEY"), ("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD")];

@@ -8,17 +8,17 @@ use s3_wire::xml::Element;
 use super::session::Session;
 use crate::terminal::plain;
 
-/// Names and values.
+/// Name-value pairs.
 pub(super) type Parameters<'a> = &'a [(&'a str, &'a str)];
 
-/// Calls as the user of a session.
+/// An IAM client that uses the credentials of a session.
 #[derive(Clone, Copy)]
 pub(super) struct Iam<'a>(pub(super) &'a Session);
 
 impl Iam<'_> {
-    /// The whole answer to `action`.
+    /// Calls `action` and returns the whole response document.
     pub(super) async fn call(self, action: &str, parameters: Parameters<'_>) -> anyhow::Result<Element> {
-        // To IAM no name means the caller: `key create "$UNSET"` would make a key of the root user.
+        // IAM takes an empty name to mean the caller, so `key create "$UNSET"` would create a key for the root user.
         ensure!(!parameters.contains(&("UserName", "")), "the name of the user is empty");
         let mut form = format!("Action={action}&Version=2010-05-08");
         form.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
@@ -40,7 +40,7 @@ impl Iam<'_> {
         }
     }
 
-    /// The texts at `paths` in each member of `list`, from all pages.
+    /// Calls a paginated action, and returns the texts at `paths` in each member of `list` from all pages.
     pub(super) async fn list<const N: usize>(
         self,
         action: &str,
@@ -63,7 +63,7 @@ impl Iam<'_> {
         }
     }
 
-    /// As [`Iam::list`], with one text of each member.
+    /// Works like [`Iam::list`], but returns one text per member.
     pub(super) async fn names(
         self,
         action: &str,
@@ -75,7 +75,7 @@ impl Iam<'_> {
     }
 }
 
-/// The text at a path such as `Error/Code`; empty if there is none.
+/// Returns the text at a path such as `Error/Code`, or an empty string.
 pub(super) fn text(element: &Element, path: &str) -> String {
     find(element, path).map(Element::text).unwrap_or_default().to_owned()
 }

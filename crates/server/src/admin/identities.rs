@@ -11,10 +11,10 @@ use crate::cli::{AccessKeyAction, AdminArguments, GroupAction, Holder, IdentityC
 use crate::keys::read_text;
 use crate::terminal::{self, Column, Table, Tone, plain};
 
-/// Versions that IAM keeps of a policy.
+/// Maximum number of versions that IAM keeps of a policy.
 const VERSIONS_MAX: usize = 5;
 
-/// An answer for programs and for people.
+/// The output of a command, as JSON and as text.
 struct Reply {
     json: Value,
     text: String,
@@ -46,7 +46,7 @@ fn member_name(title: &str) -> String {
     title.to_lowercase().replace(' ', "_")
 }
 
-/// Carries the command out, and prints its answer.
+/// Runs the command and prints its result.
 pub(super) async fn run(
     session: &Session,
     arguments: &AdminArguments,
@@ -85,7 +85,7 @@ async fn user(iam: Iam<'_>, action: &UserAction) -> anyhow::Result<Reply> {
             Reply::lists(&[("groups", groups), ("policies", attached), ("inline policies", inline), ("keys", keys)])
         }
         UserAction::Remove { name } => {
-            // Keys go first: without a policy that denies, they might do more than before.
+            // Delete the keys first. Removing a deny policy before them could widen their access.
             for key in keys(name).await? {
                 iam.call("DeleteAccessKey", &[("UserName", name), ("AccessKeyId", &key)]).await?;
             }
@@ -130,14 +130,14 @@ async fn group(iam: Iam<'_>, action: &GroupAction) -> anyhow::Result<Reply> {
     })
 }
 
-/// Of a `User` or `Group`: `member` of each attached policy, and the names of the inline ones.
+/// Returns the field `member` of each attached policy of a `User` or `Group`, and the names of its inline policies.
 async fn policies_of(iam: Iam<'_>, kind: &str, name: &str, member: &str) -> anyhow::Result<[Vec<String>; 2]> {
     let about = (&*format!("{kind}Name"), name);
     let attached = iam.names(&format!("ListAttached{kind}Policies"), about, "AttachedPolicies", member).await?;
     Ok([attached, iam.names(&format!("List{kind}Policies"), about, "PolicyNames", "").await?])
 }
 
-/// Removes a `User` or `Group` that has nothing left but policies.
+/// Removes a `User` or `Group` whose only remaining dependencies are policies.
 async fn remove_holder(iam: Iam<'_>, kind: &str, name: &str) -> anyhow::Result<()> {
     let about = (&*format!("{kind}Name"), name);
     let [attached, inline] = policies_of(iam, kind, name, "PolicyArn").await?;
@@ -197,7 +197,7 @@ async fn policy(iam: Iam<'_>, action: &PolicyAction) -> anyhow::Result<Reply> {
     })
 }
 
-/// The account's own policy of this name, or else the built-in one.
+/// Returns the ARN of the account's policy with this name, or else of the built-in one.
 async fn policy_arn(iam: Iam<'_>, name: &str) -> anyhow::Result<String> {
     let all = iam.list("ListPolicies", &[], "Policies", ["PolicyName", "Arn"]).await?;
     let named = all.into_iter().filter(|row| row.iter().any(|text| text == name)).map(|[_, arn]| arn);
@@ -205,7 +205,7 @@ async fn policy_arn(iam: Iam<'_>, name: &str) -> anyhow::Result<String> {
     found.with_context(|| format!("there is no policy {name:?}: see `stonecrop admin policy list`"))
 }
 
-/// Deletes the versions of a policy but for the one in force, and the `kept` newest others.
+/// Deletes all versions of a policy except the default version and the `kept` newest others.
 async fn trim_versions(iam: Iam<'_>, arn: &str, kept: usize) -> anyhow::Result<()> {
     let about = ("PolicyArn", arn);
     let mut versions = iam.list("ListPolicyVersions", &[about], "Versions", ["VersionId", "IsDefaultVersion"]).await?;

@@ -42,12 +42,13 @@ pub(crate) use parity::confirm_at_start;
 pub(crate) use quantity::span;
 use session::Session;
 
-/// Moves to the upper left corner; clears what is right of the cursor and below it.
+/// ANSI escape sequences that move the cursor to the top left, clear the rest of the line, and clear the rest of the
+/// screen.
 const HOME: &str = "\x1b[H";
 const CLEAR_LINE: &str = "\x1b[K";
 const CLEAR_BELOW: &str = "\x1b[J";
 
-/// Carries the command out.
+/// Runs the command.
 pub(crate) fn run(arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the runtime")?;
@@ -106,7 +107,7 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
     Ok(exit::answer(!is_no))
 }
 
-/// Asks again and again. A terminal shows the newest answer in the place of the one before; machines get one a line.
+/// Repeats the request every `period`. A terminal is redrawn in place, and JSON output has one line per response.
 async fn follow(session: &Session, arguments: &AdminArguments, period: Duration) -> anyhow::Result<ExitCode> {
     let AdminArguments { command, json, .. } = arguments;
     if terminal::is_watched() && !json {
@@ -124,17 +125,17 @@ async fn follow(session: &Session, arguments: &AdminArguments, period: Duration)
     }
 }
 
-/// `text` over what was there before.
+/// Returns `text` with the escape sequences that overwrite the previous screen.
 fn in_place(text: &str) -> String {
     format!("{HOME}{}{CLEAR_BELOW}", text.replace('\n', &format!("{CLEAR_LINE}\n")))
 }
 
-/// What people read.
+/// Formats a response as text, with unprintable characters escaped.
 fn shown(command: &AdminCommand, answer: &Value) -> anyhow::Result<String> {
     text::of(command, &terminal::plain_answer(answer))
 }
 
-/// How often a question is asked; `None` for what is not asked again.
+/// Returns the `--watch` setting, or `None` if the command does not support it.
 fn watch(command: &AdminCommand) -> Option<Watch> {
     match command {
         AdminCommand::Info(watch)

@@ -9,10 +9,10 @@ use super::lost;
 use super::quantity::{bytes, pace, span, tally, time_left};
 use crate::terminal::{Column, Table, Tone};
 
-/// A clock that is less off than this is right.
+/// Clock errors up to this size are not reported.
 const CLOCK_ERROR_SECONDS: u64 = 60;
 
-/// The cluster on one screen.
+/// Formats the cluster overview.
 pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     match &seen.verdict {
@@ -22,7 +22,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     if let Some(unreadable) = &seen.unreadable {
         out.push_str(&lost::summary(unreadable)?);
     }
-    // The sentence has the first one.
+    // The status sentence already includes the first warning.
     for warning in seen.verdict.iter().flat_map(|verdict| verdict.warnings.iter().skip(1)) {
         writeln!(out, "{}: {warning}", Tone::Fair.paint("warning"))?;
     }
@@ -54,7 +54,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     Ok(out)
 }
 
-/// The sentence, whose first word has the colour of what it says.
+/// Colours the leading status word of `sentence` by health state.
 fn judged(sentence: &str, state: &VerdictState) -> String {
     let tone = match state {
         VerdictState::Healthy => Tone::Good,
@@ -80,7 +80,7 @@ fn title(node: &Node) -> String {
         "" => String::new(),
         rack => format!(", rack {rack}"),
     };
-    // A node that is alone has none.
+    // A standalone node has no node address.
     let address = if node.address.is_empty() { String::new() } else { format!(" {}", node.address) };
     let (state, clock) = (tone.paint(node.state.as_str()), clock(node.clock_offset_seconds));
     format!("node {}{address} {state}, {role}{rack}{clock}", node.id)
@@ -118,7 +118,7 @@ fn disks(seen: &Overview, node: u64) -> String {
     table.text()
 }
 
-/// How wrong a clock is, if it is.
+/// Formats a clock offset, or returns an empty string if it is within the tolerance.
 fn clock(offset: Option<i64>) -> String {
     match offset {
         Some(offset) if CLOCK_ERROR_SECONDS < offset.unsigned_abs() => {
@@ -130,7 +130,7 @@ fn clock(offset: Option<i64>) -> String {
     }
 }
 
-/// One line about work that is left; none when nothing is.
+/// Writes one line about remaining work. Writes nothing if the work is complete and not paused.
 fn work(out: &mut String, what: &str, paused: &str, progress: &Progress) -> Result<(), std::fmt::Error> {
     let left = match progress.left {
         Some(left) if left.shards == 0 && !progress.paused => return Ok(()),

@@ -18,7 +18,7 @@ pub(super) async fn confirm_another_disk(session: &Session, consent: Consent, qu
     if consent == Consent::Given {
         return Ok(());
     }
-    // A server that cannot answer this also refuses the disk, with the more useful message.
+    // A server that fails this request also rejects the disk, with a more useful message.
     let Ok(overview) = session.ask(&AdminCommand::Info(Watch { watch: None })).await else { return Ok(()) };
     if !overview["profile"].as_str().is_some_and(|profile| profile.ends_with("+0")) {
         return Ok(());

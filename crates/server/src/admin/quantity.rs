@@ -3,7 +3,7 @@
 use admin_wire::work::Tally;
 use time::OffsetDateTime;
 
-/// `1.5 GiB`: three digits are enough.
+/// Formats a size with one decimal, such as `1.5 GiB`.
 pub(super) fn bytes(count: u64) -> String {
     const UNITS: [&str; 6] = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB"];
     let mut unit = 0;
@@ -16,13 +16,13 @@ pub(super) fn bytes(count: u64) -> String {
     if unit == 0 { format!("{count} bytes") } else { format!("{value:.1} {}", UNITS[unit]) }
 }
 
-/// `2026-12-23`, in UTC, of a moment in milliseconds since 1970; empty for one that no calendar has.
+/// Formats a timestamp in milliseconds since 1970 as a UTC date, such as `2026-12-23`. Empty if it is out of range.
 pub(super) fn day(millis: u64) -> String {
     let seconds = i64::try_from(millis / 1000).unwrap_or(i64::MAX);
     OffsetDateTime::from_unix_timestamp(seconds).map_or_else(|_| String::new(), |moment| moment.date().to_string())
 }
 
-/// `3 h 20 min`: the two largest units.
+/// Formats a duration in its two largest units, such as `3 h 20 min`.
 pub(crate) fn span(seconds: u64) -> String {
     let (days, hours, minutes) = (seconds / 86400, seconds / 3600 % 24, seconds / 60 % 60);
     match (days, hours, minutes) {
@@ -33,18 +33,18 @@ pub(crate) fn span(seconds: u64) -> String {
     }
 }
 
-/// `12 shards, 3.0 MiB`.
+/// Formats a shard count and size, such as `12 shards, 3.0 MiB`.
 pub(super) fn tally(tally: Tally) -> String {
     format!("{} shards, {}", tally.shards, bytes(tally.bytes))
 }
 
-/// How fast it goes: `at 9.0 MiB/s`.
+/// Formats a rate, such as `at 9.0 MiB/s`.
 pub(super) fn pace(rate: Option<u64>) -> String {
     let idle = || "nothing done in the last half minute".to_owned();
     rate.map_or_else(idle, |rate| format!("at {}/s", bytes(rate)))
 }
 
-/// How long it takes: `about 3 min 2 s`.
+/// Formats the estimated remaining time, such as `about 3 min 2 s`.
 pub(super) fn time_left(seconds: Option<u64>) -> String {
     seconds.map_or("not known".to_owned(), |seconds| format!("about {}", span(seconds)))
 }

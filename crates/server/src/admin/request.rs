@@ -15,7 +15,7 @@ use crate::cli::{
     TableAction, UpgradeAction,
 };
 
-/// What stands for itself in a path as it is signed: unreserved characters (RFC 3986, section 2.3) and the slash.
+/// The characters to escape in a signed path: all except unreserved characters (RFC 3986, section 2.3) and the slash.
 const PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
 
 /// A request of the admin API.
@@ -31,7 +31,7 @@ impl Request {
         Self { method, path: format!("/admin/v2/{}", utf8_percent_encode(path, PATH)), body: Bytes::new() }
     }
 
-    /// Asks for something beside the admin API.
+    /// Builds a GET request for a path outside the admin API.
     pub(super) fn plain(path: &str) -> Self {
         Self { method: Method::GET, path: path.to_owned(), body: Bytes::new() }
     }
@@ -44,7 +44,7 @@ impl Request {
         Self::new(Method::POST, path)
     }
 
-    /// With `query` behind the path, escaped already.
+    /// Appends `query`, which must already be escaped.
     pub(super) fn with_query(self, query: &str) -> Self {
         Self { path: format!("{}?{query}", self.path), ..self }
     }
@@ -54,7 +54,7 @@ impl Request {
         Self { body: body.into(), ..self }
     }
 
-    /// What `command` asks.
+    /// Builds the request for `command`.
     pub(super) fn of(command: &AdminCommand) -> Self {
         match command {
             AdminCommand::Info(_) => Self::get("cluster"),
@@ -126,7 +126,7 @@ fn node(action: &NodeAction) -> Request {
     }
 }
 
-/// Both limits are set together: one that is not given is none.
+/// Builds a bucket request. Both quota limits are set together, and an omitted limit means unlimited.
 fn bucket(action: &BucketAction) -> Request {
     let BucketAction::Quota { name, bytes, objects, none } = action else { return Request::get("buckets") };
     let path = format!("buckets/{name}/quota");

@@ -16,13 +16,13 @@ use super::{credentials, v1};
 use crate::cli::{AdminArguments, AdminCommand, DiskAction};
 use crate::terminal::plain;
 
-/// How long a command waits for its answer. Nodes wait less long for each other, and name those that are silent.
+/// The request timeout. Timeouts between nodes are shorter, so a node can still report which peers did not respond.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
 
-/// The same for the removal of a disk, which scans all manifests twice.
+/// The timeout for removing a disk, which scans all manifests twice.
 const REMOVAL_TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
 
-/// Somebody wants the admin address, and has given that of S3.
+/// The error for an S3 address that was given in place of the admin address.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "this is an address for S3: the admin address is another one, http://127.0.0.1:9001 unless `stonecrop server \
@@ -32,10 +32,10 @@ pub(super) struct S3Address {
     url: String,
 }
 
-/// Where questions go, and as whom.
+/// The endpoint and credentials for admin requests.
 pub(super) struct Session {
     pub(super) env: Env,
-    /// As it was given.
+    /// The URL as the user gave it.
     pub(super) url: String,
     pub(super) endpoint: Endpoint,
     /// The access key and the secret key.
@@ -43,7 +43,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Finds the keys to sign with, if none are given.
+    /// Creates a session. Without given credentials, looks up the local root credentials.
     pub(super) async fn open(url: &str, arguments: &AdminArguments) -> anyhow::Result<Self> {
         let keys = match arguments.signing.keys() {
             Some((access_key, secret_key)) => (access_key.to_owned(), secret_key.to_owned()),
@@ -63,12 +63,12 @@ impl Session {
         Ok(Self { env: Env::real(), url: url.to_owned(), endpoint, keys })
     }
 
-    /// Questions to another node, as the same user.
+    /// Creates a session for another node, with the same credentials.
     pub(super) fn beside(&self, url: &str, arguments: &AdminArguments) -> anyhow::Result<Self> {
         Self::new(url, arguments, self.keys.clone())
     }
 
-    /// Asks what `command` is about, once more in the form of release 0.1 where the server does not know the path.
+    /// Sends the request for `command`. If the server lacks the route, retries in the format of release 0.1.
     pub(super) async fn ask(&self, command: &AdminCommand) -> anyhow::Result<Value> {
         let answered = async {
             match self.send(Request::of(command)).await {
@@ -82,12 +82,12 @@ impl Session {
         self.read(if is_removal { REMOVAL_TIME_LIMIT } else { TIME_LIMIT }, answered).await
     }
 
-    /// Asks the server itself, in the form of this release.
+    /// Sends `request` in this release's format, without a fallback.
     pub(super) async fn request(&self, request: Request) -> anyhow::Result<Value> {
         self.read(TIME_LIMIT, self.send(request)).await
     }
 
-    /// The answer, if it comes in time. It has also what this release does not know.
+    /// Awaits the response for up to `limit` and parses it as JSON. Fields unknown to this release are preserved.
     async fn read(
         &self,
         limit: Duration,
@@ -101,7 +101,7 @@ impl Session {
         }
     }
 
-    /// What `answered` comes to, unless the node is silent.
+    /// Awaits `answered` with the default timeout.
     pub(super) async fn in_time<T>(&self, answered: impl Future<Output = T>) -> anyhow::Result<T> {
         self.within(TIME_LIMIT, answered).await
     }
@@ -123,17 +123,17 @@ impl Session {
     }
 }
 
-/// Whether this says that a path is missing, and not what it names. Release 0.1 says nothing.
+/// Returns whether a 404 body reports a missing route rather than a missing resource. Release 0.1 gives no error code.
 fn lacks_route(body: &str) -> bool {
     !is_s3(body) && serde_json::from_str::<Refusal>(body).map_or(true, |refusal| refusal.code == Code::NoSuchRoute)
 }
 
-/// Whether a refusal is an error of S3, which is XML.
+/// Returns whether an error body is an S3 error, which is XML.
 fn is_s3(body: &str) -> bool {
     body.contains("<Error>")
 }
 
-/// Why something is refused, whichever release says so. Whoever may not ask is told the code of S3, as scripts know it.
+/// Extracts the message from an error response of any release. A 403 yields the S3 error code, which scripts rely on.
 fn reason(status: StatusCode, body: &str) -> String {
     match serde_json::from_str(body) {
         Ok(Refusal { code: Code::Other(code), .. }) if status == StatusCode::FORBIDDEN => code,

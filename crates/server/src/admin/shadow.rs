@@ -15,7 +15,7 @@ use crate::cli::{AdminArguments, ServiceArguments, ShadowAction, ShadowArguments
 use crate::terminal::{Column, StatusLine, Table, Tone};
 use crate::{config, exit, terminal};
 
-/// How often somebody who waits asks.
+/// The polling interval for `--wait`.
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
 
 pub(super) async fn run(
@@ -74,7 +74,7 @@ fn new_shadow(name: &str, from: &str, pace: ShadowPace) -> anyhow::Result<NewSha
     Ok(NewShadow { from: format!("{url}/{}", bucket.as_deref().unwrap_or(name)), region, access_key, secret_key, pace })
 }
 
-/// One line for somebody who waits.
+/// Formats the progress line for `--wait`.
 fn standing(Shadow { current, previous, error, .. }: &Shadow) -> String {
     let failed = current.failed.max(previous.as_ref().map_or(0, |pass| pass.failed));
     let counts = || format!("{} keys looked at, {} copied, {failed} failed", current.keys, current.copied);

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use admin_wire::cluster::{SlotState, Table};
 
-/// One group a line: number, epoch, then each slot with the first digits of its disk.
+/// Formats one line per group: its number, its epoch, and the disk id prefix of each slot.
 pub(super) fn of(table: &Table) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     writeln!(out, "version {}, {}, {} groups", table.version, table.profile, table.groups.len())?;

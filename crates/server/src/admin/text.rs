@@ -13,7 +13,7 @@ use super::{activity, buckets, overview, table, upgrade, work};
 use crate::cli::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
 use crate::terminal::{Column, Table, Tone};
 
-/// What is printed for the answer to a command.
+/// Formats the response to `command`.
 pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<String> {
     Ok(match command {
         AdminCommand::Info(_) => overview::of(&read(answer)?)?,
@@ -47,7 +47,7 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
     })
 }
 
-/// The answer as the admin API describes it.
+/// Deserializes a response into its admin API type.
 pub(super) fn read<T: DeserializeOwned>(answer: &Value) -> anyhow::Result<T> {
     T::deserialize(answer).context("the answer is not understood")
 }

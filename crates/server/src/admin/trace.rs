@@ -19,13 +19,13 @@ use super::text::read;
 use crate::cli::{AdminArguments, TraceArguments};
 use crate::terminal::{self, Tone, plain};
 
-/// Answers that wait to be printed.
+/// Maximum number of responses queued for printing.
 const QUEUE_SIZE: usize = 16;
 
-/// How long a node may take to say that it is there, whose admin address was guessed.
+/// Timeout for probing a guessed admin address.
 const GUESS_PATIENCE: Duration = Duration::from_secs(3);
 
-/// Prints requests as they end, of every node whose admin address is known. Ends with an error only.
+/// Prints requests as they complete, from every node with a known admin address. Returns only on an error.
 pub(super) async fn run(arguments: &AdminArguments, wanted: &TraceArguments) -> anyhow::Result<()> {
     let (sender, mut answers) = mpsc::channel(QUEUE_SIZE);
     let session = Session::open(&arguments.endpoint, arguments).await?;
@@ -48,8 +48,8 @@ pub(super) async fn run(arguments: &AdminArguments, wanted: &TraceArguments) -> 
     bail!("no node answers any more")
 }
 
-/// The nodes whose requests are shown, each with where its trace begins: the one that is asked, and those that are
-/// named besides, or else all others that answer where such a one is likely to.
+/// Returns the nodes to trace, each with its starting position. They are the node of `first` and those given with
+/// `--also`. Without `--also`, all other nodes that respond at their guessed admin address are added.
 async fn begin(
     first: Session,
     arguments: &AdminArguments,
@@ -84,14 +84,14 @@ async fn begin(
     Ok(followed)
 }
 
-/// Where the admin address of the node is that others reach at `address`, if all nodes use the same port for it.
+/// Guesses the admin URL of the node at `address`, assuming that all nodes use the same admin port.
 fn likely_url(endpoint: &str, address: &str) -> Option<String> {
     let endpoint: Uri = endpoint.parse().ok()?;
     let host = address.rsplit_once(':')?.0;
     Some(format!("{}://{host}:{}", endpoint.scheme_str()?, endpoint.port_u16()?))
 }
 
-/// Asks one node again and again, until it does not answer or nobody listens.
+/// Polls one node until a request fails or the receiver is dropped.
 async fn follow(session: &Session, mut next: u64, query: &str, sender: &mpsc::Sender<anyhow::Result<Trace>>) {
     loop {
         let answer = session.request(Request::get("trace").with_query(&format!("after={next}&{query}"))).await;
@@ -129,7 +129,7 @@ fn query(TraceArguments { errors, bucket, slower, .. }: &TraceArguments) -> Stri
     query
 }
 
-/// One request: when, by which node, what came of it, how long it took, how much it moved, what it was.
+/// Formats one request: time, node, status, duration, size, operation and path.
 fn line(node: u64, request: &TracedRequest) -> String {
     let moment = OffsetDateTime::from_unix_timestamp_nanos(i128::from(request.ended) * 1_000_000);
     let (hour, minute, second, milli) = moment.map_or((0, 0, 0, 0), |moment| moment.time().as_hms_milli());

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use admin_wire::cluster::Upgrade;
 
-/// The level of the data, then each node with what it reaches, and what to do with those that lag behind.
+/// Formats the cluster's feature level, the highest level of each node, and advice for nodes that lag behind.
 pub(super) fn of(upgrade: &Upgrade) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     let Upgrade { level, highest, nodes } = upgrade;

@@ -14,12 +14,12 @@ use crate::cli::{
     TableAction, UpgradeAction,
 };
 
-/// What `command` asks.
+/// Builds the version 1 request for `command`.
 pub(super) fn of(command: &AdminCommand) -> Request {
     let (method, path) = match command {
         AdminCommand::Info(_) => (Method::GET, "info".to_owned()),
         AdminCommand::Token => (Method::POST, "token".to_owned()),
-        // It has none of these, and says so.
+        // Release 0.1 lacks these routes and responds with an error.
         AdminCommand::Activity => (Method::GET, "activity".to_owned()),
         AdminCommand::Certificates => (Method::GET, "certificates".to_owned()),
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),
@@ -73,7 +73,7 @@ fn disk(action: &DiskAction) -> String {
     }
 }
 
-/// Both limits are set together: one that is not given is none.
+/// Builds a bucket request. Both quota limits are set together, and an omitted limit means unlimited.
 fn bucket(action: &BucketAction) -> (Method, String) {
     let BucketAction::Quota { name, bytes, objects, none } = action else {
         return (Method::GET, "buckets".to_owned());

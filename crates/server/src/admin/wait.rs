@@ -14,35 +14,35 @@ use super::text::read;
 use crate::cli::{AdminCommand, DiskAction, HealAction, NodeAction, RebalanceAction, Wait};
 use crate::terminal::StatusLine;
 
-/// Between two looks.
+/// The polling interval.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Looks between two lines where nobody watches.
+/// Number of polls between progress lines when the output is not a terminal.
 const LOOKS_PER_LINE: u64 = 30;
 
-/// How often nothing must be under way, one look after the other: what follows from an order begins a moment after it.
+/// Number of consecutive polls that must find no work. The work for a command starts shortly after the command.
 const CALM_LOOKS: u64 = 3;
 
-/// How often a drain must be seen blocked. A drain that continues also rests between two batches of slots.
+/// Number of consecutive polls that must find a drain blocked. A healthy drain is also idle between batches of slots.
 const BLOCKED_DRAIN_LOOKS: u64 = 10;
 
-/// What an order comes to.
+/// The state in which a command is complete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// Nothing is on this disk any more.
+    /// This disk is empty.
     EmptyDisk(String),
-    /// Nothing is on the disks of this node any more.
+    /// All disks of this node are empty.
     EmptyNode(u64),
-    /// The node is no member any more.
+    /// This node has left the cluster.
     Gone(u64),
-    /// Nothing moves, and nothing is rebuilt.
+    /// No slot is being moved or rebuilt.
     Settled,
-    /// Nothing is missing.
+    /// No shard is missing.
     Healed,
 }
 
 impl Goal {
-    /// That of `command`, if it is to be waited for. `answer` names what the command was about.
+    /// Returns the goal of `command` if `--wait` was given. `answer` identifies the affected disk.
     pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Option<Self>> {
         let (goal, Wait { wait }) = match command {
             AdminCommand::Disk(DiskAction::Drain { wait, .. }) => {
@@ -59,7 +59,7 @@ impl Goal {
         Ok(wait.then_some(goal))
     }
 
-    /// Waits until it is reached, and tells on standard error how far it is.
+    /// Waits until the goal is reached, and reports progress on standard error.
     pub(super) async fn reach(&self, session: &Session) -> anyhow::Result<()> {
         let (mut calm, mut blocked, mut looks) = (0, 0, 0_u64);
         let status = StatusLine::with_bar();
@@ -93,12 +93,12 @@ impl Goal {
         }
     }
 
-    /// How often it must be seen.
+    /// Returns the number of consecutive polls that must find the goal reached.
     fn looks(&self) -> u64 {
         if *self == Self::Settled { CALM_LOOKS } else { 1 }
     }
 
-    /// Whether nothing is left to do, and lost objects keep the goal from being reached.
+    /// Returns whether all possible work is done and lost objects prevent the goal from being reached.
     fn is_blocked(&self, seen: &Overview) -> bool {
         let is_moved = seen.rebalance.left.is_some_and(|left| left.shards == 0);
         let holders = || seen.disks.iter().filter(|disk| 0 < disk.slots);
@@ -111,7 +111,7 @@ impl Goal {
     }
 
     fn is_seen(&self, seen: &Overview) -> bool {
-        // A disk that was declared lost has nothing that could be moved.
+        // A disk that was declared lost has no data to move.
         let is_empty = |state: &DiskState| matches!(state, DiskState::Empty | DiskState::Out | DiskState::Removed);
         match self {
             Self::EmptyDisk(id) => seen.disks.iter().filter(|disk| disk.id == *id).all(|disk| is_empty(&disk.state)),
@@ -123,7 +123,7 @@ impl Goal {
         }
     }
 
-    /// How far it is, in one line.
+    /// Formats the progress as one line.
     fn progress(&self, seen: &Overview) -> String {
         let is_repair = *self == Self::Healed;
         let Progress { paused, left, rate, seconds_left } = if is_repair { &seen.heal } else { &seen.rebalance };

@@ -165,7 +165,7 @@ fn work_line(out: &mut String, what: &str, work: &ShardWork) -> Result<(), Error
     writeln!(out, "{what}: {left}, {}", pace(work.rate))
 }
 
-/// What each node says in a table; below it, who does not answer.
+/// Formats the node reports as a table, followed by the nodes that did not respond.
 fn nodes(
     nodes: &[NodeWork],
     columns: &[&'static str],
@@ -208,7 +208,7 @@ fn scrub_status(status: &ScrubStatus, now: u64) -> Result<String, Error> {
         };
         let ended =
             last.map_or("none yet".to_owned(), |(at, _)| format!("{} ago", span(now.saturating_sub(at) / 1000)));
-        // What the pass under way has found counts at once.
+        // The findings of a running pass take precedence over those of the last pass.
         let found = [under_way, last].into_iter().flatten().next().map_or(0, |(_, pass)| pass.findings);
         let (found, tone) = match damaged {
             0 => (found.to_string(), if found == 0 { Tone::Plain } else { Tone::Fair }),

@@ -348,7 +348,7 @@ pub(crate) enum BucketAction {
     },
 }
 
-/// Reads a time with its unit.
+/// Parses a duration with the unit `ms`, `s` or `min`.
 fn read_time(text: &str) -> Result<Duration, String> {
     const UNITS: [(&str, u64); 3] = [("ms", 1), ("min", 60_000), ("s", 1000)];
     let unit = UNITS.iter().find_map(|(name, millis)| Some((text.strip_suffix(name)?, millis)));
@@ -361,7 +361,7 @@ fn read_object_size(text: &str) -> Result<usize, String> {
     size.ok_or_else(|| "objects have 1 byte to 1GiB".to_owned())
 }
 
-/// Reads a number of bytes, perhaps with a unit.
+/// Parses a number of bytes with an optional unit.
 pub(crate) fn read_size(text: &str) -> Result<u64, String> {
     const UNITS: [(&str, u32, u64); 10] = [
         ("KiB", 1, 1024),

@@ -4,12 +4,12 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-/// What the program is called, here and where people come from.
+/// The program names of Stonecrop and MinIO.
 const NAMES: [&str; 2] = ["stonecrop", "minio"];
 
-/// `words`, the first of which is the program, without a second `server` and the names before it.
+/// Removes a repeated `server` and the program names before it from `words`. The first word is the program.
 pub(crate) fn without_image(words: Vec<OsString>) -> Vec<OsString> {
-    // Somebody's store may be in a directory of this name.
+    // An existing directory named `server` may be a storage directory.
     without_repetition(words, Path::new("server").exists())
 }
 

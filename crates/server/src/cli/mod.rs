@@ -44,7 +44,7 @@ pub(crate) use targets::NotifyAction;
 use crate::config;
 use crate::keys::read_text;
 
-/// Heading of the flags that say where requests go, and as whom.
+/// The help heading for the endpoint and credential flags.
 const CONNECTION: &str = "Connection";
 
 /// S3-compatible, erasure-coded object store.
@@ -56,13 +56,12 @@ pub(crate) struct Cli {
 }
 
 impl Cli {
-    /// Everything that can be given, with examples.
+    /// Returns the complete command definition, including examples.
     pub(crate) fn described() -> clap::Command {
         examples::add(Self::command(), "")
     }
 
-    /// Reads the words of a command line, the first of which is the program; ends the process where they are wrong, or
-    /// ask for help.
+    /// Parses a command line whose first word is the program. Exits the process on a usage error or a request for help.
     pub(crate) fn read(words: Vec<OsString>) -> Self {
         let matches = Self::described().get_matches_from(words);
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
@@ -167,23 +166,23 @@ pub(crate) struct Signing {
 }
 
 impl Signing {
-    /// Where requests go, and how they are signed.
+    /// Creates an endpoint that signs with the given credentials.
     ///
     /// # Errors
     ///
-    /// As [`Endpoint::new`], and what is wrong with the certificates; that there are no keys.
+    /// Fails like [`Endpoint::new`], if the CA bundle is unusable, or if no credentials are given.
     pub(crate) fn endpoint(&self, url: &str) -> anyhow::Result<Endpoint> {
         const LACKING: &str = "no credentials are given: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
         let (access_key, secret_key) = self.keys().ok_or(config::Error::Together(LACKING))?;
         self.endpoint_as(url, access_key, secret_key)
     }
 
-    /// The keys that were given.
+    /// Returns the given access key and secret key.
     pub(crate) fn keys(&self) -> Option<(&str, &str)> {
         self.access_key.as_deref().zip(self.secret_key.as_deref())
     }
 
-    /// As [`Signing::endpoint`], with other keys.
+    /// Works like [`Signing::endpoint`], but with other credentials.
     pub(crate) fn endpoint_as(&self, url: &str, access_key: &str, secret_key: &str) -> anyhow::Result<Endpoint> {
         let endpoint = Endpoint::new(url, &self.region, access_key, secret_key)?;
         match self.ca_bundle.as_deref().map(Path::new) {

@@ -6,12 +6,12 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_pars
 
 use crate::config::Settings;
 
-/// What flags and environment variables say.
+/// The server arguments from flags and environment variables.
 #[derive(Debug)]
 pub(crate) struct ServerArguments {
     /// The configuration file.
     pub(crate) config: Option<PathBuf>,
-    /// Settings that count before those of the file.
+    /// Settings that take precedence over the configuration file.
     pub(crate) given: ArgMatches,
 }
 
@@ -31,7 +31,7 @@ impl Args for ServerArguments {
 impl FromArgMatches for ServerArguments {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let mut given = matches.clone();
-        // A switch that is off says nothing, or nobody could switch it on in the file.
+        // Treat a switch that is off as unset. Otherwise it would override the configuration file.
         let settings = Settings::augment_args(Command::new("server"));
         for switch in settings.get_arguments().filter(|argument| matches!(argument.get_action(), ArgAction::SetTrue)) {
             let id = switch.get_id().as_str();

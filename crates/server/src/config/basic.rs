@@ -45,20 +45,19 @@ pub(super) struct BasicSettings {
     erasure: Option<String>,
 }
 
-/// Where the server listens.
+/// The server's addresses.
 #[derive(Clone, Debug)]
 pub(crate) struct Addresses {
-    /// For S3.
+    /// The S3 listen address.
     pub(crate) s3: SocketAddr,
-    /// For metrics and commands of operators; `None` serves none.
+    /// The listen address for metrics and the admin API. `None` disables it.
     pub(crate) admin: Option<SocketAddr>,
-    /// Where clients reach S3, if not where it listens: scheme, host and port.
+    /// The public S3 URL (scheme, host and port), if it differs from the listen address.
     pub(crate) public_url: Option<String>,
 }
 
 impl BasicSettings {
-    /// The machines that the disks are of, when all machines are given all of them; the disks are those of this one
-    /// then.
+    /// If the disks are URLs for all machines, keeps only the local directories and returns the machines.
     pub(super) fn take_own_disks(&mut self) -> Result<Option<Machines>, Error> {
         let Some(disks) = &self.disks else { return Ok(None) };
         let machines = Machines::read(disks, check_address(self.address.clone())?.port())?;
@@ -88,7 +87,7 @@ fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, E
         let message = "no storage directory given: name at least one, as in `stonecrop server ./data`";
         return Err(Error::Together(message));
     }
-    // Where this cannot be found out, nothing can be written either.
+    // If this check fails, writes to the directory will fail too.
     let of_minio = |path: &&PathBuf| files.exists(&path.join(".minio.sys")).unwrap_or(false);
     if let Some(path) = disks.iter().find(of_minio) {
         return Err(Error::DiskOfMinio { path: path.clone() });
@@ -108,7 +107,7 @@ fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, E
     }
 }
 
-/// `./data` and `data` are one directory. Links are found out when the disks are opened.
+/// Removes `.` components, so that `./data` equals `data`. Symbolic links are detected when the disks are opened.
 fn without_dots(path: &Path) -> PathBuf {
     path.components().filter(|component| *component != Component::CurDir).collect()
 }
@@ -119,7 +118,7 @@ fn check_address(value: Option<String>) -> Result<SocketAddr, Error> {
     parse_address(&value).ok_or_else(|| Error::value(takes, value))
 }
 
-/// An address and a port; without an address all of the machine's. A name is resolved once, to IPv4 if it can be.
+/// Parses `HOST:PORT`. An empty host means all interfaces. A name is resolved once, preferring IPv4.
 fn parse_address(text: &str) -> Option<SocketAddr> {
     if let Some(port) = text.strip_prefix(':') {
         return Some(SocketAddr::from(([0, 0, 0, 0], port.parse().ok()?)));
@@ -133,7 +132,7 @@ fn parse_address(text: &str) -> Option<SocketAddr> {
 fn check_public_url(value: String) -> Result<String, Error> {
     let url = value.trim().trim_end_matches('/');
     let authority = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).unwrap_or_default();
-    // It is printed for people to paste into a shell.
+    // The URL is printed for pasting into a shell, so only plain characters are allowed.
     let is_plain = authority.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
     if is_plain && authority.parse::<http::uri::Authority>().is_ok() {
         return Ok(url.to_owned());

@@ -50,10 +50,10 @@ pub(super) struct EncryptionSettings {
     pub(super) key_of_minio: Option<Zeroizing<String>>,
 }
 
-/// Where the keys of encrypted objects are, besides the server's own.
+/// The configuration of encryption keys other than the master key.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KeysConfig {
-    /// Where named keys are; `None`: there are none.
+    /// The source of named keys, if any.
     pub(crate) service: Option<KeyServiceConfig>,
     /// The named key of SSE-S3.
     pub(crate) s3_key: Option<String>,
@@ -61,12 +61,12 @@ pub(crate) struct KeysConfig {
     pub(crate) lost_keys: Vec<String>,
 }
 
-/// What keeps named keys.
+/// A source of named keys.
 #[derive(Clone, Debug)]
 pub(crate) enum KeyServiceConfig {
     /// A file of keys.
     File(PathBuf),
-    /// These keys.
+    /// Keys that are given directly.
     Keys(BTreeMap<KeyName, DataKey>),
     /// The transit engine of a Vault.
     Vault { address: String, mount: String, token_file: PathBuf, authorities: Option<PathBuf> },
@@ -96,7 +96,7 @@ impl EncryptionSettings {
         }
     }
 
-    /// Named keys are in a file, or in a Vault at an address with a token.
+    /// Validates the source of named keys: either a key file, or a Vault with an address and a token.
     fn check_service(self) -> Result<Option<KeyServiceConfig>, Error> {
         let (mount, authorities) = (self.kms_vault_mount, self.kms_vault_ca_file);
         match (self.key_file, self.kms_vault_address, self.kms_vault_token_file) {
@@ -116,7 +116,7 @@ impl EncryptionSettings {
     }
 }
 
-/// MinIO encrypts everything for which no other key is named with its one key.
+/// Parses `MINIO_KMS_SECRET_KEY`. As in MinIO, its key is used whenever no other key is named.
 fn check_key_of_minio(value: &str, s3_key: Option<String>) -> Result<KeysConfig, Error> {
     let refused = Error::Together(
         "MINIO_KMS_SECRET_KEY takes NAME:KEY with 32 bytes in Base64; or make a key with \

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::path::PathBuf;
 
-/// Why a configuration is refused. Each message names the setting and what it takes.
+/// A configuration error. Each message names the setting and its valid values.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("the arguments cannot be read")]
@@ -25,10 +25,10 @@ pub(crate) enum Error {
     /// A near miss of a variable for credentials, keys or TLS.
     #[error("unknown variable {name}: is {similar} meant? Correct the name, or unset the variable")]
     MisspeltVariable { name: String, similar: String },
-    /// Settings that do not go together, or of which one is missing.
+    /// Settings that conflict, or that lack a required companion.
     #[error("{0}")]
     Together(&'static str),
-    /// A value that a setting does not take: see [`Error::value`].
+    /// An invalid value: see [`Error::value`].
     #[error("{takes}; got {value}")]
     Value { takes: &'static str, value: String },
     #[error("the storage directory {path:?} is given twice: each disk needs a directory of its own")]
@@ -38,7 +38,7 @@ pub(crate) enum Error {
          copy the objects over the network from the running MinIO, with `rclone sync` or `mc mirror`"
     )]
     DiskOfMinio { path: PathBuf },
-    /// A file that a setting names.
+    /// A file that a setting names cannot be read.
     #[error("{0:#}")]
     File(anyhow::Error),
     #[error(
@@ -55,7 +55,7 @@ pub(crate) enum Error {
 }
 
 impl Error {
-    /// `value` is refused; `takes` names the setting and says what it takes.
+    /// Creates the error for an invalid `value`. `takes` names the setting and describes its valid values.
     pub(super) fn value(takes: &'static str, value: impl Debug) -> Self {
         Self::Value { takes, value: format!("{value:?}") }
     }

@@ -9,10 +9,10 @@ use serde::de::IgnoredAny;
 
 use super::{Error, Settings};
 
-/// No sensible configuration file is larger; a device or a log given by mistake is refused instead of read.
+/// Maximum number of bytes read from the file, in case a device or a log is given by mistake.
 const FILE_SIZE_MAX: u64 = 1024 * 1024;
 
-/// The settings in the file at `path`, and which ones it has.
+/// Reads the file at `path`. Returns its settings and the names of those that it sets.
 pub(super) fn read(path: &Path, files: &dyn Files) -> Result<(Settings, BTreeSet<String>), Error> {
     let read_error = |source| Error::Read { path: path.to_owned(), source };
     let file = files.open(path, env::OpenMode::Read).map_err(read_error)?;
@@ -26,7 +26,7 @@ pub(super) fn read(path: &Path, files: &dyn Files) -> Result<(Settings, BTreeSet
         .map_err(|source| Error::Parse { path: path.to_owned(), source: Box::new(without_urls(source, &bytes)) })
 }
 
-/// The parser quotes the faulty line, and the URL of a target may have a password.
+/// Removes URLs from a parse error. The parser quotes the faulty line, and a target URL may contain a password.
 fn without_urls(error: toml::de::Error, bytes: &[u8]) -> toml::de::Error {
     if !error.to_string().contains("://") {
         return error;
@@ -37,7 +37,7 @@ fn without_urls(error: toml::de::Error, bytes: &[u8]) -> toml::de::Error {
     serde::de::Error::custom(format!("line {line}, not shown as it has a URL: {reason}"))
 }
 
-/// Each group takes its own keys. (`serde` could flatten the groups, but would then forget in which line a fault is.)
+/// Parses the file once per group. `serde` could flatten the groups, but its errors would then lack line numbers.
 fn parse(bytes: &[u8]) -> Result<(Settings, BTreeSet<String>), toml::de::Error> {
     let keys: BTreeMap<Key, IgnoredAny> = toml::from_slice(bytes)?;
     let settings = Settings {

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::Error;
 use crate::cli::read_size;
 
-/// No sensible plan is larger.
+/// Maximum size of a provisioning file, in bytes.
 const FILE_SIZE_MAX: u64 = 16 * 1024 * 1024;
 
 #[derive(Debug, Default, Args, Deserialize)]

@@ -20,7 +20,7 @@ pub(crate) struct LogSettings {
 }
 
 impl LogSettings {
-    /// What is logged, by level and crate. People at a terminal are spared what goes as it should inside.
+    /// Returns the log filter. For text logs, the default hides routine messages of `disk` and `cluster`.
     pub(crate) fn filter(&self) -> &str {
         let is_text = self.log_format.map_or_else(|| std::io::stderr().is_terminal(), |form| form == LogFormat::Text);
         let usual = if is_text { "info,openraft=off,disk=warn,cluster=warn" } else { "info,openraft=off" };

@@ -62,7 +62,7 @@ pub(super) struct LoginSettings {
     ldap_group_filter: Option<String>,
 }
 
-/// Who vouches for users that have no identity here.
+/// The external identity providers.
 #[derive(Clone, Debug)]
 pub(crate) struct LoginConfig {
     pub(crate) oidc: Option<Registration>,
@@ -150,7 +150,7 @@ impl LoginSettings {
     }
 }
 
-/// Whether secrets may be sent to `url`.
+/// Returns whether secrets may be sent to `url`, which must use HTTPS or a loopback host.
 pub(crate) fn is_confidential(url: &str) -> bool {
     let Ok(url) = url.parse::<http::Uri>() else { return false };
     let is_local = url.host().is_some_and(https::is_loopback);

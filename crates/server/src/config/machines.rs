@@ -8,31 +8,31 @@ use std::time::Duration;
 use super::Error;
 use super::ranges::variants;
 
-/// Above the port for S3 there are that for operators and that for nodes.
+/// The offset of the node port from the S3 port. The admin port is between them.
 const NODE_PORT_OFFSET: u16 = 2;
 
-/// Where S3 is served unless a URL says more.
+/// The S3 port of a URL without a port.
 const S3_PORT: u16 = 9000;
 
-/// The name of a machine that has just started may not be known everywhere yet.
+/// Number of attempts to resolve host names. The name of a newly started machine may not resolve yet.
 const ATTEMPTS: u32 = 30;
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// A cluster as MinIO writes it: `http://node{1...4}:9000/mnt/disk{1...4}`.
+/// A cluster in MinIO's notation: `http://node{1...4}:9000/mnt/disk{1...4}`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Machines {
-    /// Node addresses of all of them.
+    /// The node addresses of all machines.
     pub(super) listed: Vec<String>,
-    /// That of this machine.
+    /// The node address of this machine.
     pub(super) own: String,
     /// The directories of this machine.
     pub(super) disks: Vec<PathBuf>,
-    /// Whether a URL promises TLS.
+    /// Whether any URL uses `https`.
     pub(super) has_https: bool,
 }
 
 impl Machines {
-    /// What `disks` say of a machine that serves S3 at `port`; `None` when they are directories.
+    /// Parses `disks` for the machine that serves S3 on `port`. Returns `None` if they are plain directories.
     pub(super) fn read(disks: &[PathBuf], port: u16) -> Result<Option<Self>, Error> {
         let texts: Vec<&str> = disks.iter().filter_map(|disk| disk.to_str()).filter(|text| is_url(text)).collect();
         if texts.is_empty() {
@@ -60,14 +60,14 @@ impl Machines {
     }
 }
 
-/// Which of these node addresses is that of this machine. Of a name that several machines share it is the address
-/// behind the name.
+/// Returns this machine's node address among `listed`. For a name that several machines share, it uses this machine's
+/// IP address.
 pub(super) fn own_address(listed: &[String]) -> Result<String, Error> {
     let parts = |address: &String| address.rsplit_once(':').map(|(host, port)| (host.to_owned(), port.to_owned()));
     let machines: Vec<(String, String)> = listed.iter().filter_map(parts).collect();
     let local = find_local(&machines, |(host, _)| Some(host))?;
     let ((host, port), place) = local.first().ok_or(UNCLEAR)?;
-    // At another port of this machine there is another node.
+    // Another port on this machine means another node, so the choice is ambiguous.
     if local.iter().any(|((_, other), _)| other != port) {
         return Err(UNCLEAR);
     }
@@ -81,7 +81,7 @@ fn is_url(text: &str) -> bool {
     text.starts_with("http://") || text.starts_with("https://")
 }
 
-/// Host, port and directory of a URL.
+/// Splits a URL into host, port and directory.
 fn parse(url: &str) -> Option<((String, u16), PathBuf)> {
     let (authority, path) = url.split_once("://")?.1.split_once('/')?;
     let (host, port) = match authority.rsplit_once(':') {
@@ -97,16 +97,16 @@ const UNCLEAR: Error = Error::Together(
      --address if they are URLs; otherwise say it with --node-address HOST:PORT",
 );
 
-/// How a host that is listed is this machine.
+/// How a listed host name refers to this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
-    /// It is this machine alone.
+    /// The name resolves only to this machine.
     Here,
-    /// It is several, and this one has this address.
+    /// The name resolves to several machines, and this is the local address.
     Shared(IpAddr),
 }
 
-/// The one of `machines` whose host is this machine; waits a while for names that nobody knows yet.
+/// Returns the only entry of `machines` whose host is this machine. Retries while names do not resolve.
 fn only_local<T>(machines: &[T], host: impl Fn(&T) -> Option<&String>) -> Result<&T, Error> {
     match find_local(machines, host)?.as_slice() {
         [(own, _)] => Ok(own),
@@ -114,8 +114,8 @@ fn only_local<T>(machines: &[T], host: impl Fn(&T) -> Option<&String>) -> Result
     }
 }
 
-/// Those of `machines` whose host is this machine, those that are nobody else first. Waits a while for names that
-/// nobody knows yet.
+/// Returns the entries of `machines` whose host is this machine, unshared names first. Retries while none is found and
+/// some names do not resolve.
 #[expect(clippy::disallowed_methods, reason = "settings are read before anything runs")]
 fn find_local<T>(machines: &[T], host: impl Fn(&T) -> Option<&String>) -> Result<Vec<(&T, Place)>, Error> {
     for attempt in 1..=ATTEMPTS {
@@ -135,15 +135,15 @@ fn find_local<T>(machines: &[T], host: impl Fn(&T) -> Option<&String>) -> Result
     Err(UNCLEAR)
 }
 
-/// The addresses of `host`; `None` when nobody knows it.
+/// Resolves `host`. Returns `None` if the lookup fails.
 fn resolve(host: &str) -> Option<Vec<IpAddr>> {
     let host = host.trim_start_matches('[').trim_end_matches(']');
     Some((host, 0).to_socket_addrs().ok()?.map(|address| address.ip()).collect())
 }
 
-/// How a host with these addresses is this machine, if it is.
+/// Returns how a host with these addresses refers to this machine, if it does.
 fn place(addresses: &[IpAddr]) -> Option<Place> {
-    // Only addresses of its own can be bound to.
+    // Only local addresses can be bound.
     let is_own = |address: &&IpAddr| UdpSocket::bind((**address, 0)).is_ok();
     let own = addresses.iter().find(is_own)?;
     Some(if addresses.iter().all(|address| is_own(&address)) { Place::Here } else { Place::Shared(*own) })

@@ -22,12 +22,12 @@ pub(super) struct MemorySettings {
     body_memory_mib: Option<u32>,
 }
 
-/// Bounds of memory, in bytes.
+/// Memory limits, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MemoryBounds {
-    /// For everything together; `None`: as much as is of use.
+    /// The total limit. `None` selects the default.
     pub(crate) all: Option<u64>,
-    /// Of that for bodies; `None`: their share.
+    /// The part of the total for request bodies. `None` selects their default share.
     pub(crate) bodies: Option<usize>,
 }
 

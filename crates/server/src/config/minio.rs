@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::{Error, Settings};
 use crate::cli::ServerArguments;
 
-/// What they are called, and the settings that they set.
+/// The supported variables, and the settings that they map to.
 const KNOWN: [(&str, &str); 13] = [
     ("MINIO_ROOT_USER", "access_key"),
     ("MINIO_ROOT_USER_FILE", "access_key_file"),
@@ -27,26 +27,26 @@ const KNOWN: [(&str, &str); 13] = [
     ("MINIO_DEFAULT_BUCKETS", "create_bucket"),
 ];
 
-/// The former names of the root credentials. They count only together, and only without the present names.
+/// The former variables for the root credentials. They apply only if both are set and the current ones are not.
 const FORMER: [(&str, &str); 2] = [("MINIO_ACCESS_KEY", "access_key"), ("MINIO_SECRET_KEY", "secret_key")];
 
-/// Flags of the server, separated by spaces, as its service files have them.
+/// The variable with space-separated server flags, as used in MinIO's service files.
 const FLAGS: &str = "MINIO_OPTS";
 
-/// The key with which it encrypts.
+/// The variable with MinIO's encryption key.
 const KEY: &str = "MINIO_KMS_SECRET_KEY";
 
-/// Settings that are about one thing: if one of them is ours, all are.
+/// The credential settings. If any of them is set for Stonecrop, MinIO's values are ignored for all.
 const CREDENTIALS: [&str; 4] = ["access_key", "access_key_file", "secret_key", "secret_key_file"];
 
-/// What became of the variables of MinIO.
+/// The result of reading MinIO's variables.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MinioVariables {
-    /// Those that were read.
+    /// The variables that were recognized.
     pub(crate) read: Vec<String>,
-    /// Those that mean nothing here, and flags in `MINIO_OPTS` that do not.
+    /// The unsupported variables, and the unsupported flags in `MINIO_OPTS`.
     pub(crate) unknown: Vec<String>,
-    /// Whether the root credentials are from them.
+    /// Whether they supply the root credentials.
     pub(crate) give_credentials: bool,
     /// Whether they turn the console off.
     pub(crate) disable_console: bool,
@@ -54,7 +54,7 @@ pub(crate) struct MinioVariables {
     pub(crate) certificates: Option<PathBuf>,
 }
 
-/// Gives the settings for which `is_set` is false the values that MinIO's `variables` have for them.
+/// Applies MinIO's `variables` to the settings for which `is_set` is false.
 pub(super) fn fill(
     settings: &mut Settings,
     variables: &BTreeMap<String, String>,
@@ -115,7 +115,7 @@ fn long_form(word: &str) -> String {
     }
 }
 
-/// The flags in `text` that are ours, too, with their values; adds the others to `unknown`.
+/// Returns the supported flags in `text` with their values. Adds the other flags to `unknown`.
 fn flags(text: &str, unknown: &mut Vec<String>) -> Vec<String> {
     let names = Settings::names();
     let is_known = |flag: &str| {

@@ -20,7 +20,7 @@ struct Protection {
 
 const fn key_service(variable: &'static str) -> Protection {
     let remedy = "name the keys with --key-file or --kms-vault-address, and the default key with --sse-s3-key";
-    // That setting is refused without named keys.
+    // `sse_s3_key` is rejected without named keys, so it implies them.
     Protection { variable, is_requested: |_| true, replaced_by: &["sse_s3_key"], remedy }
 }
 

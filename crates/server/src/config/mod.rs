@@ -93,18 +93,18 @@ pub(crate) struct Settings {
     first_start: FirstStartSettings,
 }
 
-/// A checked configuration of `stonecrop server`: what its parts are told.
+/// The validated configuration of `stonecrop server`.
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
     pub(crate) addresses: Addresses,
-    /// Where the URL of S3 is written to.
+    /// The file to which the S3 URL is written.
     pub(crate) url_file: Option<PathBuf>,
     pub(crate) cluster: ClusterConfig,
     pub(crate) store: StoreConfig,
     pub(crate) s3: s3::Config,
     /// The kind of ETags that the sources of shadows return.
     pub(crate) shadow_etags: s3_client::ETags,
-    /// `None`: clients speak plain HTTP.
+    /// `None` serves plain HTTP.
     pub(crate) tls: Option<TlsConfig>,
     pub(crate) memory: MemoryBounds,
     pub(crate) keys: KeysConfig,
@@ -113,9 +113,9 @@ pub(crate) struct Config {
     pub(crate) observers: ObserversConfig,
     pub(crate) targets: Vec<notify::Target>,
     pub(crate) login: LoginConfig,
-    /// What there should be from the first start on.
+    /// The buckets and identities to provision.
     pub(crate) plan: Plan,
-    /// For the log, once there is one.
+    /// Logged once logging has started.
     pub(crate) minio: MinioVariables,
     /// Logged as warnings once logging has started.
     pub(crate) unknown_variables: Vec<UnknownVariable>,
@@ -133,7 +133,7 @@ impl Config {
 }
 
 impl Settings {
-    /// The names of all settings, which are the keys of the file.
+    /// Returns the names of all settings, which are also the keys of the file.
     fn names() -> Vec<String> {
         let command = Self::augment_args(Command::new("server"));
         command.get_arguments().map(|argument| argument.get_id().to_string()).collect()
@@ -163,7 +163,7 @@ impl Settings {
         }
         let (mut store, mut s3) = (StoreConfig::default(), s3::Config::default());
         let mut cluster = ClusterConfig::new(Vec::new());
-        // Settings that do not go together are reported before single values.
+        // Conflicts between settings are reported before invalid values.
         cluster.node = self.nodes.check(files)?;
         let keys = self.encryption.check()?;
         let url_file = self.basic.url_file.take();
@@ -213,7 +213,7 @@ fn environment() -> BTreeMap<String, String> {
     std::env::vars_os().filter_map(text).collect()
 }
 
-/// A secret that is given itself, or else by a file that has nothing else in it.
+/// Returns the secret `given`, or else the trimmed content of the file at `path`.
 fn secret(files: &dyn Files, given: Option<String>, path: Option<PathBuf>) -> Result<Option<String>, Error> {
     let Some(path) = path.filter(|_| given.is_none()) else { return Ok(given) };
     let text = read_text(files, &path).map_err(Error::File)?;

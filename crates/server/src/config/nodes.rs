@@ -12,7 +12,7 @@ use super::{Error, KeyPair, secret};
 
 const RACK_SIZE_MAX: usize = 64;
 
-/// Shorter ones are guessed.
+/// Shorter secrets can be guessed.
 const CLUSTER_SECRET_SIZE_MIN: usize = 12;
 
 #[derive(Debug, Default, Args, Deserialize)]
@@ -55,7 +55,8 @@ pub(super) struct NodeSettings {
 }
 
 impl NodeSettings {
-    /// Has all of `machines` become a cluster. They know the root credentials, if no secret of their own.
+    /// Configures cluster discovery among `machines`. Without a cluster secret, one is derived from the root
+    /// credentials.
     pub(super) fn gather(&mut self, machines: Machines, root: Option<&KeyPair>) -> Result<(), Error> {
         if self.node_address.is_some() || self.join.is_some() || self.init {
             let message = "http://… says where all machines are: leave out --node-address, --join and --init";
@@ -73,7 +74,8 @@ impl NodeSettings {
         Ok(())
     }
 
-    /// How the node is one of several, if it is: only a new node needs both addresses of others and a token.
+    /// Validates the node settings. Returns `None` for a standalone node. Only a new node needs both seed addresses and
+    /// a join token.
     pub(super) fn check(self, files: &dyn Files) -> Result<Option<NodeConfig>, Error> {
         let rack = self.rack.unwrap_or_default();
         let token = secret(files, self.token, self.token_file)?;

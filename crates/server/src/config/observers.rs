@@ -13,7 +13,7 @@ use telemetry::{AuditConfig, Destination, TracesConfig};
 use super::{Error, secret};
 use crate::cli::read_size;
 
-/// Half of what a full disk keeps free.
+/// The default size of the audit queue: half of the space that a full disk keeps in reserve.
 const QUEUE_SIZE: &str = "256MiB";
 const TRACES_PATH: &str = "/v1/traces";
 
@@ -57,7 +57,7 @@ pub(super) struct ObserverSettings {
     otlp_sample: Option<f64>,
 }
 
-/// Who is told of requests.
+/// The configuration of the audit log and of traces.
 #[derive(Clone, Debug)]
 pub(crate) struct ObserversConfig {
     pub(crate) audit: Option<AuditConfig>,
@@ -109,7 +109,7 @@ impl ObserverSettings {
     }
 }
 
-/// Errors do not repeat what is refused here: it may hold a secret.
+/// Parses an HTTP URL without user information. Errors must not quote a rejected URL, which may contain a secret.
 fn read_url(text: &str) -> Option<Uri> {
     let url: Uri = text.parse().ok()?;
     let (authority, host) = (url.authority()?.as_str(), url.host()?);

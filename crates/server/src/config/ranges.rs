@@ -6,10 +6,10 @@ use env::Files;
 
 use super::Error;
 
-/// No machine has more disks.
+/// Maximum number of directories that one pattern expands to.
 const COUNT_MAX: usize = 4096;
 
-/// The directories that `disks` stand for. A name that exists is taken as it is: release 0.1 made directories of them.
+/// Expands the ranges in `disks`. An existing path is taken literally, because release 0.1 created such directories.
 pub(super) fn expand(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, Error> {
     let mut expanded = Vec::new();
     for disk in disks {
@@ -30,7 +30,7 @@ fn is_notation(text: &str) -> bool {
     text.contains('{') && text.contains("...")
 }
 
-/// Each range in `text` replaced by each of its numbers; `None` if there is something else between braces.
+/// Expands every range in `text`. Returns `None` if braces contain anything else, or if there are too many results.
 pub(super) fn variants(text: &str) -> Option<Vec<String>> {
     let Some((before, rest)) = text.split_once('{') else {
         return (!text.contains('}')).then(|| vec![text.to_owned()]);

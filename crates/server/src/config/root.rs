@@ -39,14 +39,14 @@ pub(super) struct RootSettings {
     previous_secret_key_file: Option<PathBuf>,
 }
 
-/// What is set of the root user's credentials.
+/// The configured root credentials.
 #[derive(Clone, Debug)]
 pub(crate) struct RootConfig {
-    /// `None` generates and keeps them.
+    /// With `None`, credentials are generated and stored.
     pub(crate) credentials: Option<KeyPair>,
     /// A secret key that was given without an access key. It belongs to the stored access key.
     pub(crate) lone_secret: Option<SecretKey>,
-    /// Under which secrets of other users are still sealed.
+    /// The previous root secret, under which the secrets of other users are still sealed.
     pub(crate) previous_secret: Option<SecretKey>,
 }
 
@@ -58,7 +58,7 @@ pub(crate) struct KeyPair {
 }
 
 impl KeyPair {
-    /// Checks the form of both.
+    /// Validates the syntax of both keys.
     pub(crate) fn parse(access_key: &str, secret_key: &str) -> iam::Result<Self> {
         Ok(Self { access_key: AccessKey::parse(access_key)?, secret_key: SecretKey::parse(secret_key)? })
     }

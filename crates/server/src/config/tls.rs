@@ -48,38 +48,38 @@ pub(super) struct TlsSettings {
     tls_acme_directory: Option<String>,
 }
 
-/// What clients and server show each other.
+/// The TLS configuration for client connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TlsConfig {
     pub(crate) certificates: CertificateSource,
-    /// Authorities of clients that may show a certificate.
+    /// The file with the CAs that sign client certificates.
     pub(crate) client_authorities: Option<PathBuf>,
 }
 
-/// Where the certificates come from that clients are shown.
+/// The source of the server's certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CertificateSource {
-    /// The operator.
+    /// Files that the operator provides.
     Files(CertificateFiles),
     /// An ACME server.
     Acme(AcmeConfig),
 }
 
-/// Where certificates are.
+/// The location of the certificate files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CertificateFiles {
     /// One certificate and its key.
     Pair { certificate: PathBuf, key: PathBuf },
-    /// A directory with one or more.
+    /// A directory with one or more certificates.
     Directory(PathBuf),
 }
 
-/// Who issues a certificate, and for what.
+/// The ACME server and the domains to request a certificate for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AcmeConfig {
     pub(crate) domains: Vec<String>,
     pub(crate) email: Option<String>,
-    /// The address that names all others of the ACME server.
+    /// The directory URL of the ACME server.
     pub(crate) directory: String,
 }
 
@@ -97,7 +97,7 @@ impl TlsSettings {
         Some(directory)
     }
 
-    /// `None` without TLS.
+    /// Validates the settings. Returns `None` if TLS is off.
     pub(super) fn check(mut self) -> Result<Option<TlsConfig>, Error> {
         let client_authorities = self.tls_client_ca.take();
         self.certs_dir.take_if(|directory| directory.as_os_str() == "off");

@@ -97,7 +97,7 @@ impl Keyring {
         if let Some((name, missing)) = missing.iter().find(|(_, missing)| !config.lost_keys.contains(missing)) {
             bail!("{}", explain_other_key(name, missing));
         }
-        // Of nodes that start together, the first one decides. All take the names in the same order.
+        // Among nodes that start together, the first proposal wins. All nodes process the names in the same order.
         for name in &unrecorded {
             let (document, proposal) = (fingerprint_document(&named_document(name)), given[name].as_bytes());
             let recorded = self.cluster.agree(&document, Some(proposal.to_vec())).await?;

@@ -10,9 +10,9 @@ use env::Clock;
 use parking_lot::Mutex;
 use store::Store;
 
-/// The shortest pause between two searches.
+/// Minimum interval between two searches.
 const PAUSE_MIN: Duration = Duration::from_secs(5);
-/// A pause lasts this many times as long as the search before it.
+/// The interval after a search is this multiple of its duration.
 const PAUSE_FACTOR: u32 = 20;
 
 /// The names of the missing keys that were found so far.

@@ -68,7 +68,7 @@ impl<T> Stored<T> {
 }
 
 impl Keyring {
-    /// From now on, each disk that enters service receives the secrets that this keyring has found.
+    /// Creates the keyring. From now on, each disk that enters service receives the secrets that it has found.
     pub(crate) fn new(env: Env, cluster: Arc<Cluster>, config: &cluster::ClusterConfig) -> Self {
         let installers: Arc<Mutex<BTreeMap<&'static str, Installer>>> = Arc::default();
         let all = installers.clone();

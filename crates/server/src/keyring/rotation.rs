@@ -45,7 +45,8 @@ pub(crate) fn rotator(keyring: Keyring, directory: Arc<Directory>, origin: Origi
 }
 
 impl Keyring {
-    /// Returns another running node that has opened the seal. The first step of a rotation tells, and changes nothing.
+    /// Returns another running node that has opened the seal. It sends the prepare step of a rotation, which changes
+    /// nothing.
     pub(super) async fn node_with_root_secret(&self) -> Option<u64> {
         let responses = self.cluster.queries(Topic::RootSecret).ask_others(&[]).await.into_values().flatten();
         let mut steps = responses.filter_map(|bytes| serde_json::from_slice::<NodeRotation>(&bytes).ok());

@@ -16,18 +16,18 @@ use serde_json::Value;
 pub(crate) use status_line::StatusLine;
 pub(crate) use table::{Column, Table};
 
-/// How much somebody should care.
+/// The style of a piece of text, mostly by severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tone {
-    /// As it should be.
+    /// Healthy.
     Good,
-    /// It wants to be watched.
+    /// A warning.
     Fair,
-    /// Somebody has to do something.
+    /// Action is required.
     Bad,
-    /// Neither good nor bad.
+    /// Neutral.
     Plain,
-    /// It names what is below.
+    /// A heading.
     Title,
 }
 
@@ -42,41 +42,41 @@ impl Tone {
         }
     }
 
-    /// `text` in the colour of this tone.
+    /// Returns `text` in the colour of this tone.
     pub(crate) fn paint(self, text: &str) -> String {
         let style = self.style();
         format!("{style}{text}{style:#}")
     }
 }
 
-/// Prints what a command answers. Whoever reads it may stop reading, as `head` does.
+/// Prints to standard output. Write errors are ignored, because a reader such as `head` may close the pipe.
 pub(crate) fn print(text: &str) {
     drop(anstream::stdout().write_all(text.as_bytes()));
 }
 
-/// Prints an answer for machines.
+/// Prints a value as indented JSON.
 pub(crate) fn print_json(answer: &impl Serialize) -> anyhow::Result<()> {
     print(&format!("{}\n", printable_json(&serde_json::to_string_pretty(answer)?)));
     Ok(())
 }
 
-/// Prints one of many answers for machines, on a line of its own.
+/// Prints a value as one line of JSON.
 pub(crate) fn print_json_line(answer: &impl Serialize) -> anyhow::Result<()> {
     print(&format!("{}\n", printable_json(&serde_json::to_string(answer)?)));
     Ok(())
 }
 
-/// Whether somebody watches standard output.
+/// Returns whether standard output is a terminal.
 pub(crate) fn is_watched() -> bool {
     std::io::stdout().is_terminal()
 }
 
-/// `text` as it can be shown: names may have any characters.
+/// Escapes unprintable characters in `text`. Names may contain any character.
 pub(crate) fn plain(text: &str) -> String {
     printable(text).into_owned()
 }
 
-/// All texts of an answer as they can be shown.
+/// Escapes unprintable characters in all string values of a response.
 pub(crate) fn plain_answer(answer: &Value) -> Value {
     match answer {
         Value::String(text) => Value::String(plain(text)),

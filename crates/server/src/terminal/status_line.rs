@@ -2,7 +2,7 @@
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-/// The last line of standard error, cut to the terminal's width. Gone when it is dropped.
+/// A status line on standard error, truncated to the terminal's width. It is cleared on drop.
 pub(crate) struct StatusLine(ProgressBar);
 
 impl StatusLine {
@@ -10,12 +10,12 @@ impl StatusLine {
         Self(ProgressBar::no_length().with_style(style("{wide_msg}")))
     }
 
-    /// With a bar before the text.
+    /// Creates a status line with a progress bar before the text.
     pub(crate) fn with_bar() -> Self {
         Self(ProgressBar::no_length().with_style(style("[{bar:10}] {wide_msg}")))
     }
 
-    /// Whether nothing is shown, as in a file or a pipe.
+    /// Returns whether the line is hidden, as it is for a file or a pipe.
     pub(crate) fn is_hidden(&self) -> bool {
         self.0.is_hidden()
     }
@@ -24,7 +24,7 @@ impl StatusLine {
         self.0.set_message(text);
     }
 
-    /// Fills the bar by what is done of the most that was ever left.
+    /// Updates the bar from the remaining work. The total is the largest `left` seen so far.
     pub(crate) fn set_left(&self, left: u64) {
         let all = self.0.length().unwrap_or(0).max(left);
         self.0.set_length(all);

@@ -9,12 +9,12 @@ use super::Tone;
 /// Spaces between two columns.
 const GAP: usize = 2;
 
-/// A column: its name, and where its cells stand.
+/// A column with its heading and alignment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Column {
-    /// Text.
+    /// Left-aligned, for text.
     Left(&'static str),
-    /// Numbers, so that their digits stand below each other.
+    /// Right-aligned, for numbers.
     Right(&'static str),
 }
 
@@ -26,8 +26,7 @@ impl Column {
     }
 }
 
-/// Rows below the names of their columns. Nothing is cut off or broken, so that names can be copied: put what may be
-/// long last.
+/// A table with a header row. Cells are never truncated or wrapped, so that names can be copied. Put long columns last.
 pub(crate) struct Table {
     indent: &'static str,
     columns: Vec<Column>,
@@ -39,7 +38,7 @@ impl Table {
         Self { indent: "", columns: columns.into(), rows: Vec::new() }
     }
 
-    /// With `indent` before each line.
+    /// Sets the prefix of each line.
     pub(crate) fn indented(self, indent: &'static str) -> Self {
         Self { indent, ..self }
     }
@@ -51,7 +50,7 @@ impl Table {
         self.rows.push(row);
     }
 
-    /// The lines, each with its end. Columns in which no row says anything are left out; without rows there are none.
+    /// Renders the table, with a newline after each line. Empty columns are omitted, and a table without rows is empty.
     pub(crate) fn text(&self) -> String {
         if self.rows.is_empty() {
             return String::new();

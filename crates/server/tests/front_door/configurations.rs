@@ -4,7 +4,7 @@ use http::StatusCode;
 
 use crate::door::Door;
 
-/// The query of a configuration, a document of it, and what reading it answers when there is none.
+/// For each configuration: its subresource, an example document, and the response to a read when it is not set.
 const DOCUMENTS: [(&str, &str, (u16, &str)); 5] = [
     (
         "policy",
@@ -43,7 +43,7 @@ async fn configurations_are_set_read_and_removed() {
         assert!(door.put(&uri).body(document).send().await.status.is_success(), "{query}");
         let read = door.get(&uri).send().await;
         assert_eq!(read.status, StatusCode::OK, "{query}");
-        // What was read can be set again.
+        // The document that was read is valid input.
         assert!(door.put(&uri).body(read.body.clone()).send().await.status.is_success(), "{query}");
         assert_eq!(door.get(&uri).send().await.body, read.body, "{query}");
         assert_eq!(door.delete(&uri).send().await.status, StatusCode::NO_CONTENT, "{query}");

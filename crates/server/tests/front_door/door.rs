@@ -27,7 +27,7 @@ pub const OTHER_SECRET_KEY: &str = "back-door-secret";
 pub const HOST: &str = "localhost:9000";
 pub const DOMAIN: &str = "s3.example.com";
 
-/// A front door on fresh directories, with the bucket `bucket`.
+/// An S3 frontend on new directories, with the bucket `bucket`.
 pub struct Door {
     pub env: Env,
     frontend: Frontend,
@@ -36,7 +36,7 @@ pub struct Door {
     _directory: TempDir,
 }
 
-/// What came back.
+/// A buffered response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
@@ -70,7 +70,7 @@ impl Answer {
     }
 }
 
-/// How a request proves who sends it.
+/// The authentication method of a request.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Proof {
     Header,
@@ -202,7 +202,7 @@ impl Call<'_> {
         self.proof(Proof::None)
     }
 
-    /// The request, signed.
+    /// Builds and signs the request.
     pub fn sign(self) -> Request<Body> {
         let url = format!("http://{HOST}{}", self.uri);
         let mut request = Request::builder().method(self.method).uri(&url);
@@ -256,9 +256,9 @@ impl Call<'_> {
 }
 
 impl Door {
-    /// Answers a request as it stands.
+    /// Handles a request without changing or signing it.
     pub async fn answer(&self, request: Request<Body>) -> Answer {
-        // On the heap: without optimisation a test that asks often has not enough stack for all its futures.
+        // The future is boxed, because a test with many requests would overflow the stack in an unoptimized build.
         let (head, body) = Box::pin(self.frontend.handle(None, request)).await.into_parts();
         let body = to_bytes(body, usize::MAX).await.unwrap();
         Answer { status: head.status, headers: head.headers, body }

@@ -244,7 +244,7 @@ async fn keys_are_any_text() {
     assert_eq!(listed.elements("Key"), expected);
 }
 
-/// Escapes every byte but letters and slashes.
+/// Percent-encodes every byte except unreserved characters and slashes.
 fn encode(key: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-_.~".contains(&byte);
     key.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()

@@ -34,7 +34,7 @@ async fn strangers_learn_nothing_about_buckets() {
             let refused = door.get(uri).proof(proof).secret_key("another secret").send().await;
             assert_eq!(refused.error(), expected, "{uri} {proof:?}");
         }
-        // Names of buckets are no secret, what is in them is.
+        // Bucket names are not secret, but bucket contents are.
         let expected = if uri.contains("missing") { (404, "NoSuchBucket") } else { (403, "AccessDenied") };
         assert_eq!(door.get(uri).anonymously().send().await.error(), expected, "{uri}");
     }
@@ -46,7 +46,8 @@ async fn strangers_learn_nothing_about_buckets() {
     }
 }
 
-/// CVE-2025-31489, CVE-2026-40344, CVE-2026-41145 of another store: one way of sending bodies forgot the signature.
+/// Covers CVE-2025-31489, CVE-2026-40344 and CVE-2026-41145 of another store, where one body encoding skipped the
+/// signature check.
 #[tokio::test]
 async fn no_way_of_sending_a_body_gets_past_a_wrong_signature() {
     let door = Door::open().await;
@@ -73,7 +74,7 @@ async fn no_way_of_sending_a_body_gets_past_a_wrong_signature() {
     assert_eq!(door.get("/").send().await.elements("Name"), ["bucket"]);
 }
 
-/// The signature of the head is right, those of the chunks are not.
+/// The request signature is valid, but the chunk signatures are not.
 #[tokio::test]
 async fn wrong_chunks_and_trailers_store_nothing() {
     let door = Door::open().await;
@@ -130,7 +131,7 @@ async fn wrong_chunks_and_trailers_store_nothing() {
     }
 }
 
-/// Whoever holds a presigned URL cannot make it mean more than its signer meant.
+/// The holder of a presigned URL cannot extend it beyond the request that was signed.
 #[tokio::test]
 async fn headers_added_behind_the_signature_are_refused_by_name() {
     let door = Door::open().await;
@@ -164,7 +165,7 @@ async fn headers_added_behind_the_signature_are_refused_by_name() {
     }
 }
 
-/// The last line of what is signed is the hash itself, so it cannot be exchanged, signed by name or not.
+/// The payload hash is the last line of the canonical request, so it is protected even if its header is not signed.
 #[tokio::test]
 async fn the_declared_hash_of_a_presigned_body_is_signed() {
     let door = Door::open().await;
@@ -242,8 +243,8 @@ async fn malformed_targets_are_client_errors() {
         ("/bucket/key?annotation&continuation-token=!", (400, "InvalidArgument")),
     ] {
         let request = door.get("/bucket/key").sign();
-        // The signer cannot sign some of these targets, so they are checked behind a presigned URL's back door: the
-        // answer must be a client error whatever the signature says.
+        // The signer cannot sign some of these URIs, so the URI is replaced after signing. The response must be a
+        // client error regardless of the signature.
         let (mut head, body) = request.into_parts();
         head.uri = uri.parse().unwrap();
         let refused = door.answer(http::Request::from_parts(head, body)).await;

@@ -18,7 +18,7 @@ use crate::exit;
 use crate::terminal::{self, StatusLine};
 use report::{Disk, Link, Outcome, Report};
 
-/// Measures, and prints all that could be measured. The exit code says whether that was everything.
+/// Runs the measurements and prints the results. The exit code reports whether all of them succeeded.
 pub(super) async fn run(
     session: &Session,
     arguments: &AdminArguments,
@@ -48,7 +48,7 @@ pub(super) async fn run(
     Ok(exit::answer(report.is_complete()))
 }
 
-/// One after the other: disks of a node may share a controller.
+/// Measures the disks of a node sequentially, because they may share a controller.
 async fn measure_disks(session: &Session, seen: &Overview, node: u64, status: &StatusLine) -> Vec<Disk> {
     let mut disks = Vec::new();
     for disk in seen.disks.iter().filter(|disk| disk.node == node && disk.state != DiskState::Removed) {
@@ -60,7 +60,7 @@ async fn measure_disks(session: &Session, seen: &Overview, node: u64, status: &S
     disks
 }
 
-/// In rounds, in each of which every node sends to one node and receives from one.
+/// Measures the links in rounds. In each round, every node sends to one node and receives from one.
 async fn measure_links(session: &Session, nodes: &[Node], status: &StatusLine) -> Vec<Link> {
     let mut links = Vec::new();
     for round in 1..nodes.len() {

@@ -20,19 +20,19 @@ use crate::cli::{AdminArguments, SpeedtestArguments};
 use crate::exit;
 use crate::terminal::StatusLine;
 
-/// By how much a step must be faster than all earlier ones to count as a gain.
+/// The factor by which a step must exceed all earlier steps to count as a gain.
 const GAIN_MIN: f64 = 1.05;
 
-/// Steps without a gain after which the load rises no more. One alone may be noise.
+/// Number of steps without a gain that end the test. A single one may be noise.
 const FLAT_STEPS: usize = 2;
 
-/// A step begins only with so much space, and with four times what the step before has written.
+/// Minimum free space before a step. A step also needs four times the bytes that the previous step wrote.
 const FREE_SIZE_MIN: u64 = 1 << 30;
 
-/// When a server that has stopped answering is not waited for any more.
+/// Timeout for one load, in case the server stops responding.
 const LOAD_TIME_MAX: Duration = Duration::from_secs(600);
 
-/// Adds to `steps` until more connections do not help.
+/// Appends results to `steps` until more connections no longer raise the throughput.
 pub(super) async fn measure(
     session: &Session,
     arguments: &AdminArguments,
@@ -50,7 +50,7 @@ pub(super) async fn measure(
     service.create_bucket(bucket, HeaderMap::new()).await.with_context(elsewhere)?;
     let test = Test { session, wanted, endpoints, service, bucket };
     let measured = async {
-        // Behind mapped ports, the address may be that of another store with the same keys.
+        // With port mappings, the S3 address may belong to another store with the same credentials.
         session.request(Request::get(&format!("buckets/{bucket}/quota"))).await.with_context(elsewhere)?;
         test.raise(status, &is_interrupted, steps).await
     };
@@ -60,7 +60,8 @@ pub(super) async fn measure(
     if removed.is_ok() { measured } else { measured.and(removed).with_context(left) }
 }
 
-/// The S3 port of the node, at the host of its admin address unless it listens elsewhere.
+/// Returns the node's S3 URL. It uses the host of the admin address, unless plain S3 listens on a specific other
+/// address.
 async fn s3_url(session: &Session) -> anyhow::Result<String> {
     let own: OwnNode = read(&session.request(Request::get("node")).await?)?;
     let (address, admin): (SocketAddr, Uri) = (own.s3_address.parse()?, session.url.parse()?);
@@ -119,11 +120,11 @@ impl Test<'_> {
         };
         let written = self.load(put).await;
         if written.is_err() {
-            // Other connections write until their time is over; the bucket cannot be emptied before.
+            // Other connections keep writing until the step ends, and the bucket cannot be emptied before that.
             self.session.env.clock.sleep(duration).await;
         }
         let written = written?;
-        // Each object once, so that none comes from the cache of what is read often.
+        // Read each object once, so that none is served from the read cache.
         let get = |index: usize| Load {
             operation: Operation::Get,
             count: written[index].operations,
@@ -134,7 +135,7 @@ impl Test<'_> {
         Ok(Step { connections: concurrency * self.endpoints.len(), put: Speed::of(&written), get: Speed::of(&read) })
     }
 
-    /// Puts a load on all endpoints at once.
+    /// Runs a load on all endpoints concurrently.
     async fn load(&self, load: impl Fn(usize) -> Load) -> anyhow::Result<Vec<load::Report>> {
         let env = &self.session.env;
         let loads = self
@@ -165,7 +166,7 @@ impl Test<'_> {
     }
 }
 
-/// Whether the last steps have made neither writes nor reads faster.
+/// Returns whether the last steps improved neither write nor read throughput.
 fn is_flat(steps: &[Step]) -> bool {
     let (earlier, last) = steps.split_at(steps.len().saturating_sub(FLAT_STEPS));
     let rates: [fn(&Step) -> f64; 2] = [|step| step.put.objects_per_second, |step| step.get.objects_per_second];

@@ -8,7 +8,7 @@ use crate::admin::quantity::bytes;
 use crate::terminal::Column::{Left, Right};
 use crate::terminal::{Table, Tone, plain};
 
-/// A speed, or why it is not known.
+/// A measured speed, or the error that prevented the measurement.
 #[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
 pub(super) enum Outcome<T> {
@@ -36,7 +36,7 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    /// A disk is as slow as its slower direction.
+    /// Returns the lower of the write and read rates.
     fn rate(&self) -> Option<u64> {
         self.outcome.speed().map(|speed| speed.write_bytes_per_second.min(speed.read_bytes_per_second))
     }
@@ -64,7 +64,7 @@ impl Link {
     }
 }
 
-/// Objects with one number of connections.
+/// The object throughput at one number of connections.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Step {
     pub(super) connections: usize,
@@ -76,12 +76,12 @@ pub(super) struct Step {
 pub(super) struct Speed {
     pub(super) bytes_per_second: u64,
     pub(super) objects_per_second: f64,
-    /// At the address where it is longest.
+    /// The highest p99 latency among the endpoints.
     pub(super) p99_milliseconds: f64,
 }
 
 impl Speed {
-    /// Of loads that began together.
+    /// Aggregates the reports of loads that started together.
     #[expect(clippy::cast_possible_truncation, reason = "fractions of a byte")]
     pub(super) fn of(loads: &[load::Report]) -> Self {
         let seconds = loads.iter().map(|load| load.seconds).fold(f64::EPSILON, f64::max);
@@ -171,7 +171,7 @@ impl Report {
     }
 }
 
-/// Names the slowest of `rates`, in colour if it has less than half of the median.
+/// Formats the line about the slowest of `rates`. It is coloured if that rate is below half of the median.
 fn slowest_line(kind: &str, name: &str, mut rates: Vec<u64>) -> String {
     rates.sort_unstable();
     let percent = rates[0] * 100 / rates[rates.len() / 2].max(1);

@@ -76,7 +76,7 @@ pub(crate) enum ShellCommand {
 }
 
 impl ShellCommand {
-    /// What the command says of the service that it is about.
+    /// Returns the command's arguments for connecting to the service.
     pub(crate) fn service(&self) -> &ServiceArguments {
         match self {
             Self::Ls(With { service, .. })

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Reads whole numbers with `d`, `h`, `m` and `s`.
+/// Parses a sequence of integers with the units `d`, `h`, `m` and `s`.
 pub(crate) fn read_span(text: &str) -> Result<Duration, String> {
     let wrong = || "a time is a number with d, h, m or s, such as 7d, 12h or 1h30m".to_owned();
     let (mut seconds, mut rest) = (0_u64, text);

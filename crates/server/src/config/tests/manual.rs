@@ -6,7 +6,7 @@ use super::*;
 
 const MANUAL: &str = include_str!("../../../../../docs/operations.md");
 
-/// Of each row in the manual's table of settings: its group, and the flag or argument that it is about.
+/// Returns the group and the flag or argument of each row in the manual's table of settings.
 fn documented() -> Vec<(String, String)> {
     let section = MANUAL.split_once("\n### Settings\n").unwrap().1.split("\n### ").next().unwrap();
     let (mut group, mut rows) = ("", Vec::new());
@@ -37,7 +37,7 @@ fn manual_help_and_file_have_the_same_settings_in_the_same_groups() {
     assert_eq!(keys, settings.iter().map(|setting| setting.get_id().as_str()).collect::<Vec<_>>());
 }
 
-/// What the manual says of all variables.
+/// Checks the naming rule that the manual states for all variables.
 #[test]
 fn variables_are_named_as_their_settings() {
     for setting in Settings::augment_args(clap::Command::new("server")).get_arguments() {

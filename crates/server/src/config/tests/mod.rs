@@ -11,7 +11,7 @@ use clap::Parser;
 use super::*;
 use crate::cli::{Cli, Command};
 
-/// Calls `read` with what `flags` say, among them a configuration file that holds `file`.
+/// Calls `read` with the arguments parsed from `flags`, plus a configuration file with the content `file`.
 fn with_file<T>(flags: &[&str], file: &str, read: impl FnOnce(&ServerArguments) -> T) -> T {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("stonecrop.toml");

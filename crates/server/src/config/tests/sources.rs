@@ -4,21 +4,21 @@ use clap::Arg;
 
 use super::*;
 
-/// Name of the test that runs itself again.
+/// The name of the test that reruns itself in a child process.
 const SELF: &str = "a_flag_counts_before_the_variable_and_that_before_the_file";
 
-/// What `flags`, `file` and the variables of this process say of the setting `id`; `None` if it cannot be read so.
+/// Returns the value of setting `id` from `flags`, `file` and the environment, or `None` if loading fails.
 fn given(id: &str, flags: &[&str], file: &str) -> Option<String> {
     let settings = with_file(flags, file, |arguments| Settings::load(arguments, &env::RealFiles::default()));
     let text = format!("{:?}", settings.ok()?.0);
-    // The last: a group may be named as a setting in it.
+    // Use the last match, because a group may have the same name as one of its settings.
     let value = text.rsplit_once(&format!(" {id}: ")).unwrap().1.split([',', ' ']).next().unwrap();
     // A ratio is printed with a fraction.
     let value = value.trim_end_matches(".0)");
     Some(value.trim_start_matches("Some").replace(|letter: char| !letter.is_ascii_alphanumeric(), "").to_lowercase())
 }
 
-/// Three values that `setting` takes.
+/// Returns three valid values for `setting`.
 fn values(setting: &Arg) -> [String; 3] {
     let named: Vec<_> = setting.get_possible_values().into_iter().filter(|value| !value.is_hide_set()).collect();
     match &named[..] {
@@ -27,7 +27,7 @@ fn values(setting: &Arg) -> [String; 3] {
     }
 }
 
-/// Tries `setting` with and without its flag and its key.
+/// Checks `setting` with and without its flag and its file key.
 fn check(setting: &Arg, by_variable: bool) {
     let (id, [flagged, variable, filed]) = (setting.get_id().as_str(), values(setting));
     let flag = setting.get_long().map_or(flagged.clone(), |name| format!("--{name}={flagged}"));
@@ -44,7 +44,7 @@ fn check(setting: &Arg, by_variable: bool) {
     }
 }
 
-/// Runs the test `name` in a process of its own: only there can `variable` be set.
+/// Runs the test `name` in a child process, which is the only way to set `variable`.
 fn again(name: &str, variable: &str, value: &str) {
     let mut again = std::process::Command::new(std::env::current_exe().unwrap());
     let output = again.arg(name).env(variable, value).output().unwrap();
