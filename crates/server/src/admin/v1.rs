@@ -1,6 +1,6 @@
 //! Builds requests for a server of release 0.1, which supports only version 1 of the admin API.
 //!
-//! Such nodes exist during a rolling upgrade. Their responses use the types of [`admin_api`]. All arguments of a
+//! Such nodes exist during a rolling upgrade. Their responses use the types of [`admin_wire`]. All arguments of a
 //! command are in the path.
 
 use std::os::unix::ffi::OsStrExt;
