@@ -123,7 +123,7 @@ def test_make_copy_sync_list_remove_with_a_100_mb_file(shell, tmp_path):
 @pytest.mark.first_answer
 def test_presigned_url_downloads_without_credentials(shell):
     shell("aws s3 mb s3://presigned; echo hello > hello.txt; aws s3 cp hello.txt s3://presigned/hello.txt")
-    # Version 1 of the CLI signs links by SigV2 in us-east-1 unless told otherwise (docs/s3-compatibility.md).
+    # Version 1 of the CLI signs links by SigV2 in us-east-1 unless told otherwise (docs/reference/s3-compatibility.md).
     presign = """
         export AWS_CONFIG_FILE=$PWD/config
         aws configure set default.s3.signature_version s3v4

@@ -1,4 +1,4 @@
-"""The table of operations in docs/s3-compatibility.md says what the server does with each of them."""
+"""The table of operations in docs/reference/s3-compatibility.md says what the server does with each of them."""
 
 import re
 
@@ -18,7 +18,7 @@ ELSEWHERE = {"ListDirectoryBuckets", "WriteGetObjectResponse"}
 
 
 def documented():
-    text = (ROOT / "docs/s3-compatibility.md").read_text()
+    text = (ROOT / "docs/reference/s3-compatibility.md").read_text()
     return dict(re.findall(r"^\| ([A-Z]\w+) \| (yes|unset|no)\b[^|]*(?:\|[^|]*){5}\|$", text, re.MULTILINE))
 
 

@@ -66,9 +66,9 @@ fn chart_and_manual_have_the_workspace_version() {
     for key in ["version: ", "appVersion: "] {
         assert_eq!(value("packaging/helm/stonecrop/Chart.yaml", key), version, "{key}in Chart.yaml");
     }
-    let manual = read("docs/install.md");
+    let manual = read("docs/start/install.md");
     for package in [format!("stonecrop_{version}_amd64.deb"), format!("stonecrop-{version}-1.x86_64.rpm")] {
-        assert!(manual.contains(&package), "docs/install.md does not name {package}");
+        assert!(manual.contains(&package), "docs/start/install.md does not name {package}");
     }
 }
 

@@ -290,7 +290,7 @@ fn no_retired_word_comes_back() {
 
 #[test]
 fn what_the_documents_point_to_exists() {
-    for name in ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/design.md"] {
+    for name in ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/internals/design.md"] {
         let text = fs::read_to_string(root().join(name)).unwrap();
         let folder = root().join(name).parent().unwrap().to_path_buf();
         for (at, _) in text.match_indices("](") {
