@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: name this file in `rule_files`. What each metric says is in docs/operations.md.
+# Alert rules for Prometheus: name this file in `rule_files`. What each metric says is in docs/reference/metrics.md.
 groups:
   - name: stonecrop
     rules:

@@ -10,7 +10,7 @@ from stonecrop import wait_until
 
 pytestmark = pytest.mark.exclusive
 
-# What docs/operations.md promises.
+# What docs/operate/failure-recovery.md promises.
 REPLACED_SECONDS_MAX = 3
 
 

@@ -1,4 +1,4 @@
-//! The JSON response of the change feed, and the names of notification targets (`docs/notifications.md`).
+//! The JSON response of the change feed, and the names of notification targets (`docs/use/notifications.md`).
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,5 @@
 //! The JSON responses of Stonecrop's S3 extensions for snapshots, diffs, restores, merges and encryption key usage
-//! (`docs/time-travel-api.md`). Timestamps are in ISO 8601 format.
+//! (`docs/reference/s3-extensions.md`). Timestamps are in ISO 8601 format.
 
 use std::collections::BTreeMap;
 

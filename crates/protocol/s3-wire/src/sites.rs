@@ -1,4 +1,4 @@
-//! The JSON types of the requests and responses about sites and replication (`docs/replication.md`).
+//! The JSON types of the requests and responses about sites and replication (`docs/use/replication.md`).
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! The fuzz target for requests and objects. It panics if an input violates an invariant (`docs/fuzzing.md`).
+//! The fuzz target for requests and objects. It panics if an input violates an invariant (`docs/internals/fuzzing.md`).
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;

@@ -1,4 +1,5 @@
-//! Raises the feature level once all nodes run a release that supports a higher one (`docs/operations.md`, "Upgrade").
+//! Raises the feature level once all nodes run a release that supports a higher one
+//! (`docs/operate/rolling-upgrade.md`).
 //!
 //! An operator can request this at any node. The leader also does it automatically after a grace period of three days.
 

@@ -2,8 +2,8 @@
 //!
 //! The write path is in `write`. A PUT streams its [`Body`] through `write::put`, which cuts it into stripes.
 //! `write::stripe_writer` encodes each stripe and appends its shards to the disks of one placement group in parallel.
-//! Once a write quorum is durable, one metadata command references the shards (`write::commit`; `docs/design.md`, *A
-//! write*). Encryption runs after hashing and before striping (`write::encrypt`).
+//! Once a write quorum is durable, one metadata command references the shards (`write::commit`;
+//! `docs/internals/design.md`, *A write*). Encryption runs after hashing and before striping (`write::encrypt`).
 //!
 //! The read path is in `read`. A GET (`read::get`) reads the manifest at a read index. `read::stripe_reader` fetches
 //! only the blocks in the range, verifies each, and reconstructs missing shards from parity. `read::decrypt` follows.

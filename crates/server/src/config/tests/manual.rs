@@ -4,11 +4,11 @@ use clap::CommandFactory;
 
 use super::*;
 
-const MANUAL: &str = include_str!("../../../../../docs/operations.md");
+const MANUAL: &str = include_str!("../../../../../docs/reference/settings.md");
 
 /// Returns the group and the flag or argument of each row in the manual's table of settings.
 fn documented() -> Vec<(String, String)> {
-    let section = MANUAL.split_once("\n### Settings\n").unwrap().1.split("\n### ").next().unwrap();
+    let section = MANUAL.split_once("\n## All settings\n").unwrap().1.split("\n## ").next().unwrap();
     let (mut group, mut rows) = ("", Vec::new());
     for line in section.lines() {
         if let Some(rest) = line.strip_prefix("| **") {
@@ -30,7 +30,7 @@ fn manual_help_and_file_have_the_same_settings_in_the_same_groups() {
         let name = setting.get_long().map_or_else(argument, |name| format!("--{name}"));
         (setting.get_help_heading().unwrap_or_default().to_owned(), name)
     });
-    assert_eq!(documented(), helped.collect::<Vec<_>>(), "docs/operations.md and --help");
+    assert_eq!(documented(), helped.collect::<Vec<_>>(), "docs/reference/settings.md and --help");
 
     let Err(Error::Parse { source, .. }) = load(&[], "other = 1") else { panic!("an unknown key is accepted") };
     let keys: Vec<&str> = source.message().split('`').skip(3).step_by(2).collect();

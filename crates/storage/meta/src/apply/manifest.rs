@@ -29,8 +29,8 @@ use crate::record::{
 };
 use crate::view::TreeId;
 
-/// Refuses a write whose shards may already have been garbage collected (`docs/design.md`, *What is deleted, and
-/// when*).
+/// Refuses a write whose shards may already have been garbage collected (`docs/internals/design.md`, *What is deleted,
+/// and when*).
 pub(super) fn check_intent_epoch(draft: &Draft<'_>, write_id: WriteId, epoch: IntentEpoch) -> Decision<()> {
     let minimum = draft.state.intent_epoch_min;
     let passed = epoch < minimum && !Bug::IntentEpochIgnored.is_planted();

@@ -91,8 +91,8 @@ impl Segment {
         StripeId { write_id: self.write_id.0, number }
     }
 
-    /// Returns the number of durable shards that a stripe needs to be committed: k + ⌈m/2⌉ (`docs/design.md`, *A
-    /// write*).
+    /// Returns the number of durable shards that a stripe needs to be committed: k + ⌈m/2⌉ (`docs/internals/design.md`,
+    /// *A write*).
     pub fn write_quorum(&self) -> usize {
         usize::from(self.data) + usize::from(self.parity).div_ceil(2)
     }

@@ -1,4 +1,4 @@
-//! Tests properties I10 and I11 (`docs/design.md`) on random fleets, and small cases individually.
+//! Tests properties I10 and I11 (`docs/internals/design.md`) on random fleets, and small cases individually.
 
 use std::collections::{BTreeMap, BTreeSet};
 
