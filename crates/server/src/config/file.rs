@@ -9,14 +9,17 @@ use serde::de::IgnoredAny;
 
 use super::{Error, Settings};
 
-/// Maximum number of bytes read from the file, in case a device or a log is given by mistake.
+/// A larger file is refused, in case a device or a log is given by mistake.
 const FILE_SIZE_MAX: u64 = 1024 * 1024;
 
 /// Reads the file at `path`. Returns its settings and the names of those that it sets.
 pub(super) fn read(path: &Path, files: &dyn Files) -> Result<(Settings, BTreeSet<String>), Error> {
     let read_error = |source| Error::Read { path: path.to_owned(), source };
     let file = files.open(path, env::OpenMode::Read).map_err(read_error)?;
-    let size = file.size().map_err(read_error)?.min(FILE_SIZE_MAX);
+    let size = file.size().map_err(read_error)?;
+    if FILE_SIZE_MAX < size {
+        return Err(read_error(std::io::Error::other("it is larger than 1 MiB")));
+    }
     let mut bytes = vec![0; usize::try_from(size).unwrap_or(0)];
     file.read_exact_at(&mut bytes, 0).map_err(read_error)?;
     if matches!(bytes[..], [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [_, 0, ..] | [0, _, ..]) {

@@ -36,6 +36,12 @@ fn flags_override_the_file_and_the_file_the_defaults() {
 }
 
 #[test]
+fn a_file_that_is_too_large_is_refused_and_not_truncated() {
+    let file = format!("#{}\nregion = 'x'", "-".repeat(1 << 20));
+    assert!(matches!(load(&["a"], &file), Err(Error::Read { .. })));
+}
+
+#[test]
 fn wrong_settings_are_refused_by_name() {
     let cases: [(&[&str], &str, &str); 29] = [
         (&[], "", "no storage directory"),
