@@ -126,8 +126,8 @@ impl Scanner {
         Ok(footer_closes(&head, footer))
     }
 
-    /// Returns the offset at which to resume after invalid bytes at `start`. Returns `None` if no later batch proves
-    /// that they were synced, in which case the log ends at `start`.
+    /// Returns the offset at which to resume after invalid bytes at `start`. Returns `None` if the extent is open and
+    /// no later batch proves that they were synced, in which case the log ends at `start`.
     fn resume_after(&mut self, start: u64) -> io::Result<Option<u64>> {
         let mut next_record = None;
         let mut offset = start + u64::from(RECORD_ALIGNMENT);

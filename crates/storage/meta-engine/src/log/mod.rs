@@ -16,7 +16,7 @@
 //! Invariants:
 //!
 //! * An acknowledged record is never lost while one of the mirrors that acknowledged it is readable.
-//! * Damage before the end of the log is repaired or reported, never mistaken for a torn tail.
+//! * Damage before the end of the log is repaired or makes recovery fail. It is never mistaken for a torn tail.
 //! * A failed sync is never retried.
 
 mod entry;

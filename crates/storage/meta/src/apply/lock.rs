@@ -1,7 +1,7 @@
 //! Object lock: retention periods and legal holds, which protect versions from removal.
 //!
 //! All code that removes a version calls [`check_removal`] first, so no command or sequence of commands can remove a
-//! locked version. Retention is compared with confirmed time ([`Draft::proven`]).
+//! locked version. Retention is compared with the confirmed time, which has certainly passed ([`Draft::proven`]).
 
 use super::draft::{Decision, Draft};
 use super::version::Key;

@@ -44,7 +44,7 @@ impl Background {
         let spawn = |name, work: Work| {
             let token = cancelled.clone();
             let task = async move {
-                // Cancellation can occur at any await point, so each step is safe to repeat.
+                // Cancellation can occur at any await point, so each step must be safe to repeat.
                 tokio::select! {
                     biased;
                     () = token.cancelled() => {}
