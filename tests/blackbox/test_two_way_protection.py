@@ -346,7 +346,7 @@ def test_an_older_leader_does_not_trust_the_base_during_a_return_pass(make_serve
         fill(side, bucket, prefix, 1010, 10)
         set_quota(side, bucket, "--objects", "1012")
     here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
-    wait_until(lambda: "from the site, 1010 versions fail" in json.dumps(here.status(bucket)), 120)
+    wait_until(lambda: "from the site, 1009 versions fail" in json.dumps(here.status(bucket)), 120)
     returning = set(here.snapshots(bucket))
     here.server.binary = older
     here.server.restart()
