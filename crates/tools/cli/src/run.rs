@@ -34,7 +34,7 @@ pub(crate) enum Target {
     InFolder(Arc<Folder>, String),
 }
 
-/// What happens to the source after a copy.
+/// The treatment of the source after a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Afterwards {
     /// The source is kept.
