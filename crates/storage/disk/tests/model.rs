@@ -42,7 +42,7 @@ enum Step {
         calls: u64,
         failure: Failure,
     },
-    /// Bits flip in an extent's records.
+    /// Bits flip in the extent directory: in records, in the extent log and in the runs of the index.
     Rot {
         count: u32,
         seed: u64,
@@ -79,13 +79,23 @@ struct Life {
     /// Whether bits have been flipped, so that damage is expected.
     has_rot: bool,
     cursor: ScrubCursor,
+    /// How often a check found the index damaged beyond repair.
+    index_rebuilds: u32,
 }
 
 impl Life {
     fn new(config: DiskConfig) -> Self {
         let files = formatted(1);
         let (disk, _) = open_as(&files, &config);
-        Self { config, files, disk, oracle: Oracle::default(), has_rot: false, cursor: ScrubCursor::default() }
+        Self {
+            config,
+            files,
+            disk,
+            oracle: Oracle::default(),
+            has_rot: false,
+            cursor: ScrubCursor::default(),
+            index_rebuilds: 0,
+        }
     }
 
     /// Reopens the disk. If an injected failure prevents that, restarts the process and tries again.
@@ -161,8 +171,42 @@ impl Life {
         if self.disk.state() != DiskState::InService {
             self.restart();
         }
+        // Bit rot in a block of a run and in its parity block is beyond repair. The first read of that block takes the
+        // disk out of service, and the next open rebuilds the index. A full scan reads every block.
+        if let Err(error) = self.disk.inventory(None, usize::MAX).await {
+            assert!(self.has_rot && self.disk.state() != DiskState::InService, "the scan failed: {error}");
+            self.index_rebuilds += 1;
+            self.restart();
+        }
         self.oracle.check(&self.disk, "model").await;
     }
+
+    /// Runs `steps`, then checks the disk before and after a restart.
+    async fn play(&mut self, steps: &[Step]) {
+        for step in steps {
+            self.step(step).await;
+        }
+        self.check().await;
+        self.restart();
+        self.check().await;
+    }
+}
+
+#[test]
+fn an_index_that_rots_beyond_repair_is_rebuilt_by_a_restart() {
+    let index_rebuilds = (0..10).map(|seed| {
+        run(async {
+            let mut life = Life::new(spilling());
+            life.play(&[
+                Step::AppendMany { first: 0, count: 24, size: 10 },
+                Step::Check,
+                Step::Rot { count: 60, seed },
+            ])
+            .await;
+            life.index_rebuilds
+        })
+    });
+    assert!(0 < index_rebuilds.sum::<u32>(), "no seed damaged the index beyond repair");
 }
 
 proptest! {
@@ -170,14 +214,6 @@ proptest! {
 
     #[test]
     fn a_disk_is_a_map_whatever_happens_to_it(steps in steps(), spills in any::<bool>()) {
-        run(async {
-            let mut life = Life::new(if spills { spilling() } else { config() });
-            for step in &steps {
-                life.step(step).await;
-            }
-            life.check().await;
-            life.restart();
-            life.check().await;
-        });
+        run(async { Life::new(if spills { spilling() } else { config() }).play(&steps).await });
     }
 }
