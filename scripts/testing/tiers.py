@@ -1,6 +1,8 @@
 """The order of the stages in each tier. A failed check or build ends the run; a failed test does not."""
 
 import dataclasses
+import os
+import random
 from collections.abc import Callable, Collection
 
 from . import changes, checks, clients, nightly, rust
@@ -17,10 +19,12 @@ class Selection:
     rust: Callable[[rust.Test], bool]
     one_node: str
     cluster: str
+    # The seed of the property tests. It is fixed in the default tier, so that a commit that passes once passes again.
+    seed: int
 
 
-DEFAULT = Selection(lambda test: not test.is_nightly, "not nightly", "on_cluster and not nightly")
-NIGHTLY = Selection(lambda test: True, "not older_binary", "not older_binary")
+DEFAULT = Selection(lambda test: not test.is_nightly, "not nightly", "on_cluster and not nightly", 1)
+NIGHTLY = Selection(lambda test: True, "not older_binary", "not older_binary", random.getrandbits(32))
 
 
 def step(run: Run, *lanes: Callable[[], object]) -> None:
@@ -46,7 +50,9 @@ def cheap_checks(run: Run) -> None:
 def run_rust_tests(run: Run, suites: Collection[rust.Suite], selection: Selection) -> None:
     # Tidy has already run as a check.
     tests = rust.list_tests(run, [suite for suite in suites if suite.package_directory != checks.TIDY.directory])
-    rust.run_tests(run, "Rust tests", list(filter(selection.rust, tests)))
+    seed = os.environ.get("PROPTEST_RNG_SEED") or str(selection.seed)
+    run.report.print(f"The property tests run with PROPTEST_RNG_SEED={seed}.")
+    rust.run_tests(run, "Rust tests", list(filter(selection.rust, tests)), PROPTEST_RNG_SEED=seed)
 
 
 def quick(run: Run, since: str | None) -> None:
