@@ -78,7 +78,11 @@ impl BodyStore {
                 return Ok(Box::pin(stream::iter((!bytes.is_empty()).then_some(Ok(bytes)))));
             }
             Body::Striped(_) => {}
-            Body::Apart => return Err(Error::Unavailable { reason: "the metadata gave no body".to_owned() }),
+            Body::Apart => {
+                return Err(Error::Unavailable {
+                    reason: "the metadata query did not return the object's body".to_owned(),
+                });
+            }
         }
         if range.is_empty() {
             return Ok(Box::pin(stream::empty()));
@@ -92,6 +96,6 @@ fn inline_range(bytes: &Bytes, range: &Range<u64>) -> Result<Bytes> {
     let position = |byte: u64| usize::try_from(byte).ok().filter(|byte| *byte <= bytes.len());
     match (position(range.start), position(range.end)) {
         (Some(start), Some(end)) => Ok(bytes.slice(start..end)),
-        _ => Err(Error::Unavailable { reason: "an inline body is shorter than its record says".to_owned() }),
+        _ => Err(Error::Unavailable { reason: "an inline body is shorter than its recorded size".to_owned() }),
     }
 }

@@ -49,7 +49,8 @@ pub fn checksum_of(algorithm: ChecksumAlgorithm, bytes: &[u8]) -> Checksum {
     let mut hasher = Hasher::new(algorithm);
     hasher.update(bytes);
     let value = hasher.finish();
-    Checksum::new(algorithm, ChecksumKind::FullObject, value).expect("a hasher's value has its length")
+    Checksum::new(algorithm, ChecksumKind::FullObject, value)
+        .expect("a hasher returns a digest of the algorithm's length")
 }
 
 /// Computes one checksum over a stream of bytes.
@@ -71,7 +72,7 @@ impl Hasher {
         }
         match algorithm {
             ChecksumAlgorithm::Crc32 | ChecksumAlgorithm::Crc32c | ChecksumAlgorithm::Crc64Nvme => {
-                unreachable!("CRCs were told apart above")
+                unreachable!("CRCs are handled above")
             }
             ChecksumAlgorithm::Sha1 => Self::Sha1(sha1::Sha1::new()),
             ChecksumAlgorithm::Sha256 => Self::Sha256(ring::digest::Context::new(&ring::digest::SHA256)),

@@ -32,7 +32,7 @@ pub enum Error {
     #[error("the upload does not exist")]
     NoSuchUpload,
     /// A bucket or a snapshot of this name already exists.
-    #[error("the bucket exists already")]
+    #[error("the bucket already exists")]
     BucketExists,
     /// The bucket still has objects or uploads.
     #[error("the bucket is not empty")]
@@ -41,10 +41,10 @@ pub enum Error {
     #[error("the bucket has snapshots")]
     HasSnapshots,
     /// The bucket is a snapshot: `MethodNotAllowed`.
-    #[error("a snapshot does not change")]
+    #[error("snapshots are read-only")]
     IsSnapshot,
     /// The limit on the number of snapshots is reached: `TooManyBuckets`.
-    #[error("the bucket has as many snapshots as it may")]
+    #[error("the maximum number of snapshots is reached")]
     TooManySnapshots,
     /// The snapshot's lock has not expired by the confirmed time: `AccessDenied`.
     #[error("the snapshot is locked")]
@@ -53,7 +53,7 @@ pub enum Error {
     #[error("the snapshot does not exist")]
     NoSuchSnapshot,
     /// A part listed in a completion does not exist, or has a different ETag or checksum.
-    #[error("part {number} does not exist or differs")]
+    #[error("part {number} does not exist, or has a different ETag or checksum")]
     InvalidPart {
         /// The part's number.
         number: u16,
@@ -70,7 +70,7 @@ pub enum Error {
         size: u64,
     },
     /// The body, or the object that a completion creates, is larger than S3 allows.
-    #[error("{size} bytes are more than the {limit} allowed")]
+    #[error("the size of {size} bytes exceeds the limit of {limit} bytes")]
     EntityTooLarge {
         /// The requested size.
         size: u64,
@@ -78,7 +78,7 @@ pub enum Error {
         limit: u64,
     },
     /// The part number in a GET or HEAD does not exist: `InvalidPartNumber` (416).
-    #[error("the object has {count} parts")]
+    #[error("the requested part does not exist: the object's part count is {count}")]
     NoSuchPart {
         /// Number of parts of the object.
         count: u16,
@@ -90,7 +90,7 @@ pub enum Error {
         number: u16,
     },
     /// A condition does not hold.
-    #[error("the precondition {condition} does not hold")]
+    #[error("the precondition {condition} failed")]
     PreconditionFailed {
         /// The name of the request header (`If-Match`, ...).
         condition: &'static str,
@@ -99,7 +99,7 @@ pub enum Error {
     #[error("not modified")]
     NotModified(Box<crate::object::Object>),
     /// The range starts beyond the end of the object.
-    #[error("the range is outside of the object of {size} bytes")]
+    #[error("the range is outside the object, whose size is {size} bytes")]
     InvalidRange {
         /// Size of the object.
         size: u64,
@@ -125,35 +125,35 @@ pub enum Error {
     #[error("the version is locked")]
     Locked,
     /// The versions of the bucket cannot be locked: `InvalidRequest`.
-    #[error("the bucket has no object lock")]
+    #[error("object lock is not enabled for the bucket")]
     NoObjectLock,
     /// The offset of an append differs from the object's size: `InvalidWriteOffset`.
-    #[error("the object does not end there")]
+    #[error("the write offset does not match the object's size")]
     InvalidWriteOffset,
     /// The object has the maximum number of parts: `TooManyParts`.
-    #[error("the object has as many parts as it may")]
+    #[error("the object has the maximum number of parts")]
     TooManyParts,
     /// The object's encryption differs from the requested one: `EncryptionTypeMismatch`.
-    #[error("the object is encrypted in another way")]
+    #[error("the requested encryption type does not match the object's")]
     EncryptionTypeMismatch,
     /// A concurrent request has changed the object or the bucket's configuration: `OperationAborted`. The client can
     /// retry.
-    #[error("it has changed meanwhile")]
+    #[error("a concurrent request changed the object or the configuration")]
     ConcurrentChange,
     /// The client has used its token for another request: `IdempotencyParameterMismatch`.
-    #[error("the token was used for another request")]
+    #[error("the idempotency token was already used for a different request")]
     TokenReused,
     /// The write would exceed the bucket's quota: `XMinioAdminBucketQuotaExceeded`.
-    #[error("the quota of the bucket is exceeded")]
+    #[error("the bucket quota is exceeded")]
     QuotaExceeded,
     /// The version has no annotation of this name: `NoSuchAnnotation`.
     #[error("the annotation does not exist")]
     NoSuchAnnotation,
     /// The version has the maximum number of annotations: `AnnotationLimitExceeded`.
-    #[error("the object has as many annotations as it may")]
+    #[error("the object has the maximum number of annotations")]
     TooManyAnnotations,
     /// The annotation is not UTF-8: `UnsupportedMediaType` (415).
-    #[error("the annotation is not text")]
+    #[error("the annotation is not valid UTF-8")]
     NotText,
     /// The state of the bucket forbids the operation: `InvalidBucketState` with this reason.
     #[error("{0}")]
@@ -166,10 +166,10 @@ pub enum Error {
     #[error(transparent)]
     Body(#[from] BodyError),
     /// A copy from the migration source is no longer needed. This error never reaches a client.
-    #[error("the copy from the old store is not needed any more")]
+    #[error("the copy from the migration source is no longer needed")]
     Superseded,
     /// The migration source failed or sent an invalid response: `ServiceUnavailable`.
-    #[error("the old store fails: {0}")]
+    #[error("migration source error: {0}")]
     OldStore(String),
     /// Too many requests at once: `SlowDown`, try again later.
     #[error("overloaded")]
@@ -196,7 +196,7 @@ pub enum Error {
 impl Error {
     /// Returns the error for a reply of the state machine that does not match the command.
     pub(crate) fn unexpected_reply() -> Self {
-        Self::Unavailable { reason: "the metadata gave an unexpected reply".to_owned() }
+        Self::Unavailable { reason: "the metadata service returned an unexpected response".to_owned() }
     }
 
     /// Logs a failure of the metadata and converts it to `Unavailable`.
@@ -208,7 +208,7 @@ impl Error {
 
 /// The error message for an append in a bucket that has, or had, versioning.
 pub(crate) const NO_APPENDING_TO_VERSIONS: &str =
-    "Data can only be appended to objects of buckets whose versioning was never enabled";
+    "Data can be appended only to objects in buckets that have never had versioning enabled";
 
 /// The reason why a proposal failed.
 #[derive(Debug)]
@@ -282,8 +282,8 @@ impl From<Refusal> for Error {
             Refusal::NoSuchKey => Self::NoSuchKey,
             Refusal::PreconditionFailed => Self::PreconditionFailed { condition: "If-None-Match" },
             Refusal::NoSuchUpload => Self::NoSuchUpload,
-            Refusal::InvalidPartNumber(_) => Self::InvalidRequest("part numbers are 1 to 10000"),
-            Refusal::NoParts => Self::InvalidRequest("a completion lists at least one part"),
+            Refusal::InvalidPartNumber(_) => Self::InvalidRequest("the part number must be between 1 and 10000"),
+            Refusal::NoParts => Self::InvalidRequest("a CompleteMultipartUpload request must list at least one part"),
             Refusal::InvalidPartOrder(_) => Self::InvalidPartOrder,
             Refusal::InvalidPart(number) => Self::InvalidPart { number },
             Refusal::PartTooSmall { number, size } => Self::EntityTooSmall { number, size },
@@ -292,14 +292,19 @@ impl From<Refusal> for Error {
             }
             Refusal::Locked => Self::Locked,
             Refusal::Superseded => Self::Superseded,
-            Refusal::Shadowing => Self::InvalidBucketState("The bucket shadows another one: wait until that has ended"),
-            Refusal::Bound => {
-                Self::InvalidBucketState("The bucket is a read-only replica: `stonecrop replicate promote` ends that")
+            Refusal::Shadowing => Self::InvalidBucketState(
+                "The bucket still shadows a migration source. Wait until the migration has finished",
+            ),
+            Refusal::Bound => Self::InvalidBucketState(
+                "The bucket is a read-only replica. Run `stonecrop replicate promote` to make it writable",
+            ),
+            Refusal::OtherSource => {
+                Self::InvalidBucketState("The bucket was promoted, or now has a different replication source")
             }
-            Refusal::OtherSource => Self::InvalidBucketState("The bucket was promoted, or has another source now"),
             Refusal::HasLifecycle => Self::InvalidBucketState("A bucket with lifecycle rules cannot become a replica"),
             Refusal::Paired => Self::InvalidBucketState(
-                "A bucket that is replicated both ways has the versioning of its partner, and no shadow",
+                "A bucket with two-way replication must have the same versioning state as its partner, and cannot \
+                 shadow a migration source",
             ),
             Refusal::NoObjectLock => Self::NoObjectLock,
             Refusal::QuotaExceeded => Self::QuotaExceeded,
@@ -325,7 +330,7 @@ impl From<Refusal> for Error {
             | Refusal::Preparing
             | Refusal::StillNamed(_) => Self::Unavailable { reason: refusal.to_string() },
             Refusal::InvalidManifest(_) => {
-                tracing::error!(%refusal, "the metadata refused our own manifest");
+                tracing::error!(%refusal, "the metadata service rejected a manifest that this node created");
                 Self::Unavailable { reason: refusal.to_string() }
             }
         }

@@ -45,7 +45,7 @@ impl ObjectKeys {
 
     fn envelopes(&self) -> Result<&Envelopes> {
         let envelopes = self.envelopes.get();
-        let missing = || Error::Unavailable { reason: "the keys of encrypted objects are not there yet".to_owned() };
+        let missing = || Error::Unavailable { reason: "the encryption keys are not loaded yet".to_owned() };
         envelopes.map(AsRef::as_ref).ok_or_else(missing)
     }
 

@@ -39,7 +39,7 @@ pub(crate) struct ShardRange {
 impl Layout {
     /// Returns the layout of a segment of `size` bytes, with `data_count` data shards of up to `unit` bytes per stripe.
     pub(crate) fn new(size: u64, data_count: usize, unit: usize) -> Self {
-        assert!(0 < data_count && 0 < unit, "a stripe holds something");
+        assert!(0 < data_count && 0 < unit, "the data shard count and the shard size must be positive");
         Self { size, data_count, unit }
     }
 

@@ -109,7 +109,7 @@ impl ObjectSettings<'_> {
         version: Option<VersionName>,
         protection: &Protection,
     ) -> Result<()> {
-        const REASON: &str = "Only objects that are encrypted with SSE-S3 or SSE-KMS can be given another key";
+        const REASON: &str = "The key can be changed only for objects that are encrypted with SSE-S3 or SSE-KMS";
         self.store.shadows().settle(bucket, key).await?;
         for _ in 0..ATTEMPTS_MAX {
             let object = self.store.head_object(bucket, key, version).await?;

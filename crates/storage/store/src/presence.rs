@@ -152,7 +152,7 @@ async fn ask(disk: DiskHandle, questions: Vec<(usize, ShardIdentity)>) -> (Vec<u
             entries.into_iter().map(presence).collect()
         }
         Err(error) => {
-            tracing::debug!(%error, "a disk does not say what it holds");
+            tracing::debug!(%error, "cannot read the shard inventory of a disk");
             vec![Presence::Unknown; shards.len()]
         }
     };

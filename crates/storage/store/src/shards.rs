@@ -300,8 +300,9 @@ impl Shards {
                 needed: topology.table().profile().write_quorum(),
             },
         })?;
-        ShardTargets::new(topology.clone(), id, stripe)
-            .ok_or_else(|| Error::Unavailable { reason: "the placement table lacks a group".to_owned() })
+        ShardTargets::new(topology.clone(), id, stripe).ok_or_else(|| Error::Unavailable {
+            reason: "a placement group is missing from the placement table".to_owned(),
+        })
     }
 
     /// Waits, with a timeout, until this node's topology satisfies `wanted`. Used when another node has a newer table.
@@ -334,7 +335,7 @@ impl Shards {
             Err(ShardError::StaleEpoch { epoch }) => Err(AppendFault::Stale(epoch)),
             Err(error) => {
                 // This occurs once per shard, so it is logged at debug level. Health monitoring reports the cause once.
-                tracing::debug!(%error, "a shard could not be written");
+                tracing::debug!(%error, "cannot write a shard");
                 metrics::counter!("stonecrop_shard_writes_failed_total").increment(1);
                 Err(AppendFault::Unavailable)
             }
@@ -451,7 +452,7 @@ impl Shards {
         WriteTicket {
             write_id: write.write_id(),
             intent_epoch: write.intent_epoch(),
-            geometry: Geometry::new(profile.data(), profile.parity()).expect("a profile is a geometry"),
+            geometry: Geometry::new(profile.data(), profile.parity()).expect("an erasure profile is a valid geometry"),
             quorum: profile.write_quorum(),
         }
     }

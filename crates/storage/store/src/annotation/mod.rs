@@ -284,7 +284,7 @@ impl Annotations<'_> {
         let stored = store_body(self.store.bodies(), &write, &plan, body).await?;
         if stored.size == 0 {
             self.store.bodies().discard(write.write_id());
-            return Err(Error::InvalidRequest("An annotation must have at least 1 byte"));
+            return Err(Error::InvalidRequest("An annotation must contain at least 1 byte"));
         }
         let etag = stored.etag(encryptor);
         let checksum = Some(stored.digests.checksum(algorithm));

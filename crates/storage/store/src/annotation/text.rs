@@ -50,7 +50,7 @@ impl TextBody {
 
     fn fail(&self) -> BodyError {
         self.checked.0.store(false, Ordering::Release);
-        BodyError::Malformed("it is not UTF-8")
+        BodyError::Malformed("the annotation is not valid UTF-8")
     }
 }
 

@@ -74,7 +74,7 @@ impl Background {
         self.cancelled.cancel();
         for task in self.tasks {
             if let Err(error) = task.join().await {
-                tracing::error!(%error, "background work failed");
+                tracing::error!(%error, "background task failed");
             }
         }
     }
@@ -282,6 +282,6 @@ async fn follow_epoch(maintenance: Maintenance) {
 
 fn log_failure<T>(work: &'static str, result: Result<T>) {
     if let Err(error) = result {
-        tracing::warn!(work, %error, "background work could not finish; it will be tried again");
+        tracing::warn!(work, %error, "background task failed and will be retried");
     }
 }

@@ -172,7 +172,7 @@ impl Maintenance {
 
     /// Sends a query to all nodes, including this one.
     async fn ask_all(&self, question: Question) -> Vec<NodeWork> {
-        let asked = postcard::to_stdvec(&question).expect("questions are plain values, which always encode");
+        let asked = postcard::to_stdvec(&question).expect("queries are plain values, which always encode");
         let mut answers = self.shared.store.cluster().queries(Topic::Work).ask_others(&asked).await;
         let own = postcard::to_stdvec(&self.obey(question).await).expect("reports are plain values");
         answers.insert(self.shared.store.cluster().node(), Ok(own));
@@ -297,8 +297,10 @@ impl Maintenance {
         };
         match self.shared.store.metadata().query(endangered).await {
             Ok(0) => {}
-            Ok(count) => safety.object(format!("{count} stripes that wait for repair could not be read without it")),
-            Err(error) => safety.object(format!("what waits for repair is not known: {error}")),
+            Ok(count) => safety.object(format!(
+                "data that is waiting for repair would be unreadable without this node (affected stripes: {count})"
+            )),
+            Err(error) => safety.object(format!("the repair queue cannot be read: {error}")),
         }
         Ok(safety)
     }

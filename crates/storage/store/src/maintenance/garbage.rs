@@ -145,7 +145,7 @@ impl GarbageCollector {
             let mut after = None;
             loop {
                 let page = disk.inventory(after, PAGE_SIZE).await.unwrap_or_else(|error| {
-                    tracing::warn!(disk = %disk.path().display(), %error, "a disk does not say what it holds");
+                    tracing::warn!(disk = %disk.path().display(), %error, "cannot read the shard inventory of a disk");
                     Vec::new()
                 });
                 let Some(last) = page.last() else { break };
@@ -237,7 +237,7 @@ impl GarbageCollector {
         let disks = topology.members().values().filter_map(|member| member.disk());
         let deletions = disks.map(|disk| async {
             if let Err(error) = disk.delete_writes(&writes).await {
-                tracing::debug!(%error, "shards could not be deleted");
+                tracing::debug!(%error, "cannot delete shards");
             }
         });
         join_all(deletions).await;
@@ -256,7 +256,7 @@ async fn delete_shards(disk: &Arc<Disk>, shards: Vec<ShardIdentity>) -> u64 {
             count
         }
         Err(error) => {
-            tracing::debug!(%error, "shards could not be deleted");
+            tracing::debug!(%error, "cannot delete shards");
             0
         }
     }

@@ -94,5 +94,5 @@ fn process_id(node: NodeId, random: u128) -> u128 {
 }
 
 fn holder_node(pin: &PinnedWrite) -> NodeId {
-    NodeId(u64::try_from(pin.holder >> u64::BITS).expect("half of the bits are left"))
+    NodeId(u64::try_from(pin.holder >> u64::BITS).expect("the upper 64 bits of a u128 fit in a u64"))
 }

@@ -113,7 +113,7 @@ pub(super) fn walk_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: I
 /// Describes the owner of a write, without a full scan.
 pub(super) fn describe_write(view: &dyn View, write_id: WriteId) -> meta::Result<String> {
     let Some((id, key)) = query::object_of(view, write_id)? else {
-        return Ok("(a part of an unfinished upload)".to_owned());
+        return Ok("(a part of an incomplete multipart upload)".to_owned());
     };
     let Some(record) = query::bucket_by_id(view, id)? else { return Ok(format!("{key} (from a deleted bucket)")) };
     let bucket = query::Bucket { id, record };

@@ -51,18 +51,18 @@ impl Rebuilder {
         if all_paused && self.progress.has_counted(&names(&open)) {
             return Ok(progress);
         }
-        tracing::info!(groups = open.len(), "filling slots");
+        tracing::info!(groups = open.len(), "rebuild or rebalance started");
         self.stray_deletion.outlast().await;
         for pass in [Pass::Urgent, Pass::Rest] {
             if !self.fill_slots(&open, pass, paused, &mut progress).await? {
-                tracing::info!("operators have changed what is to be filled");
+                tracing::info!("rebuild or rebalance interrupted by an operator's change");
                 return Ok(progress);
             }
         }
         open.values_mut().for_each(|slots| slots.retain(|_, seen| !is_paused(seen)));
         let complete = self.complete_slots(open).await?;
         let complete: Vec<SlotSeen> = complete.into_values().flat_map(BTreeMap::into_values).collect();
-        tracing::info!(slots = complete.len(), shards = progress.repaired_shards, "filled slots");
+        tracing::info!(slots = complete.len(), shards = progress.repaired_shards, "rebuild or rebalance pass finished");
         if !complete.is_empty() {
             Moment::SlotSettled.note();
         }

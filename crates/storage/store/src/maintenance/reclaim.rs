@@ -157,7 +157,7 @@ impl Reclaimer {
         let pause = (ended.saturating_sub(begun) * PAUSE_FACTOR).min(PAUSE_MAX).max(pause_min(&self.store));
         *self.due.lock() = ended + pause;
         metrics::counter!("stonecrop_unnamed_writes_retired_total").increment(retired);
-        tracing::info!(retired, "looked for what nothing names any more");
+        tracing::info!(retired, "garbage collection finished");
         Ok(retired)
     }
 
@@ -167,7 +167,7 @@ impl Reclaimer {
             let begun = self.store.env().clock.monotonic();
             let step = Command::GatherManifests(GatherManifests { limit: GATHER_SIZE });
             if self.store.metadata().propose(step).await? == (Reply::Drained { finished: true }) {
-                tracing::info!("all manifests are in the index by write: buckets can have snapshots");
+                tracing::info!("metadata index upgrade finished; snapshots are now available");
             }
             self.rest_after(begun, REST_FACTOR).await;
         }
@@ -201,7 +201,7 @@ impl Reclaimer {
         let command = Command::RetireUnnamed(RetireUnnamed { seen, writes: writes.to_vec() });
         match self.store.metadata().propose(command).await {
             Err(ProposeError::Refused(refusal @ Refusal::StillNamed(_))) => {
-                tracing::error!(%refusal, "nothing more is deleted that snapshots had: please report this");
+                tracing::error!(%refusal, "garbage collection selected referenced data and stopped: report this bug");
                 self.is_faulty.store(true, Ordering::Relaxed);
                 Err(Error::from(refusal))
             }

@@ -160,7 +160,7 @@ impl Scrubber {
             let step = match disk.scrub_next(from, STEP_SIZE).await {
                 Ok(step) => step,
                 Err(error) => {
-                    tracing::warn!(%error, "scrubbing stops before the end of the disk");
+                    tracing::warn!(%error, "scrub stopped before the end of the disk");
                     return Ok(bookmark.progress);
                 }
             };
@@ -218,7 +218,7 @@ impl Scrubber {
     }
 
     async fn report_finding(&self, disk: &Arc<Disk>, finding: Finding) -> Result<()> {
-        tracing::warn!(disk = ?disk.path(), ?finding, "scrubbing found damage");
+        tracing::warn!(disk = ?disk.path(), ?finding, "scrub found corrupt data");
         metrics::counter!("stonecrop_scrub_findings_total").increment(1);
         // Corruption that cannot be attributed to a shard is not reported. The shard audit finds any shards that it
         // destroyed.

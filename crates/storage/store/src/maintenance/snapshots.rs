@@ -68,7 +68,7 @@ impl SnapshotScheduler {
             rest += clock.monotonic().saturating_sub(begun) * REST_FACTOR;
             (wake, next) = (wake.min(begun + round.pause), round.next);
             if 0 < round.left_out {
-                tracing::warn!(buckets = round.left_out, "too many snapshots: the default schedule leaves buckets out");
+                tracing::warn!(buckets = round.left_out, "too many snapshots: the default schedule skips some buckets");
             }
             for (bucket, command) in round.commands {
                 self.propose(&bucket, command).await?;
@@ -81,7 +81,7 @@ impl SnapshotScheduler {
         match self.store.metadata().propose(command).await {
             Err(ProposeError::Unknown(error)) => return Err(error),
             Err(error @ (ProposeError::Full | ProposeError::Refused(Refusal::TooManySnapshots))) => {
-                tracing::warn!(bucket, error = %Error::from(error), "a scheduled snapshot is not taken");
+                tracing::warn!(bucket, error = %Error::from(error), "cannot create a scheduled snapshot");
             }
             // A refusal means that the state has changed. The next round plans again.
             _ => {}

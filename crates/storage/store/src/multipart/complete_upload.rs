@@ -127,11 +127,11 @@ fn completed_checksum(
         return Err(Error::EntityTooLarge { size, limit: MULTIPART_SIZE_MAX });
     }
     if request.size.is_some_and(|declared| declared != size) {
-        return Err(Error::InvalidRequest("the declared object size is not the sum of the parts' sizes"));
+        return Err(Error::InvalidRequest("the declared object size does not match the sum of the part sizes"));
     }
     let (algorithm, kind) = upload.checksum.unwrap_or((CHECKSUM_DEFAULT, ChecksumKind::FullObject));
     if upload.checksum.is_some() && request.checksum_kind.is_some_and(|declared| declared != kind) {
-        return Err(Error::InvalidRequest("the declared checksum type is not the upload's"));
+        return Err(Error::InvalidRequest("the declared checksum type does not match the upload's checksum type"));
     }
     let digests: Option<Vec<(&[u8], u64)>> = parts
         .iter()

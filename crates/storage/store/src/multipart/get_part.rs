@@ -89,7 +89,9 @@ impl Uploads<'_> {
             let encryption = part.record.encryption.as_ref().map(|record| ObjectEncryption::of(record, bucket.origin));
             let encryption = encryption.transpose()?;
             if encryption.as_ref().is_some_and(|encryption| encryption.method == Method::Customer) {
-                return Err(Error::InvalidRequest("Parts that are encrypted with a customer's key cannot be read"));
+                return Err(Error::InvalidRequest(
+                    "Parts that are encrypted with a customer-provided key (SSE-C) cannot be read",
+                ));
             }
             let keys = self.store.keys().decrypt_keys(encryption.as_ref(), None).await?;
             let wanted = part.within.start + range.start..part.within.start + range.end;

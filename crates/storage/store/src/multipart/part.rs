@@ -51,7 +51,9 @@ pub(crate) async fn store_part(
     let plan = BodyPlan { expected, algorithms, inline_size_max: 0, size_max, segment_encryptor };
     let stored = store_body(store, write, &plan, body).await?;
     let (etag, digests) = (stored.etag(encryptor), stored.digests);
-    let Content::Striped(segment, targets) = stored.content else { unreachable!("nothing is inline up to 0 bytes") };
+    let Content::Striped(segment, targets) = stored.content else {
+        unreachable!("a part is never inline, because its inline limit is 0")
+    };
     let part = PartRecord {
         modified: Hlc::ZERO,
         etag,

@@ -332,7 +332,7 @@ impl Upload {
 fn part_algorithm(upload: &UploadRecord, declared: &ChecksumRequest) -> Result<ChecksumAlgorithm> {
     match (upload.checksum, declared.algorithm()) {
         (Some((algorithm, _)), Some(declared)) if algorithm != declared => {
-            Err(Error::InvalidRequest("the part's checksum algorithm is not the upload's"))
+            Err(Error::InvalidRequest("the part's checksum algorithm does not match the upload's algorithm"))
         }
         (Some((algorithm, _)), _) => Ok(algorithm),
         (None, _) => Ok(CHECKSUM_DEFAULT),

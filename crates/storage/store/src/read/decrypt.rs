@@ -88,7 +88,7 @@ impl Sources {
         }
         let wanted = start..end.min(limit);
         let stored = format.map_or(wanted.clone(), |format| format.covering(&wanted, plain.end - plain.start));
-        let mut range = Layout::of(segment).stripes(stored).next().expect("something is wanted");
+        let mut range = Layout::of(segment).stripes(stored).next().expect("the requested range is not empty");
         let stripe = Stripe::of(segment, range.number);
         let stripe_size = segment.stripe_size();
         let stored_end = |range: &StripeRange| u64::from(range.number) * stripe_size + range.bytes.end as u64;

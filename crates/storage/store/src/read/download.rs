@@ -155,7 +155,7 @@ impl Reader {
         if !needs_more {
             return Poll::Ready(Ok(()));
         }
-        let first = self.ahead.front_mut().expect("something is left to be read");
+        let first = self.ahead.front_mut().expect("an unread stripe remains");
         let Some(pieces) = Pin::new(first).take_output() else {
             self.is_awaited = true;
             return Poll::Pending;
@@ -200,7 +200,7 @@ impl Reader {
     /// Returns the next bytes for the client.
     fn take(&mut self) -> Option<Bytes> {
         let current = self.current.as_mut()?;
-        let piece = current.pieces.front_mut().expect("a portion has something to give");
+        let piece = current.pieces.front_mut().expect("a portion is never empty");
         let taken = if piece.len() <= PORTION_SIZE_MIN {
             std::mem::take(piece)
         } else if let Some(reservation) = self.store.budget.try_send(piece.len()) {
@@ -257,7 +257,7 @@ async fn read(store: &BodyStore, portion: Portion, reservation: Reservation) -> 
         let decrypt = move || decryptor.decrypt(&buffers, &range, &pieces);
         pieces = vec![store.env().blocking(decrypt).await.inspect_err(|error| {
             let write_id = format_args!("{:032x}", stripe.write_id.0);
-            tracing::error!(%error, %write_id, stripe = stripe.number, "a stripe cannot be decrypted");
+            tracing::error!(%error, %write_id, stripe = stripe.number, "cannot decrypt object data");
         })?];
     }
     Ok(Pieces { pieces: pieces.into(), size, _reservation: reservation })

@@ -254,7 +254,7 @@ impl<'a> StripeRead<'a> {
     fn unavailable(&self) -> Error {
         let stripe = self.stripe;
         let reason = format!(
-            "{} of {} shards of stripe {:032x}/{} can be read, {} are needed",
+            "{} of {} shards of stripe {:032x}/{} are readable, but reading requires {}",
             self.covering(),
             stripe.geometry.shard_count(),
             stripe.write_id.0,

@@ -16,7 +16,7 @@ use crate::multipart::complete_upload::MULTIPART_SIZE_MAX;
 use crate::object::{LegalHold, Retention, RetentionMode, VersionLock};
 
 /// The error for an inconsistent record.
-pub(super) const INVALID: Error = Error::InvalidRequest("The record of a version contradicts itself");
+pub(super) const INVALID: Error = Error::InvalidRequest("The version record is inconsistent");
 
 pub(super) fn version_key(name: &Name) -> VersionKey {
     let id = name.id.map(|(time, site)| VersionId { committed: Hlc::from_bits(time), site });

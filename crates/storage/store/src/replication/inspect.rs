@@ -129,7 +129,7 @@ impl Records<'_> {
         }
         let (mut causes, mut rest) = (BTreeMap::new(), presences.as_slice());
         for Selected { name, stripe, .. } in stripes {
-            let own = rest.split_off(..stripe.geometry.shard_count()).expect("a presence for each shard");
+            let own = rest.split_off(..stripe.geometry.shard_count()).expect("each shard has a lookup result");
             if let Some(cause) = self.cause(stripe, own) {
                 causes.entry(name.clone()).or_insert(cause);
             }

@@ -10,8 +10,8 @@ use super::Records;
 use crate::error::{Error, Result};
 
 const AHEAD: Error = Error::InvalidRequest(
-    "The version id is in the future, and would advance the version ids of all buckets of the receiving cluster. \
-     If that cluster's clock is right, raise its --version-id-lead-hours to accept this",
+    "The version id is in the future, and would advance the version ids of all buckets of the receiving cluster. If \
+     that cluster's clock is correct, raise its --version-id-lead-hours to accept the version",
 );
 
 impl Records<'_> {

@@ -53,8 +53,12 @@ impl Records<'_> {
         PairClaim { expected, binding, site, versioning }: PairClaim,
     ) -> Result<()> {
         let versioning = match versioning {
-            _ if site == 0 || site == u16::MAX => return Err(Error::InvalidRequest("No site can have this number")),
-            Versioning::Suspended => return Err(Error::InvalidRequest("The versioning of a pair is not suspended")),
+            _ if site == 0 || site == u16::MAX => {
+                return Err(Error::InvalidRequest("The site number must be between 1 and 65534"));
+            }
+            Versioning::Suspended => {
+                return Err(Error::InvalidRequest("Two-way replication does not support suspended versioning"));
+            }
             Versioning::Never => PairVersioning::Never,
             Versioning::Enabled => PairVersioning::Enabled,
             Versioning::Locked => PairVersioning::Locked,

@@ -171,7 +171,7 @@ impl<'a> PieceWriter<'a> {
         let mut record = ObjectRecord::plain(*size, convert::stored_etag(etag)?, Body::Apart);
         record.checksum = convert::stored_checksum(checksum.as_ref())?;
         self.fill(&mut record).await?;
-        let write = self.writes.last().expect("it has just been written");
+        let write = self.writes.last().expect("the write was just added");
         Ok(NewAnnotation { record, write_id: write.write_id(), intent_epoch: write.intent_epoch() })
     }
 

@@ -175,7 +175,7 @@ fn lacking(computed: Vec<FramedShard>, found: Vec<Result<Bytes, ShardFault>>) ->
     for (shard, found) in computed.into_iter().zip(found) {
         match found {
             Ok(payload) if payload == *shard.payload() => {}
-            Ok(_) => return Err(Error::InvalidRequest("The bytes do not match the shards that are left")),
+            Ok(_) => return Err(Error::InvalidRequest("The received data does not match the remaining shards")),
             Err(_) => lacking.push(shard),
         }
     }

@@ -127,14 +127,17 @@ impl Shadows<'_> {
     async fn document<T: DeserializeOwned>(self, bucket: &Bucket, kind: ConfigurationKind) -> Result<Option<T>> {
         let Some(bytes) = self.store.buckets().configuration(bucket, kind).await? else { return Ok(None) };
         let decoded = bytes.strip_prefix(&[VERSION]).and_then(|rest| postcard::from_bytes(rest).ok());
-        decoded.map(Some).ok_or_else(|| Error::Unavailable { reason: "a shadow cannot be read".to_owned() })
+        decoded.map(Some).ok_or_else(|| Error::Unavailable {
+            reason: "the stored migration settings or progress cannot be decoded".to_owned(),
+        })
     }
 
     /// Connects to the migration source. Returns `None` once the migration has ended.
     async fn old(self, bucket: &Bucket) -> Result<Option<Arc<dyn OldBucket>>> {
         let Some(source) = self.source(bucket).await? else { return Ok(None) };
         let connector = self.store.shadow_state().connector.get();
-        let connector = connector.ok_or_else(|| Error::OldStore("this process asks no other store".to_owned()))?;
+        let connector =
+            connector.ok_or_else(|| Error::OldStore("this process has no client for migration sources".to_owned()))?;
         connector.connect(self.store, bucket, &source).await.map(Some)
     }
 

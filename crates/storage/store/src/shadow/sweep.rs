@@ -83,7 +83,9 @@ impl Shadows<'_> {
     pub async fn sweep(self) {
         loop {
             let pause = if self.store.cluster().is_leader() { self.step_all().await } else { Ok(LOOK_PERIOD) };
-            let pause = pause.inspect_err(|error| tracing::warn!(%error, "the copy of a shadow is interrupted"));
+            let pause = pause.inspect_err(
+                |error| tracing::warn!(%error, "copying from the migration source failed and will be retried"),
+            );
             self.store.env().clock.sleep(pause.unwrap_or(RETRY_PAUSE)).await;
         }
     }

@@ -219,7 +219,7 @@ pub(super) fn format_cursor((key, version): &VersionKey) -> String {
 /// Parses the output of [`format_cursor`].
 pub(super) fn parse_cursor(text: &str) -> Result<VersionKey> {
     let parsed = text.split_once('/').and_then(|(version, key)| Some((key.to_owned(), VersionName::parse(version)?)));
-    parsed.ok_or(Error::InvalidRequest("The cursor is not one that this server has returned"))
+    parsed.ok_or(Error::InvalidRequest("The cursor is invalid. Use a cursor that this server returned"))
 }
 
 /// Converts to `i64`, saturating. Only a quota can be large enough to saturate.

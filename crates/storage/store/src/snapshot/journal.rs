@@ -75,7 +75,7 @@ impl Journal {
     pub(super) fn read(view: &dyn View, bucket: BucketId) -> meta::Result<(Self, Option<u64>)> {
         let Some(document) = query::document(view, &Self::name(bucket))? else { return Ok((Self::default(), None)) };
         let journal = Self::decode(&document.value);
-        Ok((journal.ok_or(meta::Error::Inconsistent("a journal of restores cannot be read"))?, Some(document.version)))
+        Ok((journal.ok_or(meta::Error::Inconsistent("a restore journal cannot be decoded"))?, Some(document.version)))
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {

@@ -191,7 +191,7 @@ impl Range {
 fn differences(view: &dyn View, sides: [BucketId; 2], bounds: &[Option<VersionKey>; 2]) -> meta::Result<Vec<Delta>> {
     let page = query::changed_versions(view, sides, bounds.each_ref().map(Option::as_ref), usize::MAX)?;
     if page.rest.is_some() {
-        return Err(meta::Error::Inconsistent("a range of versions has grown in one state"));
+        return Err(meta::Error::Inconsistent("a version range grew between two reads of the same state"));
     }
     let mut deltas = Vec::new();
     for ((key, _), found) in page.changes {

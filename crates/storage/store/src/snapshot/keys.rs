@@ -19,9 +19,9 @@ use crate::error::{Error, ProposeError, Result};
 const BATCH_SIZE: usize = 128;
 /// The error messages for buckets that cannot be merged.
 pub(super) const NO_FORK: &str = "Only a fork can be merged";
-const NO_BASE: &str = "The two buckets have no merge base: the snapshot that they have in common, 'forked' or that of \
-                       a merge, is deleted or was not recorded. Compare them with `stonecrop diff --changes`, and \
-                       copy the keys that you need";
+const NO_BASE: &str = "The two buckets have no merge base: their common snapshot ('forked', or the snapshot of a \
+                       merge) was deleted or was not recorded. Compare them with `stonecrop diff --changes`, and copy \
+                       the keys that you need";
 
 /// The conflict resolution policy, for keys that both sides of a merge have changed differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -36,7 +36,7 @@ impl Past<'_> {
             Either::Right((error, _)) => Err(error),
         };
         if let Err(error) = self.replace_own(target, fork, &holder, None).await {
-            tracing::warn!(bucket = bucket.name, %error, "cannot release the lease of a merge, which will expire");
+            tracing::warn!(bucket = bucket.name, %error, "cannot release a merge lease; the lease will expire");
         }
         outcome
     }
@@ -60,7 +60,7 @@ impl Past<'_> {
                 (seen, seen_since) = (current, clock.monotonic());
             }
             if begun + WAIT_MAX <= clock.monotonic() {
-                return Err(Error::InvalidRequest("Another merge of this fork is running. Repeat this one after it"));
+                return Err(Error::InvalidRequest("Another merge of this fork is running. Retry when it has finished"));
             }
             clock.sleep(POLL_PERIOD).await;
         }

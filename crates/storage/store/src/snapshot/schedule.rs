@@ -18,8 +18,9 @@ const DAY: u64 = 24 * HOUR;
 const KEPT_MAX: u64 = 1800;
 const WORD_COUNT_MAX: usize = 8;
 const SPAN_MAX: u64 = 36_500 * DAY;
-const SYNTAX: &str = "A schedule has up to 8 of hourly:N, daily:N, weekly:N, monthly:N, every:PERIOD:SPAN and lock:SPAN, \
-                      such as 'every:5m:24h daily:30 lock:1d'. Times are a number with s, m, h or d";
+const SYNTAX: &str = "A schedule has up to 8 rules of the form hourly:N, daily:N, weekly:N, monthly:N, \
+                      every:PERIOD:SPAN or lock:SPAN, such as 'every:5m:24h daily:30 lock:1d'. A duration is a number \
+                      followed by s, m, h or d";
 
 /// Rules such as `hourly:24 daily:30`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,7 +77,9 @@ impl Schedule {
         let locked = |period: Period| schedule.lock_millis.unwrap_or(0).div_ceil(period.millis_min());
         let kept: u64 = schedule.rules.iter().map(|(period, count)| locked(*period).max(*count)).sum();
         if KEPT_MAX < kept {
-            return Err(Error::InvalidRequest("A schedule keeps at most 1800 snapshots, the locked ones included"));
+            return Err(Error::InvalidRequest(
+                "A schedule can keep at most 1800 snapshots, including locked snapshots",
+            ));
         }
         Ok(schedule)
     }
@@ -114,7 +117,7 @@ impl Schedule {
             return Ok(None);
         }
         let schedule = std::str::from_utf8(&stored).ok().and_then(Self::read);
-        schedule.map(Some).ok_or(meta::Error::Inconsistent("the schedule of a bucket cannot be read"))
+        schedule.map(Some).ok_or(meta::Error::Inconsistent("the snapshot schedule of a bucket cannot be decoded"))
     }
 
     /// Returns the schedule as text.

@@ -28,7 +28,7 @@ pub enum BodyError {
     #[error("the body ended early")]
     Incomplete,
     /// The client sent nothing for too long: `RequestTimeout`.
-    #[error("the body made no progress for too long")]
+    #[error("timed out waiting for the body")]
     TooSlow,
     /// A signed chunk does not match its signature: `SignatureDoesNotMatch`.
     #[error("a chunk signature does not match")]

@@ -237,7 +237,7 @@ impl<'a> BodyWriter<'a> {
     /// Adds `bytes` to all digests. The future is that of [`EtagStream::push`].
     fn hash(&mut self, bytes: Bytes) -> impl Future<Output = ()> + Send + use<> {
         let hashed = self.md5.push(bytes.clone());
-        let digests = self.digests.take().expect("the caller waited for the stripe before");
+        let digests = self.digests.take().expect("the caller waited for the previous stripe");
         let env = self.store.env();
         self.steps.push(Box::pin(async move { Ok(Step::Hashed(digests.update(env, bytes).await)) }));
         hashed
@@ -322,7 +322,7 @@ impl<'a> BodyWriter<'a> {
             code_id: 0,
             data: count(geometry.data_count()),
             parity: count(geometry.parity_count()),
-            shard_size: u32::try_from(self.unit).expect("a shard unit is some MiB at most"),
+            shard_size: u32::try_from(self.unit).expect("a shard is at most a few MiB"),
             exceptions: exceptions.collect(),
             slots: self
                 .written

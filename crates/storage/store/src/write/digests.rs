@@ -53,7 +53,7 @@ impl BodyDigests {
     pub(crate) fn finish(self, md5: [u8; 16]) -> Digests {
         let checksum = |(algorithm, hasher): (ChecksumAlgorithm, Hasher)| {
             Checksum::new(algorithm, ChecksumKind::FullObject, hasher.finish())
-                .expect("a hasher's value has its length")
+                .expect("a hasher returns a digest of the algorithm's length")
         };
         let checksums = self.checksums.into_iter().map(checksum).collect();
         Digests { md5, checksums }
@@ -68,7 +68,7 @@ impl Digests {
             return Checksum::new(algorithm, ChecksumKind::FullObject, md5).expect("MD5 has 16 bytes");
         }
         let found = self.checksums.iter().find(|checksum| checksum.algorithm() == algorithm);
-        found.expect("computed from the start").clone()
+        found.expect("the algorithm was selected when hashing started").clone()
     }
 
     /// Compares the digests with the values that the client declared. `trailer` is the checksum from the HTTP trailer.

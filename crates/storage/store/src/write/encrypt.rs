@@ -82,7 +82,7 @@ impl SegmentEncryptor {
 
     /// Returns the encrypted size of `plain_size` bytes in memory.
     pub(crate) fn encrypted_size(&self, plain_size: usize) -> usize {
-        usize::try_from(self.stored_size(plain_size as u64)).expect("what becomes of a stripe fits into memory")
+        usize::try_from(self.stored_size(plain_size as u64)).expect("an encrypted stripe fits into memory")
     }
 
     /// Encrypts a whole inline body.

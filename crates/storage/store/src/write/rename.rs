@@ -35,7 +35,7 @@ impl Store {
     pub async fn rename_object(&self, bucket: &Bucket, target: &str, request: RenameRequest) -> Result<PutResult> {
         let RenameRequest { source, source_condition, target_condition, token } = request;
         if source == target {
-            return Err(Error::InvalidRequest("An object cannot be renamed to the name that it has"));
+            return Err(Error::InvalidRequest("An object cannot be renamed to its current name"));
         }
         self.shadows().settle(bucket, &source).await?;
         self.shadows().settle(bucket, target).await?;

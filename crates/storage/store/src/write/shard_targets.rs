@@ -89,7 +89,7 @@ impl Substitutes {
         let mut candidates: Vec<(DiskId, NodeId)> = writable.map(|(disk, member)| (*disk, member.node)).collect();
         if !candidates.is_empty() {
             let turn = stripe.hash() % candidates.len() as u64;
-            candidates.rotate_left(usize::try_from(turn).expect("smaller than a length"));
+            candidates.rotate_left(usize::try_from(turn).expect("the remainder is less than a usize length"));
             // Draining disks come last, because their shards would have to move again.
             candidates.sort_by_key(|(disk, _)| {
                 topology.members().get(disk).is_some_and(|member| member.state().is_draining())

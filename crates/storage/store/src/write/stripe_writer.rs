@@ -70,7 +70,7 @@ pub(crate) async fn write_stripe(
         }
         targets = shards.choose_targets(ticket, number)?;
     }
-    Err(Error::Unavailable { reason: "the placement changes faster than a stripe can be written".to_owned() })
+    Err(Error::Unavailable { reason: "data placement changed repeatedly during the write".to_owned() })
 }
 
 /// Computes the parity of a stripe and the checksums of all its shards.
@@ -127,8 +127,10 @@ fn check_decodes(codec: &Codec, data: &[Bytes], parity: &[&[u8]]) -> Result<()> 
     if equal {
         Ok(())
     } else {
-        tracing::error!("a stripe does not decode to what was encoded: suspect this machine's CPU or memory");
-        Err(Error::Unavailable { reason: "a stripe does not decode to what was encoded".to_owned() })
+        tracing::error!("erasure coding self-check failed: check this machine's CPU and memory");
+        Err(Error::Unavailable {
+            reason: "erasure coding self-check failed: the decoded data differs from the original".to_owned(),
+        })
     }
 }
 
@@ -372,7 +374,7 @@ impl<'a> StripeWrite<'a> {
             return Error::DiskFull;
         }
         let reason = format!(
-            "{} of {} shards could be written, {} are needed",
+            "{} of {} shards were written, but the write quorum is {}",
             self.durable(),
             self.framed.len(),
             self.ticket.quorum

@@ -45,7 +45,7 @@ impl EtagHasher {
     ///
     /// Panics if `worker_count` is 0.
     pub fn new(spawn: &dyn Spawn, worker_count: usize) -> Self {
-        assert!(0 < worker_count, "somebody has to hash");
+        assert!(0 < worker_count, "at least one hash worker is required");
         let shared = Arc::new(Shared { queue: Mutex::default(), work: Notify::new() });
         let start = |number| {
             let shared = Arc::clone(&shared);

@@ -141,8 +141,8 @@ impl Queue {
     }
 
     fn stream(&mut self, id: StreamId) -> &mut Stream {
-        assert!(!self.has_failed, "a worker that hashes entity tags panicked");
-        self.streams.get_mut(&id).expect("open until its handle is dropped")
+        assert!(!self.has_failed, "an ETag hash worker panicked");
+        self.streams.get_mut(&id).expect("a stream stays open until its handle is dropped")
     }
 }
 

@@ -117,7 +117,7 @@ fn streams_outlive_the_hasher() {
 }
 
 #[test]
-#[should_panic(expected = "a worker that hashes entity tags panicked")]
+#[should_panic(expected = "an ETag hash worker panicked")]
 fn a_panic_of_a_worker_reaches_the_streams() {
     let hasher = hasher(1);
     let stream = hasher.stream();
