@@ -114,7 +114,7 @@ impl FieldWriter {
     fn merged(self, unknown: &UnknownFields) -> Self {
         let mut rest = Input(&self.fields);
         let known = (0..FIELD_COUNT_MAX).filter(|number| self.present & 1 << number != 0);
-        let known = known.map(|number| (number, rest.prefixed().expect("this writer wrote it")));
+        let known = known.map(|number| (number, rest.prefixed().expect("this writer encoded the field")));
         let mut fields: Vec<_> = known.chain(unknown.0.iter().map(|(number, bytes)| (*number, &bytes[..]))).collect();
         fields.sort_by_key(|(number, _)| *number);
         let mut merged = Self::new();

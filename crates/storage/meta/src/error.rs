@@ -10,24 +10,24 @@ pub type Result<T> = std::result::Result<T, Error>;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// All metadata mirrors have failed. Every write is refused until the node is restarted on working disks.
-    #[error("the metadata cannot be written: no mirror works")]
+    #[error("the metadata cannot be written: all metadata mirrors have failed")]
     Unavailable,
     /// A lookup restricted to memory ([`crate::InMemory`]) needs a page from disk. Retry on the full view, in a context
     /// that may block.
     #[error("a page is not in memory")]
     NotInMemory,
     /// Too many commands are queued. Nothing was changed; retry later.
-    #[error("too many commands are waiting: nothing was changed")]
+    #[error("too many metadata commands are queued: nothing was changed")]
     Overloaded,
     /// The metadata disks are full. Nothing was changed; delete data or add space. Commands that add no data are still
     /// accepted.
-    #[error("the disks with the metadata are full: nothing was changed")]
+    #[error("the metadata disks are full: nothing was changed")]
     Full,
     /// No quorum of voters is reachable. Nothing was changed; retry later or on another node.
-    #[error("no majority of the nodes that decide can be reached: nothing was changed")]
+    #[error("no quorum of voters is reachable: nothing was changed")]
     NoQuorum,
     /// The commit timed out and its outcome is unknown. The command may take effect at any later time, or never.
-    #[error("the command was not decided in time")]
+    #[error("the metadata commit timed out: the change may still take effect")]
     Undecided,
     /// The node is shutting down. Nothing was changed; retry on another node, or on this one after its restart.
     #[error("the node is stopping: nothing was changed")]
@@ -44,7 +44,10 @@ pub enum Error {
         source: CodecError,
     },
     /// This release does not support the feature level of the data. Start a later release.
-    #[error("this data has level {level}, and this release reaches level {highest}: start a later release")]
+    #[error(
+        "the data has feature level {level}, but this release supports only up to level {highest}: start a later \
+         release"
+    )]
     Unreached {
         /// The feature level of the data.
         level: Level,
@@ -66,7 +69,7 @@ pub enum Error {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// Another kind of record was expected here.
-    #[error("record of kind {found:#04x} where {expected:#04x} belongs")]
+    #[error("expected a record of kind {expected:#04x}, found {found:#04x}")]
     Kind {
         /// The kind that the key calls for.
         expected: u8,
@@ -74,7 +77,7 @@ pub enum CodecError {
         found: u8,
     },
     /// A newer release wrote the record. Upgrade this node.
-    #[error("record of kind {kind:#04x} has version {version}, which this software does not know")]
+    #[error("record of kind {kind:#04x} has version {version}, which this release does not support")]
     Version {
         /// The kind of the record.
         kind: u8,
@@ -82,10 +85,10 @@ pub enum CodecError {
         version: u8,
     },
     /// The bytes end within a field.
-    #[error("record ends early")]
+    #[error("record is truncated")]
     Truncated,
     /// Bytes follow the last field.
-    #[error("record has {0} bytes behind its end")]
+    #[error("record has {0} trailing bytes")]
     Trailing(usize),
     /// A required field is absent.
     #[error("field {0} is missing")]

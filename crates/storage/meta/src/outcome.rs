@@ -71,7 +71,7 @@ pub enum Refusal {
     #[error("no such bucket")]
     NoSuchBucket,
     /// The name is in use. The S3 error code depends on whether the requester owns the existing bucket.
-    #[error("bucket {:?} exists", .0.name)]
+    #[error("bucket {:?} already exists", .0.name)]
     BucketExists(Box<BucketRecord>),
     /// The bucket still holds objects.
     #[error("bucket is not empty")]
@@ -109,19 +109,19 @@ pub enum Refusal {
         size: u64,
     },
     /// The write took too long, and its shards may have been garbage collected. Write again.
-    #[error("write began in an intent epoch before {minimum:?}")]
+    #[error("write started in an intent epoch before {minimum:?}")]
     IntentEpochPassed {
         /// Oldest epoch that may still commit.
         minimum: IntentEpoch,
     },
     /// Another write with this id has been committed. Write again under a new id.
-    #[error("write id has been used")]
+    #[error("write id was already used")]
     WriteIdUsed,
     /// The manifest is inconsistent, which is a bug in the proposer.
     #[error("invalid manifest: {0}")]
     InvalidManifest(InvalidManifest),
     /// The placement group no longer accepts the write's epoch. Reload the table and write the stripe again.
-    #[error("group {group} does not accept commits at epoch {epoch:?}")]
+    #[error("placement group {group} does not accept commits at epoch {epoch:?}")]
     StaleGroup {
         /// The group.
         group: GroupId,
@@ -135,7 +135,7 @@ pub enum Refusal {
         stripe: u32,
     },
     /// The write is unknown or retired.
-    #[error("nothing names this write")]
+    #[error("write is unknown or no longer referenced")]
     NoSuchWrite,
     /// The write has no such stripe or shard.
     #[error("write has no such shard in stripe {stripe}")]
@@ -144,13 +144,13 @@ pub enum Refusal {
         stripe: u32,
     },
     /// The document, the table or the bucket's configurations changed concurrently. Reload and retry.
-    #[error("document has version {version}")]
+    #[error("document changed concurrently and now has version {version}")]
     VersionChanged {
         /// The present version, or the `configured` timestamp of the bucket; 0 if there is none.
         version: u64,
     },
     /// A bucket's configuration is too large.
-    #[error("a configuration of {size} bytes is larger than {}", crate::command::CONFIGURATION_SIZE_MAX)]
+    #[error("a configuration of {size} bytes exceeds the limit of {} bytes", crate::command::CONFIGURATION_SIZE_MAX)]
     ConfigurationTooLarge {
         /// Its size.
         size: u64,
@@ -159,57 +159,57 @@ pub enum Refusal {
     #[error("the version is locked")]
     Locked,
     /// The bucket does not have object lock enabled.
-    #[error("the bucket has no object lock")]
+    #[error("object lock is not enabled for the bucket")]
     NoObjectLock,
     /// Object lock needs versioning, and this bucket's is not enabled.
-    #[error("the versioning of the bucket is not enabled")]
+    #[error("versioning is not enabled for the bucket")]
     NotVersioned,
     /// Versioning cannot be suspended in a bucket with object lock.
     #[error("versioning cannot be suspended in a bucket with object lock")]
     VersioningLocked,
     /// The expiry or deletion is not due yet.
-    #[error("it is not due yet")]
+    #[error("the expiry or deletion is not due yet")]
     NotDue,
     /// The write would exceed the bucket's quota.
-    #[error("the quota of the bucket is exceeded")]
+    #[error("the bucket quota is exceeded")]
     QuotaExceeded,
     /// The object was replaced or deleted since the proposer read it.
-    #[error("the object has changed; it has {size:?} bytes")]
+    #[error("the object changed concurrently; its size is now {size:?}")]
     BaseChanged {
         /// The size of the current object; `None` if there is none.
         size: Option<u64>,
     },
     /// Objects in a versioned bucket cannot be modified in place.
-    #[error("the bucket keeps versions")]
+    #[error("the bucket is versioned")]
     Versioned,
     /// An object has at most 10,000 parts.
-    #[error("the object has as many parts as it may")]
+    #[error("the object has the maximum number of parts")]
     TooManyParts,
     /// The idempotency key was already used for a different rename.
-    #[error("the token was used for another renaming")]
+    #[error("the idempotency token was already used for a different rename")]
     TokenReused,
     /// A version has at most [`ANNOTATION_COUNT_MAX`](crate::command::ANNOTATION_COUNT_MAX) annotations.
-    #[error("the object has as many annotations as it may")]
+    #[error("the object has the maximum number of annotations")]
     TooManyAnnotations,
     /// A snapshot is read-only.
-    #[error("a snapshot does not change")]
+    #[error("snapshots are read-only")]
     IsSnapshot,
     /// The bucket has a snapshot of this name.
-    #[error("there is a snapshot of this name")]
+    #[error("a snapshot with this name already exists")]
     SnapshotExists,
     /// The bucket has snapshots, and at this feature level they cannot outlive it.
     #[error("the bucket has snapshots")]
     HasSnapshots,
     /// A bucket has at most [`SNAPSHOT_COUNT_MAX`](crate::command::SNAPSHOT_COUNT_MAX) snapshots, and a cluster
     /// [`SNAPSHOT_TOTAL_MAX`](crate::command::SNAPSHOT_TOTAL_MAX).
-    #[error("the bucket has as many snapshots as it may")]
+    #[error("the maximum number of snapshots is reached")]
     TooManySnapshots,
     /// After an upgrade, some manifests have not been copied into the write index yet.
     #[error("the metadata is being prepared for snapshots")]
     Preparing,
     /// A write that was reported as unreferenced is still referenced. The garbage collection scan is faulty and must
     /// stop.
-    #[error("write {:032x} has a name", .0.0)]
+    #[error("write {:032x} is still referenced", .0.0)]
     StillNamed(WriteId),
     /// The snapshot's lock has not ended according to confirmed time.
     #[error("the snapshot is locked")]
@@ -218,22 +218,22 @@ pub enum Refusal {
     #[error("the buckets are not related")]
     Unrelated,
     /// The bucket still shadows a migration source, so it does not have all its objects yet.
-    #[error("the bucket shadows one in another store")]
+    #[error("the bucket still shadows a migration source")]
     Shadowing,
     /// A client has written the key, a concurrent copy finished first, or the shadow has ended.
-    #[error("the copy from the old store is not needed any more")]
+    #[error("the copy from the migration source is no longer needed")]
     Superseded,
     /// The bucket is a replica that only its source may change.
     #[error("the bucket is a replica")]
     Bound,
     /// The command's binding (fencing token) does not match the bucket's.
-    #[error("the bucket has another source, or none")]
+    #[error("the bucket has a different replication source, or none")]
     OtherSource,
     /// Lifecycle rules would change the versions of a bound bucket.
     #[error("the bucket has lifecycle rules")]
     HasLifecycle,
     /// The change is not allowed in a paired bucket, or the bucket's versioning does not match its partner's.
-    #[error("the bucket is paired with one of another site")]
+    #[error("the bucket is paired with a bucket at another site")]
     Paired,
 }
 
@@ -296,16 +296,16 @@ impl Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum InvalidManifest {
     /// Impossible shard counts or shard size.
-    #[error("impossible geometry")]
+    #[error("invalid erasure geometry")]
     Geometry,
     /// Sizes of body, parts and segments do not agree.
-    #[error("sizes do not add up")]
+    #[error("inconsistent sizes")]
     Size,
     /// Number of stripes and size do not agree.
     #[error("wrong number of stripes")]
     StripeCount,
     /// An exception is empty, or refers to a stripe or shard that does not exist.
-    #[error("exception without a shard")]
+    #[error("a stripe exception refers to no existing shard")]
     Exception,
     /// The segment's write id differs from the command's, or two segments have the same write id.
     #[error("wrong write id")]

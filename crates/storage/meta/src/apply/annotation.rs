@@ -78,7 +78,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAnnotation) -> Decis
     retire(draft, &key, annotation_key, &command.name, &record)?;
     event::annotated(draft, EventKind::DeleteAnnotation, key.name, &object, &command.name);
     let annotations = object.annotations.checked_sub(1);
-    let annotations = annotations.ok_or(Error::Inconsistent("the annotations of a version were counted wrong"))?;
+    let annotations = annotations.ok_or(Error::Inconsistent("the annotation count of a version is wrong"))?;
     draft.put(key.tree(), tree_key, &ObjectRecord { annotations, ..object });
     let deleted = ObjectDeleted { existed: true, version: shown, is_marker: false };
     draft.remember(result, RememberedReply::Deleted(deleted.clone()))?;
@@ -216,6 +216,6 @@ fn of(draft: &Draft<'_>, (key, version): (&Key<'_>, VersionName), count: u64) ->
     if found.len() as u64 == count {
         Ok(found)
     } else {
-        Err(Error::Inconsistent("the annotations of a version were counted wrong").into())
+        Err(Error::Inconsistent("the annotation count of a version is wrong").into())
     }
 }

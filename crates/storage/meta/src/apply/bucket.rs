@@ -34,7 +34,7 @@ pub(super) fn enter(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<(
         let existing: Option<BucketRecord> = draft.read(TreeId::Catalog, &keys::bucket(name.id))?;
         return match existing {
             Some(record) => Err(Refusal::BucketExists(Box::new(record)).into()),
-            None => Err(Error::Inconsistent("a bucket's name has no bucket").into()),
+            None => Err(Error::Inconsistent("a bucket name refers to a missing bucket").into()),
         };
     }
     let id = BucketId(draft.state.next_bucket);

@@ -131,7 +131,7 @@ fn annotations_of(draft: &Draft<'_>, bucket: BucketId, key: &str, object: &Objec
     let version = (key, object.version.into());
     let with_body = |(name, _): (String, ObjectRecord)| {
         let found = query::annotation(draft.view(), bucket, version, &name)?;
-        Ok((name, found.ok_or(Error::Inconsistent("a listed annotation is not found"))?))
+        Ok((name, found.ok_or(Error::Inconsistent("a listed annotation is missing"))?))
     };
     query::annotations(draft.view(), bucket, version)?.into_iter().map(with_body).collect()
 }

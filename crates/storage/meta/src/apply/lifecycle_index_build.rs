@@ -84,7 +84,7 @@ pub(super) fn step(draft: &mut Draft<'_>, command: &StepLifecycle) -> Decision<R
         Some(LifecycleIndex::Building(done)) => {
             let record = draft.require_bucket(bucket)?;
             let lifecycle = lifecycle::of(draft, bucket, &record)?;
-            let lifecycle = lifecycle.ok_or(Error::Inconsistent("an index of rules has no rules"))?;
+            let lifecycle = lifecycle.ok_or(Error::Inconsistent("a lifecycle index has no lifecycle rules"))?;
             let walk = Walk { bucket, record: &record, lifecycle: &lifecycle, limit };
             let next = walk.run(draft, &done)?;
             let finished = next.is_none();

@@ -145,7 +145,7 @@ pub(super) fn move_name(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, 
 pub(super) fn share(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
     let before = require_write(draft, segment.write_id)?;
     if before.manifest.is_none() {
-        return Err(Error::Inconsistent("a write that is copied has no manifest"));
+        return Err(Error::Inconsistent("a copied write has no manifest"));
     }
     if draft.shared.insert(segment.write_id) {
         let record = WriteRecord { tree, key: key.to_vec().into(), is_shared: true, ..before };
@@ -156,7 +156,7 @@ pub(super) fn share(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
 
 fn require_write(draft: &Draft<'_>, write_id: WriteId) -> Result<WriteRecord> {
     let record = draft.read(TreeId::Internal, &keys::write(write_id))?;
-    record.ok_or(Error::Inconsistent("the index by write lacks a write that is named"))
+    record.ok_or(Error::Inconsistent("a referenced write is missing from the write index"))
 }
 
 /// Drops a reference to this segment from a tree that was last copied at `copied`. Retires the write, unless a copy may

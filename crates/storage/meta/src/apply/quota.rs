@@ -32,9 +32,10 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
     let Some(Growth { bucket, quota, bytes, objects }) = draft.growth.take() else { return Ok(()) };
     let key = keys::usage(bucket);
     let usage: Option<UsageRecord> = draft.read(TreeId::Internal, &key)?;
-    let usage = usage.ok_or(Error::Inconsistent("a bucket with a quota is not counted"))?;
+    let usage = usage.ok_or(Error::Inconsistent("a bucket with a quota has no usage record"))?;
     let after = usage.bytes.checked_add_signed(bytes).zip(usage.objects.checked_add_signed(objects));
-    let (bytes_after, objects_after) = after.ok_or(Error::Inconsistent("a bucket was counted wrong"))?;
+    let (bytes_after, objects_after) =
+        after.ok_or(Error::Inconsistent("the usage counters of a bucket are out of range"))?;
     let exceeds = |added: i64, after: u64, limit: Option<u64>| 0 < added && limit.is_some_and(|limit| limit < after);
     let puts = matches!(
         command,

@@ -14,7 +14,7 @@ use crate::record::{Body, Hlc, ObjectRecord, PartRecord, Segment, StripeExceptio
 use crate::view::TreeId;
 
 /// A record that references a segment.
-#[expect(clippy::large_enum_variant, reason = "one is held at once")]
+#[expect(clippy::large_enum_variant, reason = "only one value exists at a time")]
 enum Holder {
     /// An object or an annotation.
     Object(ObjectRecord),
@@ -89,7 +89,8 @@ fn change_exceptions<S: Shards>(
         return Ok(Reply::Done);
     }
     let mut holder = read_holder(draft, &write)?;
-    let segment = holder.segment_mut(write_id).ok_or(Error::Inconsistent("the owner of a write does not name it"))?;
+    let segment =
+        holder.segment_mut(write_id).ok_or(Error::Inconsistent("the owner of a write does not reference the write"))?;
     if change_segment(draft, segment, stripes, change)? {
         let key = write.key.to_vec();
         match &holder {

@@ -40,7 +40,7 @@ pub(super) fn expand(draft: &mut Draft<'_>, time: Hlc, limit: u16) -> Result<()>
     let tree_key = keys::pending_restore(time);
     let Some(mut pending) = draft.read::<PendingRestore>(TreeId::Events, &tree_key)? else { return Ok(()) };
     let trees = pending.sides.map(TreeId::Objects);
-    let end = keys::prefix_end(keys::objects_start()).expect("the kind byte of objects is not the last");
+    let end = keys::prefix_end(keys::objects_start()).expect("the kind byte of objects is below 0xff");
     let mut differences = draft.view().diff(trees[0], trees[1], keys::just_above(keys::object(&pending.after))..end)?;
     for _ in 0..usize::from(limit).clamp(1, EVENT_STEP_MAX) {
         let Some(Difference { key, before, after }) = differences.next().transpose()? else {

@@ -139,7 +139,7 @@ fn remove(draft: &mut Draft<'_>, key: Vec<u8>, record: &SnapshotRecord) -> Decis
     draft.remove(TreeId::Catalog, keys::bucket(record.id));
     draft.drop_tree(TreeId::Objects(record.id));
     draft.state.snapshots =
-        draft.state.snapshots.checked_sub(1).ok_or(Error::Inconsistent("snapshots were counted wrong"))?;
+        draft.state.snapshots.checked_sub(1).ok_or(Error::Inconsistent("the snapshot count is wrong"))?;
     draft.state.unnamed_since = Some(draft.now());
     Ok(())
 }
@@ -149,7 +149,9 @@ fn require(draft: &Draft<'_>, snapshot: BucketId) -> Decision<(BucketId, Vec<u8>
     let record: BucketRecord = draft.read(TreeId::Catalog, &keys::bucket(snapshot))?.ok_or(Refusal::NoSuchBucket)?;
     let bucket = record.snapshot_of.ok_or(Refusal::NoSuchBucket)?;
     let key = keys::snapshot(bucket, own_name(&record)?);
-    let record = draft.read(TreeId::Catalog, &key)?.ok_or(Error::Inconsistent("a snapshot is not listed"))?;
+    let record = draft
+        .read(TreeId::Catalog, &key)?
+        .ok_or(Error::Inconsistent("a snapshot is missing from its bucket's snapshot list"))?;
     Ok((bucket, key, record))
 }
 

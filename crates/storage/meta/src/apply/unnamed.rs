@@ -63,7 +63,7 @@ pub(super) fn gather(draft: &mut Draft<'_>, command: &GatherManifests) -> Decisi
     draft.state.ungathered = None;
     let mut seen = 0;
     while let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix)) {
-        let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key of the index by write"))?;
+        let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key in the write index"))?;
         if command.limit.max(1) <= seen {
             draft.state.ungathered = Some(write_id);
             break;

@@ -103,7 +103,7 @@ macro_rules! object_commands {
             fn from(Caused { cause, command }: Caused) -> Self {
                 match command {
                     $(Command::$variant(it) => (cause, ObjectCommand::$variant(it)),)*
-                    _ => unreachable!("`caused_by` takes no other"),
+                    _ => unreachable!("`caused_by` accepts only object commands"),
                 }
             }
         }

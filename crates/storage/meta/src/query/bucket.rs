@@ -195,7 +195,7 @@ pub fn draining_buckets(view: &dyn View, limit: usize) -> Result<Vec<BucketId>> 
 
 /// Returns a bucket that the catalog lists by name. A missing record is an inconsistency.
 pub(super) fn require(view: &dyn View, id: BucketId) -> Result<Bucket> {
-    let record =
-        read(view, TreeId::Catalog, &keys::bucket(id))?.ok_or(Error::Inconsistent("a bucket's name has no bucket"))?;
+    let record = read(view, TreeId::Catalog, &keys::bucket(id))?
+        .ok_or(Error::Inconsistent("a bucket name refers to a missing bucket"))?;
     Ok(Bucket { id, record })
 }

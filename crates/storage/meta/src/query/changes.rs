@@ -100,7 +100,7 @@ fn touched_keys(
 ) -> Result<Vec<(String, Option<Difference>)>> {
     let start = after.map(|after| format!("{after}\0")).filter(|start| prefix < start.as_str());
     let range = |tree_key: fn(&str) -> Vec<u8>| -> Range<Vec<u8>> {
-        let end = keys::prefix_end(tree_key(prefix)).expect("the kind bytes of objects are not the last");
+        let end = keys::prefix_end(tree_key(prefix)).expect("the kind bytes of objects are below 0xff");
         tree_key(start.as_deref().unwrap_or(prefix))..end
     };
     let mut touched = BTreeMap::new();

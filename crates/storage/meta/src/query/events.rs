@@ -121,5 +121,5 @@ fn heads(view: &dyn View, kind: u8) -> Result<Vec<(Queue, QueueHead)>> {
 }
 
 fn end_of(queue: &Queue) -> Vec<u8> {
-    keys::prefix_end(keys::queue(queue)).expect("the kind bytes of queues are not the last")
+    keys::prefix_end(keys::queue(queue)).expect("the kind bytes of queues are below 0xff")
 }

@@ -195,7 +195,7 @@ pub fn segments(view: &dyn View, after: Option<WriteId>, limit: usize) -> Result
     while found.len() < limit
         && let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix))
     {
-        let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key of the index by write"))?;
+        let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key in the write index"))?;
         let owner: WriteRecord = decode(TreeId::Internal, &key, &value)?;
         if owner.is_retired() {
             continue;
@@ -238,7 +238,7 @@ pub fn repair_queue(view: &dyn View, after: Option<&RepairEntry>, limit: usize) 
         .map(|entry| keys::just_above(keys::repair(entry.spare_shards, entry.since, entry.write_id, entry.stripe)));
     scan(view, TreeId::Internal, &keys::repairs(), start, limit, |key, value| {
         let (spare_shards, since, write_id, stripe) =
-            keys::parse_repair(key).ok_or(Error::Inconsistent("malformed key of the repair index"))?;
+            keys::parse_repair(key).ok_or(Error::Inconsistent("malformed key in the repair index"))?;
         let RepairRecord { missing, .. } = decode(TreeId::Internal, key, value)?;
         Ok(RepairEntry { spare_shards, since, write_id, stripe, missing })
     })
@@ -258,7 +258,7 @@ pub fn retired_segments(view: &dyn View, up_to: u64, limit: usize) -> Result<Vec
     while retired.len() < limit
         && let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&tree_prefix))
     {
-        let id = keys::parse_retired(&key).ok_or(Error::Inconsistent("malformed key of the retire list"))?;
+        let id = keys::parse_retired(&key).ok_or(Error::Inconsistent("malformed key in the retire list"))?;
         if up_to < id.index {
             break;
         }

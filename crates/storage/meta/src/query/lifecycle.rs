@@ -37,7 +37,7 @@ pub struct DueEntry {
 pub fn lifecycles(view: &dyn View) -> Result<Vec<LifecycleState>> {
     scan(view, TreeId::Internal, &keys::lifecycles(), None, usize::MAX, |key, value| {
         let (bucket, generation) =
-            keys::parse_lifecycle(key).ok_or(Error::Inconsistent("malformed key of an index of rules"))?;
+            keys::parse_lifecycle(key).ok_or(Error::Inconsistent("malformed key of a lifecycle index"))?;
         let LifecycleIndexRecord { index, .. } = decode(TreeId::Internal, key, value)?;
         Ok(LifecycleState { bucket, generation, index })
     })
@@ -50,7 +50,8 @@ pub fn lifecycles(view: &dyn View) -> Result<Vec<LifecycleState>> {
 /// [`crate::Error`] when the state cannot be read.
 pub fn due(view: &dyn View, bucket: BucketId, generation: Hlc, limit: usize) -> Result<Vec<DueEntry>> {
     scan(view, TreeId::Internal, &keys::dues(bucket, generation), None, limit, |key, _| {
-        let (due, subject) = keys::parse_due(key).ok_or(Error::Inconsistent("malformed key of what is due"))?;
+        let (due, subject) =
+            keys::parse_due(key).ok_or(Error::Inconsistent("malformed key of a lifecycle due entry"))?;
         Ok(DueEntry { due, subject })
     })
 }

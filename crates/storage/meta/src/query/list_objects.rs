@@ -98,5 +98,5 @@ fn start(request: &ListObjects<'_>) -> Vec<u8> {
 
 /// Returns the smallest tree key after those of all keys that start with `common`.
 fn behind(common: &str) -> Vec<u8> {
-    keys::prefix_end(keys::object(common)).expect("the kind byte of objects is not the last")
+    keys::prefix_end(keys::object(common)).expect("the kind byte of objects is below 0xff")
 }

@@ -95,11 +95,11 @@ fn start(request: &ListUploads<'_>) -> Vec<u8> {
         (Some(common), _) => behind(common),
         (None, _) if marker.is_empty() => Vec::new(),
         (None, Some(id)) => keys::just_above(keys::upload(marker, id)),
-        (None, None) => keys::prefix_end(keys::uploads_of(marker)).expect("the kind byte of uploads is not the last"),
+        (None, None) => keys::prefix_end(keys::uploads_of(marker)).expect("the kind byte of uploads is below 0xff"),
     }
 }
 
 /// Returns the smallest tree key after those of all uploads whose keys start with `common`.
 fn behind(common: &str) -> Vec<u8> {
-    keys::prefix_end(keys::upload_prefix(common)).expect("the kind byte of uploads is not the last")
+    keys::prefix_end(keys::upload_prefix(common)).expect("the kind byte of uploads is below 0xff")
 }

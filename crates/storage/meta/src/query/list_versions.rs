@@ -299,5 +299,5 @@ fn current_name(tree: TreeId, tree_key: &[u8], value: &[u8]) -> Result<VersionNa
 
 /// Returns the smallest tree key after those that start with `tree_prefix`.
 fn behind(tree_prefix: Vec<u8>) -> Vec<u8> {
-    keys::prefix_end(tree_prefix).expect("the kind bytes of versions are not the last")
+    keys::prefix_end(tree_prefix).expect("the kind bytes of versions are below 0xff")
 }

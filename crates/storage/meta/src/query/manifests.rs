@@ -61,6 +61,6 @@ impl<'a> Manifests<'a> {
             self.owners.insert(name.clone(), owned);
         }
         let found = self.owners.get(&name).and_then(|owned| owned.get(&write_id));
-        found.ok_or(Error::Inconsistent("the owner of a write does not name it"))
+        found.ok_or(Error::Inconsistent("the owner of a write does not reference the write"))
     }
 }

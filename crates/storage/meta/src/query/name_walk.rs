@@ -76,7 +76,7 @@ impl NameWalk {
                 break;
             }
             let record: WriteRecord = decode(TreeId::Internal, &key, &value)?;
-            let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key of the index by write"))?;
+            let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key in the write index"))?;
             // A retired write is already known to be unreferenced.
             if !record.is_retired() {
                 writes.push(write_id);
@@ -151,7 +151,7 @@ impl NameWalk {
     ///
     /// Panics if the scan is not finished.
     pub fn unnamed(&self) -> impl Iterator<Item = WriteId> {
-        assert!(self.stretches.is_empty(), "only a whole walk proves that there is no name");
+        assert!(self.stretches.is_empty(), "only a complete scan proves that a write is unreferenced");
         self.writes.iter().zip(&self.is_named).filter(|(_, is_named)| !**is_named).map(|(write_id, _)| *write_id)
     }
 }

@@ -72,7 +72,7 @@ pub fn prefix_usage(view: &dyn View, bucket: BucketId, prefix: &str) -> Result<S
     let tree = TreeId::Objects(bucket);
     let mut usage = Summary::EMPTY;
     for start in [keys::object(prefix), keys::version_prefix(prefix), keys::annotation_prefix(prefix)] {
-        let end = keys::prefix_end(start.clone()).expect("the kind bytes of objects are not the last");
+        let end = keys::prefix_end(start.clone()).expect("the kind bytes of objects are below 0xff");
         usage = usage.plus(&view.summary(tree, (Bound::Included(&start), Bound::Excluded(&end)))?);
     }
     Ok(usage)

@@ -89,7 +89,7 @@ pub(crate) fn locate_null_version(
     let Some(place) = null_version_place(view, bucket, key)? else { return Ok(None) };
     let tree_key = keys::version(key, place);
     let found = version_at(view, tree, &tree_key)?.filter(|found| found.name() == VersionName::Null);
-    let found = found.ok_or(Error::Inconsistent("a null version is not where it is noted"))?;
+    let found = found.ok_or(Error::Inconsistent("a null version is not at its recorded position"))?;
     Ok(Some((tree_key, found)))
 }
 

@@ -78,7 +78,7 @@ pub fn changed_versions(
     let (trees, mut page) = (sides.map(TreeId::Objects), VersionChanges::default());
     let is_inside = |name: &VersionKey| after < Some(name) && until.is_none_or(|until| name <= until);
     for range_of in [keys::object, keys::version_prefix, keys::annotation_prefix] {
-        let end = keys::prefix_end(range_of("")).expect("the kind bytes of objects are not the last");
+        let end = keys::prefix_end(range_of("")).expect("the kind bytes of objects are below 0xff");
         for found in view.diff(trees[0], trees[1], range_of(after.map_or("", |(key, _)| key))..end)? {
             let Difference { key: tree_key, before, after } = found?;
             let (key, annotated) = parse(&tree_key).ok_or(Error::Inconsistent("malformed key of a version"))?;

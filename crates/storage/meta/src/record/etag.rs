@@ -129,10 +129,10 @@ impl Value for Etag {
             MULTIPART => Ok(Self::Multipart { md5: input.array()?, part_count: input.narrow("part count")? }),
             OPAQUE => match Self::parse(&String::read(input)?) {
                 Some(opaque @ Self::Opaque(_)) => Ok(opaque),
-                Some(_) => Err(CodecError::NotCanonical("entity tag")),
-                None => Err(CodecError::Invalid("entity tag")),
+                Some(_) => Err(CodecError::NotCanonical("ETag")),
+                None => Err(CodecError::Invalid("ETag")),
             },
-            _ => Err(CodecError::Invalid("kind of entity tag")),
+            _ => Err(CodecError::Invalid("ETag kind")),
         }
     }
 }

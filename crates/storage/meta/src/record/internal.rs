@@ -200,7 +200,7 @@ impl Record for StateRecord {
         let unnamed_since = fields.option(7)?;
         let ungathered = fields.option(8)?;
         let snapshots = match fields.option(9)? {
-            Some(0) => return Err(CodecError::NotCanonical("no snapshots")),
+            Some(0) => return Err(CodecError::NotCanonical("snapshot count of 0")),
             count => count.unwrap_or_default(),
         };
         let unknown = fields.finish(encoded)?;

@@ -166,7 +166,7 @@ impl Record for ObjectRecord {
         let was_whole = fields.flag(WAS_WHOLE)?;
         let annotations = match fields.option(ANNOTATIONS)? {
             None => 0,
-            Some(0) => return Err(CodecError::NotCanonical("no annotations")),
+            Some(0) => return Err(CodecError::NotCanonical("annotation count of 0")),
             Some(count) => count,
         };
         let unknown = fields.finish(encoded)?;

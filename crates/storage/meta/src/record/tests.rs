@@ -313,8 +313,8 @@ fn other_forms_of_a_value_are_refused() {
     }
 
     let digest = [&[3, 32], [b'a'; 32].as_slice()].concat();
-    assert_eq!(read_whole::<Etag>(&digest), Err(not_canonical("entity tag")));
-    assert_eq!(read_whole::<Etag>(&[3, 0]), Err(CodecError::Invalid("entity tag")));
+    assert_eq!(read_whole::<Etag>(&digest), Err(not_canonical("ETag")));
+    assert_eq!(read_whole::<Etag>(&[3, 0]), Err(CodecError::Invalid("ETag")));
     assert_eq!(read_whole::<Checksum>(&[11, 1, 0, 0, 0, 0]), Err(CodecError::Invalid("checksum algorithm")));
     assert_eq!(read_whole::<Checksum>(&[1, 0, 0, 0, 0, 0]), Err(CodecError::Invalid("checksum kind")));
 

@@ -146,7 +146,7 @@ impl Record for MarkerRecord {
 
 /// A version of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "few are held at once, and most are objects")]
+#[expect(clippy::large_enum_variant, reason = "few values exist at a time, and most are objects")]
 pub enum VersionRecord {
     /// An object.
     Object(ObjectRecord),
