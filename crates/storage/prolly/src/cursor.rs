@@ -113,7 +113,7 @@ impl Cursor {
     /// # Errors
     ///
     /// Any error from the page store.
-    #[expect(clippy::should_implement_trait, reason = "the record borrows the cursor, which Iterator cannot say")]
+    #[expect(clippy::should_implement_trait, reason = "Iterator cannot express that the record borrows the cursor")]
     pub fn next(&mut self) -> Result<Option<Record<'_>>> {
         if self.path.is_none() {
             self.seek(&[])?;

@@ -99,7 +99,7 @@ impl Walk {
     }
 
     fn record(&self) -> (&Page, usize) {
-        let (page, index) = self.steps.last().expect("the walk is at a record");
+        let (page, index) = self.steps.last().expect("the traversal is at a record");
         (page, *index)
     }
 

@@ -29,7 +29,7 @@ pub enum Error {
         reason: &'static str,
     },
     /// A newer release wrote this data. Upgrade to that release.
-    #[error("{what} has format {found}; this program reads format {supported}")]
+    #[error("{what} has format {found}, but this release supports format {supported}")]
     Unsupported {
         /// The kind of data that carries the format number.
         what: &'static str,
@@ -48,16 +48,16 @@ pub enum Error {
     #[error("the page is not in memory")]
     NotInMemory,
     /// The serving node does not have the requested page. Request its newest state, or use another node.
-    #[error("the page is gone where it was asked for")]
+    #[error("the serving node no longer has the requested page")]
     Gone,
     /// Two trees, or a tree and a root, were created with different parameters. Rebuild one of them.
     #[error("trees have different parameters")]
     ParamsDiffer,
     /// Keys given to `build`, `apply` or `join` are not strictly ascending. This is a bug in the caller.
-    #[error("keys do not ascend strictly")]
+    #[error("keys are not in strictly ascending order")]
     Unsorted,
     /// The key is too long for a page. Reject the request that contains it.
-    #[error("key of {length} bytes is longer than {limit}")]
+    #[error("key of {length} bytes exceeds the limit of {limit} bytes")]
     KeyTooLong {
         /// The key's length in bytes.
         length: usize,
@@ -65,7 +65,7 @@ pub enum Error {
         limit: usize,
     },
     /// The value is too long for a blob. Reject the request that contains it.
-    #[error("value of {length} bytes is longer than {limit}")]
+    #[error("value of {length} bytes exceeds the limit of {limit} bytes")]
     ValueTooLong {
         /// The value's length in bytes.
         length: usize,
@@ -83,6 +83,6 @@ pub enum Error {
         source: io::Error,
     },
     /// All 2^32 pack numbers have been used. Rebuild the store.
-    #[error("pack numbers are used up")]
+    #[error("pack numbers are exhausted")]
     PackNumbersUsedUp,
 }

@@ -90,7 +90,8 @@ impl Schema {
         boundary: Option<fn(u8, &[u8]) -> u64>,
         mutation: Option<crate::testing::Mutation>,
     ) -> Arc<Self> {
-        let mut schema = Arc::into_inner(Schema::new(params, summarize)).expect("just made, shared with nobody");
+        let mut schema =
+            Arc::into_inner(Schema::new(params, summarize)).expect("the new schema has no other reference");
         if let Some(boundary) = boundary {
             schema.boundary = Boundary::Chosen(boundary);
         }
@@ -128,7 +129,7 @@ fn level_hasher(key: &TreeKey, level: u8) -> SipHasher13 {
     material[..16].copy_from_slice(&key.0);
     material[16] = level;
     let derived = blake3::derive_key(BOUNDARY_CONTEXT, &material);
-    let (level_key, _) = derived.split_first_chunk().expect("32 bytes hold 16");
+    let (level_key, _) = derived.split_first_chunk().expect("a 32-byte hash has a 16-byte prefix");
     SipHasher13::new_with_key(level_key)
 }
 
@@ -137,6 +138,6 @@ fn hash_params(params: &Params, summary_version: u32) -> ParamsHash {
     hasher.update(&[FORMAT]).update(&params.key.0).update(&[params.leaf_width, params.inner_width]);
     hasher.update(&summary_version.to_le_bytes());
     let hash = hasher.finalize();
-    let (first_half, _) = hash.as_bytes().split_first_chunk().expect("32 bytes hold 16");
+    let (first_half, _) = hash.as_bytes().split_first_chunk().expect("a 32-byte hash has a 16-byte prefix");
     ParamsHash(*first_half)
 }

@@ -55,7 +55,7 @@ impl RootRef {
     /// [`Error::Unsupported`] for another format, [`Error::Malformed`] unless the bytes are canonical.
     pub fn decode(bytes: &mut &[u8]) -> Result<Self> {
         let malformed = |reason| Error::Malformed { what: "root reference", reason };
-        let (fixed, mut rest) = bytes.split_first_chunk::<{ Self::FIXED_SIZE }>().ok_or(malformed("cut short"))?;
+        let (fixed, mut rest) = bytes.split_first_chunk::<{ Self::FIXED_SIZE }>().ok_or(malformed("truncated"))?;
         if fixed[0] != FORMAT {
             let (found, supported) = (u16::from(fixed[0]), u16::from(FORMAT));
             return Err(Error::Unsupported { what: "root reference", found, supported });
@@ -66,7 +66,7 @@ impl RootRef {
         let (location, flags) = Location::decode(&std::array::from_fn(|i| fixed[50 + i]));
         let summary = Summary::decode(&mut rest).ok_or(malformed("summary is not canonical"))?;
         if LEVEL_COUNT_MAX <= level || Self::SPILLS < flags {
-            return Err(malformed("impossible level or flags"));
+            return Err(malformed("invalid level or flags"));
         }
         let root = RootRef { params_hash, level, hash, location, spills: flags == Self::SPILLS, summary };
         if root.is_empty() && root != RootRef::empty(params_hash) {

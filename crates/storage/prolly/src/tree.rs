@@ -239,7 +239,7 @@ pub(crate) fn load(pages: &dyn PageStore, page: &Page, stored: Stored<'_>) -> Re
             let value = pages.blob(&link.hash, link.location)?;
             match value.len() == length {
                 true => Ok(value),
-                false => Err(Error::Malformed { what: "blob", reason: "its length is not what its record says" }),
+                false => Err(Error::Malformed { what: "blob", reason: "its length does not match its record" }),
             }
         }
     }

@@ -49,7 +49,7 @@ impl LevelEdit for Edit<'_> {
             None => {}
             Some(value) if is_inline(value) => records.push_new(output.schema, self.key, value, None),
             Some(value) => {
-                let placed = output.spill(self.key, value, None)?.expect("nothing is there yet");
+                let placed = output.spill(self.key, value, None)?.expect("a new key has no existing value");
                 records.push_new(output.schema, self.key, &placed.payload, Some(placed.place));
             }
         }

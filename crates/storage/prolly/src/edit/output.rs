@@ -57,7 +57,7 @@ impl<'a> Output<'a> {
     pub(super) fn spill(&mut self, key: &[u8], value: &[u8], existing: Option<&[u8]>) -> Result<Option<Placed>> {
         assert!(INLINE_LENGTH_MAX < value.len(), "short values stay in the leaf");
         let hash = Hash::of_blob(value);
-        let length = u32::try_from(value.len()).expect("checked against the longest value");
+        let length = u32::try_from(value.len()).expect("the length was checked against the maximum");
         let mut payload = Vec::with_capacity(Hash::SIZE + 4 + Summary::SIZE_MAX);
         encode_spilled(&hash, length, &self.schema.summarize(key, value), &mut payload);
         if existing == Some(&payload[..]) {

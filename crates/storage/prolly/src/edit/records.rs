@@ -279,7 +279,7 @@ impl Records {
 }
 
 fn summary_of(mut payload: &[u8]) -> Summary {
-    Summary::decode(&mut payload).expect("our own payloads are canonical")
+    Summary::decode(&mut payload).expect("locally encoded payloads are canonical")
 }
 
 /// Returns whether a value is short enough to be stored in its leaf.

@@ -51,7 +51,7 @@ pub(super) struct Cache {
     shards: Vec<Mutex<Shard>>,
 }
 
-#[expect(clippy::disallowed_types, reason = "keyed by a fixed hash and never iterated, so no order can show")]
+#[expect(clippy::disallowed_types, reason = "has a fixed hasher and is never iterated, so it is deterministic")]
 type Index = std::collections::HashMap<u64, Entry, BuildHasherDefault<LocationHasher>>;
 
 struct Shard {
@@ -157,8 +157,8 @@ impl Shard {
 
     /// Advances the clock hand by one entry, and updates that entry's lives or evicts it.
     fn turn(&mut self) {
-        let number = self.clock.pop_front().expect("bytes are counted, so entries are there");
-        let entry = self.index.get_mut(&number).expect("the clock lists what the index holds");
+        let number = self.clock.pop_front().expect("a cache with a nonzero size has entries");
+        let entry = self.index.get_mut(&number).expect("every clock entry is in the index");
         if let Cached::Page(page) = &entry.cached
             && page.take_touch()
         {

@@ -65,13 +65,13 @@ pub(super) fn encode_header(pack: PackId, lineage_id: &[u8; 16]) -> [u8; HEADER_
 /// Checks the header of `pack`.
 pub(super) fn check_header(header: &[u8], pack: PackId, lineage_id: &[u8; 16]) -> Result<()> {
     let corrupt = |reason| Error::Corrupt { pack, offset: 0, reason };
-    let header: &[u8; HEADER_SIZE] = header.try_into().map_err(|_| corrupt("the header is cut short"))?;
+    let header: &[u8; HEADER_SIZE] = header.try_into().map_err(|_| corrupt("the header is truncated"))?;
     if header[..8] != MAGIC {
-        return Err(corrupt("this is not a pack"));
+        return Err(corrupt("the magic number is wrong"));
     }
     let version = u16::from_le_bytes([header[8], header[9]]);
     if crc_fast::crc32_iscsi(&header[..HEADER_SIZE - 4]).to_le_bytes() != header[HEADER_SIZE - 4..] {
-        return Err(corrupt("the header's checksum differs"));
+        return Err(corrupt("header checksum mismatch"));
     }
     if version != VERSION {
         return Err(Error::Unsupported { what: "pack", found: version, supported: VERSION });
@@ -89,8 +89,9 @@ pub(super) fn check_header(header: &[u8], pack: PackId, lineage_id: &[u8; 16]) -
 
 /// Appends a frame and returns its length; `body` must be short enough.
 pub(super) fn encode_frame(kind: Kind, hash: &Hash, body: &[u8], out: &mut Vec<u8>) -> u32 {
-    let length = u32::try_from(FRAME_HEADER_SIZE + body.len()).expect("pages and blobs are bounded far below");
-    assert!(length < FRAME_LENGTH_END, "pages and blobs are bounded far below");
+    let length =
+        u32::try_from(FRAME_HEADER_SIZE + body.len()).expect("pages and blobs are far below the frame size limit");
+    assert!(length < FRAME_LENGTH_END, "pages and blobs are far below the frame size limit");
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
     out.extend_from_slice(&(length | (kind as u32) << 24).to_le_bytes());
@@ -109,12 +110,12 @@ pub(super) fn frame_length(header: &[u8; FRAME_HEADER_SIZE]) -> Option<u32> {
 
 /// Verifies and decodes a frame that occupies exactly `bytes`.
 pub(super) fn decode_frame(bytes: &Bytes) -> std::result::Result<Frame, &'static str> {
-    let header: &[u8; FRAME_HEADER_SIZE] = bytes.first_chunk().ok_or("a frame is cut short")?;
+    let header: &[u8; FRAME_HEADER_SIZE] = bytes.first_chunk().ok_or("a frame is truncated")?;
     if frame_length(header).map(|length| length as usize) != Some(bytes.len()) {
-        return Err("a frame has another length");
+        return Err("frame length mismatch");
     }
     if crc_fast::crc32_iscsi(&bytes[4..]).to_le_bytes() != header[..4] {
-        return Err("a frame's checksum differs");
+        return Err("frame checksum mismatch");
     }
     let kind = match header[7] {
         1 => Kind::Page,
@@ -134,7 +135,7 @@ pub(super) fn encode_footer(entries: &mut [FooterEntry]) -> Vec<u8> {
         footer.extend_from_slice(&entry.hash64.to_le_bytes());
         footer.extend_from_slice(&entry.offset.to_le_bytes());
     }
-    let count = u32::try_from(entries.len()).expect("offsets have 32 bits, so entries are fewer");
+    let count = u32::try_from(entries.len()).expect("32-bit offsets limit the number of entries");
     footer.extend_from_slice(&count.to_le_bytes());
     footer.extend_from_slice(&crc_fast::crc32_iscsi(&footer).to_le_bytes());
     footer.extend_from_slice(&MAGIC_END);

@@ -79,7 +79,11 @@ impl Packs {
         for list in lists {
             let (frame, list) = (self.frame(*list)?, list.address);
             let (Kind::Forwards, (entries, [])) = (frame.kind, frame.body.as_chunks::<ENTRY_SIZE>()) else {
-                return Err(Error::Corrupt { pack: list.pack, offset: list.offset, reason: "no list of addresses" });
+                return Err(Error::Corrupt {
+                    pack: list.pack,
+                    offset: list.offset,
+                    reason: "the frame is not a valid forwarding list",
+                });
             };
             for entry in entries {
                 let [emptied, from, offset] = [0, 1, 2].map(|field| u32::from_le_bytes(entry.as_chunks().0[field]));

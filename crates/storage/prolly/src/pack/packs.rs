@@ -151,7 +151,7 @@ impl Packs {
 
     fn read_footer(&self, pack: &SealedPack) -> Result<Vec<FooterEntry>> {
         let tail_at = pack.length.saturating_sub(format::TAIL_SIZE as u64);
-        let bad = || corrupt(pack.id, tail_at, "the footer does not verify");
+        let bad = || corrupt(pack.id, tail_at, "footer verification failed");
         let tail = Piece { pack: pack.id, offset: tail_at, length: format::TAIL_SIZE };
         let length = self.read_checked(tail, |tail| {
             let size = format::footer_size(tail).filter(|&size| size as u64 <= pack.length);
@@ -184,7 +184,7 @@ impl Packs {
         let piece = |length| Piece { pack, offset: u64::from(offset), length };
         let length = self.read_checked(piece(format::FRAME_HEADER_SIZE), |header| {
             let header = header[..].try_into().ok().and_then(format::frame_length);
-            header.ok_or_else(|| corrupt(pack, u64::from(offset), "no frame begins here"))
+            header.ok_or_else(|| corrupt(pack, u64::from(offset), "no frame starts at this offset"))
         })?;
         let frame = self.read_checked(piece(length as usize), |bytes| {
             format::decode_frame(bytes).map_err(|reason| corrupt(pack, u64::from(offset), reason))
@@ -210,7 +210,7 @@ impl Packs {
             let bad = |reason| corrupt(pack, piece.offset, reason);
             let frame = format::decode_frame(bytes).map_err(bad)?;
             if !is_wanted(&frame) {
-                return Err(bad("another frame lies there"));
+                return Err(bad("a different frame is stored at this offset"));
             }
             decode(frame).map_err(|error| match error {
                 Error::Malformed { reason, .. } => bad(reason),

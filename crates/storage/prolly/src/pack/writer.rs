@@ -102,7 +102,7 @@ impl PackWriter {
     /// Adds a frame that keeps its `address`.
     pub(super) fn put_moved(&mut self, address: Location, frame: &Frame) -> Result<()> {
         let here = self.put(frame.kind, &frame.hash, &frame.body)?;
-        let open = self.open.as_mut().expect("the frame was just put into it");
+        let open = self.open.as_mut().expect("writing the frame opened a pack");
         forwards::encode_entry(address, here.offset, &mut open.forwards);
         Ok(())
     }

@@ -31,7 +31,7 @@ impl PageBuilder {
         let heads_at = HEADER_SIZE + prefix_length;
         let ends_at = heads_at + HEAD_SIZE * count;
         let records_at = ends_at + END_SIZE * count;
-        let count_field = u16::try_from(count).expect("the rule bounds a page's records");
+        let count_field = u16::try_from(count).expect("the boundary rule limits a page's record count");
         let prefix_field = u16::try_from(prefix_length).expect("keys have at most 4096 bytes");
         out.clear();
         let flags = if natural.start { NATURAL_START } else { 0 } | if natural.end { NATURAL_END } else { 0 };
@@ -51,7 +51,7 @@ impl PageBuilder {
         let suffix_length = u16::try_from(suffix.len()).expect("keys have at most 4096 bytes");
         self.out.extend_from_slice(suffix.get(HEAD_SIZE..).unwrap_or_default());
         self.out.extend_from_slice(record.payload);
-        let end = u16::try_from(self.out.len() - self.records_at).expect("the rule bounds a page's bytes");
+        let end = u16::try_from(self.out.len() - self.records_at).expect("the boundary rule limits a page's size");
         let head_at = self.heads_at + HEAD_SIZE * self.pushed;
         let end_at = self.ends_at + END_SIZE * self.pushed;
         let suffix_field = suffix_length | if record.spilled { SPILLED } else { 0 };
@@ -66,12 +66,15 @@ impl PageBuilder {
 
     /// Hashes and returns the finished page.
     pub(crate) fn finish(mut self) -> Page {
-        assert!(self.pushed == usize::from(self.count) && 0 < self.count, "as many records as announced");
-        let length_field = u32::try_from(self.out.len()).expect("the rule bounds a page's bytes");
+        assert!(
+            self.pushed == usize::from(self.count) && 0 < self.count,
+            "the record count must match the declared count"
+        );
+        let length_field = u32::try_from(self.out.len()).expect("the boundary rule limits a page's size");
         self.out[8..HEADER_SIZE].copy_from_slice(&length_field.to_le_bytes());
         let hash = Hash::of_page(&self.out);
         self.out.extend_from_slice(&self.trailer);
-        let area = |at: usize| u32::try_from(at).expect("the rule bounds a page's bytes");
+        let area = |at: usize| u32::try_from(at).expect("the boundary rule limits a page's size");
         Page {
             hash,
             level: self.out[1],

@@ -37,7 +37,7 @@ fn frame(hash: Hash, bytes: Bytes) -> Result<Page> {
     }
     let count = u16::from_le_bytes([c0, c1]);
     let page_length = u32::from_le_bytes([l0, l1, l2, l3]);
-    let area = |at: usize| u32::try_from(at).map_err(|_| malformed("lengths do not add up"));
+    let area = |at: usize| u32::try_from(at).map_err(|_| malformed("inconsistent lengths"));
     let prefix_end = HEADER_SIZE + usize::from(u16::from_le_bytes([p0, p1]));
     let ends_at = area(prefix_end + HEAD_SIZE * usize::from(count))?;
     let records_at = area(prefix_end + (HEAD_SIZE + END_SIZE) * usize::from(count))?;
@@ -45,10 +45,10 @@ fn frame(hash: Hash, bytes: Bytes) -> Result<Page> {
         return Err(malformed("reserved bits are set"));
     }
     if LEVEL_COUNT_MAX <= level || count == 0 {
-        return Err(malformed("impossible level or no records"));
+        return Err(malformed("invalid level or no records"));
     }
     if bytes.len() < page_length as usize || page_length < records_at {
-        return Err(malformed("lengths do not add up"));
+        return Err(malformed("inconsistent lengths"));
     }
     let (touched, children) = (AtomicBool::new(false), OnceLock::new());
     Ok(Page { hash, bytes, page_length, level, flags, count, ends_at, records_at, touched, children })
@@ -74,7 +74,7 @@ fn check_records(page: &Page) -> std::result::Result<(), &'static str> {
         check_payload(page.level, spilled, page.payload(index))?;
         start = end;
     }
-    if start == records_length { Ok(()) } else { Err("bytes behind the last record") }
+    if start == records_length { Ok(()) } else { Err("trailing bytes after the last record") }
 }
 
 fn check_payload(level: u8, spilled: bool, payload: &[u8]) -> std::result::Result<(), &'static str> {
@@ -83,17 +83,17 @@ fn check_payload(level: u8, spilled: bool, payload: &[u8]) -> std::result::Resul
         (0, false) => return Ok(()),
         (0, true) => {
             let length =
-                payload.get(Hash::SIZE..).and_then(|rest| rest.first_chunk()).ok_or("a spilled value is cut")?;
+                payload.get(Hash::SIZE..).and_then(|rest| rest.first_chunk()).ok_or("a spilled value is truncated")?;
             let length = u32::from_le_bytes(*length) as usize;
             if length <= INLINE_LENGTH_MAX || Tree::VALUE_LENGTH_MAX < length {
-                return Err("a spilled value has an impossible length");
+                return Err("a spilled value has an invalid length");
             }
             payload.get(Hash::SIZE + 4..)
         }
         (_, false) => payload.get(Hash::SIZE..),
         (_, true) => return Err("an inner record is spilled"),
     };
-    let mut summary = summary.ok_or("a payload is cut")?;
+    let mut summary = summary.ok_or("a payload is truncated")?;
     match Summary::decode(&mut summary) {
         Some(_) if summary.is_empty() => Ok(()),
         _ => Err("a summary is not canonical"),
@@ -107,7 +107,7 @@ fn check_keys(page: &Page) -> std::result::Result<(), &'static str> {
     for index in 0..page.count() {
         let suffix @ (.., suffix_length) = page.suffix_order(index);
         if 0 < index && suffix <= last {
-            return Err("keys do not ascend");
+            return Err("keys are not in ascending order");
         }
         weight += page.prefix().len() + suffix_length + page.payload(index).len();
         last = suffix;
@@ -115,9 +115,9 @@ fn check_keys(page: &Page) -> std::result::Result<(), &'static str> {
     let [first_byte, last_byte] = [first, last].map(|(head, _, length)| (0 < length).then_some(head[0]));
     let prefix_is_longest = if page.count == 1 { first_byte.is_none() } else { first_byte != last_byte };
     if !prefix_is_longest {
-        return Err("the prefix could be longer");
+        return Err("the prefix is not the longest common prefix");
     }
-    if 1 < page.count && WEIGHT_MAX < weight { Err("the page is too heavy") } else { Ok(()) }
+    if 1 < page.count && WEIGHT_MAX < weight { Err("the page exceeds the size limit") } else { Ok(()) }
 }
 
 fn check_trailer(page: &Page) -> std::result::Result<(), &'static str> {
@@ -126,8 +126,8 @@ fn check_trailer(page: &Page) -> std::result::Result<(), &'static str> {
         _ => (page.count(), 1),
     };
     if page.bytes.len() - page.canonical().len() != entries * Location::SIZE {
-        return Err("the trailer does not fit the records");
+        return Err("the trailer size does not match the records");
     }
     let flags_fit = page.places().iter().all(|place| Location::decode(place).1 <= flags_max);
-    if flags_fit { Ok(()) } else { Err("impossible flags in the trailer") }
+    if flags_fit { Ok(()) } else { Err("invalid flags in the trailer") }
 }

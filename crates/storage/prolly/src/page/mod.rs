@@ -293,7 +293,7 @@ impl Page {
         let mut bytes = Vec::with_capacity(self.bytes.len());
         bytes.extend_from_slice(self.canonical());
         places.iter().for_each(|place| place.location.encode(u8::from(place.spills), &mut bytes));
-        assert!(bytes.len() == self.bytes.len(), "as many places as before");
+        assert!(bytes.len() == self.bytes.len(), "the number of locations must not change");
         (bytes != self.bytes).then(|| self.with_bytes(Bytes::from(bytes)))
     }
 

@@ -72,7 +72,7 @@ pub(super) fn rebuild(hash: Hash, part: Part, local: &[LocalRecord]) -> Result<O
             let known = places.map(|(place, is_local)| is_local.then_some(place)).collect();
             Ok(Some(Rebuilt { page, known }))
         }
-        Part::Blob(_) | Part::Gone => Err(malformed("no page was sent for a page")),
+        Part::Blob(_) | Part::Gone => Err(malformed("the response to a page request is not a page")),
     }
 }
 
@@ -100,12 +100,15 @@ fn records_of(pieces: Vec<Piece>, local: &[LocalRecord]) -> Result<Vec<Record>> 
         match piece {
             Piece::Known { first, count } => {
                 let range = first.checked_add(count).and_then(|end| local.get(first..end));
-                let range = range.ok_or(malformed("records that nobody has"))?;
+                let range = range.ok_or(malformed("a reference to records that the receiver does not have"))?;
                 records.extend(range.iter().map(LocalRecord::record));
             }
             Piece::New { shared, suffix, payload, is_spilled, location } => {
                 let previous = records.last().map_or(&[][..], |record| &record.key);
-                let mut key = previous.get(..shared).ok_or(malformed("a key shares more than there is"))?.to_vec();
+                let mut key = previous
+                    .get(..shared)
+                    .ok_or(malformed("a shared prefix is longer than the previous key"))?
+                    .to_vec();
                 key.extend_from_slice(&suffix);
                 let place = location.map(|location: Location| (Place { location, spills: false }, false));
                 records.push(Record { key, payload, is_spilled, place });
@@ -123,10 +126,10 @@ fn build(level: u8, flags: u8, records: &[Record]) -> Result<Option<Page>> {
     };
     let is_long = |record: &Record| Tree::KEY_LENGTH_MAX < record.key.len();
     if WEIGHT_MAX < weight || records.iter().any(is_long) {
-        return Err(malformed("a page that is too heavy"));
+        return Err(malformed("a page or key exceeds the size limit"));
     }
     if records.iter().any(|record| record.place.is_some() != (0 < level || record.is_spilled)) {
-        return Err(malformed("a record without the place of what it names"));
+        return Err(malformed("a record has a missing or unexpected location"));
     }
     if !records.is_sorted_by(|a, b| a.key < b.key) {
         return Ok(None);

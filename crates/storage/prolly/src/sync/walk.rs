@@ -221,7 +221,7 @@ impl Walk {
     pub fn take(&mut self, answer: Bytes, sink: &mut dyn PageSink) -> Result<()> {
         let mut answer = Message::new(answer);
         if answer.is_empty() && !self.asked.is_empty() {
-            return Err(Error::Malformed { what: "message about pages", reason: "it answers nothing" });
+            return Err(Error::Malformed { what: "page sync message", reason: "the response is empty" });
         }
         let mut parts = Vec::new();
         while !answer.is_empty() && parts.len() < self.asked.len() {
@@ -252,7 +252,7 @@ impl Walk {
         match (want.kind, part) {
             (Kind::Blob, Part::Blob(value)) => {
                 if Hash::of_blob(&value) != want.hash {
-                    return Err(wrong("a value with another hash was sent"));
+                    return Err(wrong("the received value has the wrong hash"));
                 }
                 let place = Place { location: sink.put_blob(&want.hash, &value)?, spills: false };
                 let (goal, ..) = self.bounds(want.parent);
@@ -261,13 +261,13 @@ impl Walk {
                 }
                 self.settle(want.parent, place, sink)
             }
-            (Kind::Blob, _) => Err(wrong("no value was sent for a value")),
+            (Kind::Blob, _) => Err(wrong("the response to a value request is not a value")),
             (Kind::Page, part) => {
                 let is_whole = matches!(part, Part::Page(_));
                 match rebuild(want.hash, part, &local)? {
                     Some(rebuilt) if rebuilt.page.level() == want.level => self.enter(want, low, rebuilt, sink),
                     Some(_) => Err(wrong("its parent is not one level above")),
-                    None if is_whole => Err(wrong("a page with another hash was sent")),
+                    None if is_whole => Err(wrong("the received page has the wrong hash")),
                     None => {
                         self.pending.push(Want { is_whole: true, ..want });
                         Ok(())
@@ -330,13 +330,13 @@ impl Walk {
                 Ok(())
             }
             Parent::Page { id, entry } => {
-                let open = self.open.get_mut(&id).expect("a page stays open until all it names has arrived");
+                let open = self.open.get_mut(&id).expect("a page stays open until all its children have arrived");
                 open.places[entry] = place;
                 open.missing -= 1;
                 if 0 < open.missing {
                     return Ok(());
                 }
-                let open = self.open.remove(&id).expect("seen a moment ago");
+                let open = self.open.remove(&id).expect("the page was found above");
                 self.close(open, sink)
             }
         }

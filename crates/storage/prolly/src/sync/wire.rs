@@ -154,12 +154,12 @@ impl Message {
         let kind = match self.byte()? {
             byte if byte == Kind::Page as u8 => Kind::Page,
             byte if byte == Kind::Blob as u8 => Kind::Blob,
-            _ => return Err(malformed("unknown kind of want")),
+            _ => return Err(malformed("unknown request kind")),
         };
         let hash = Hash::from_bytes(self.array()?);
         let location = self.location()?;
         let count = self.length()?;
-        let have = self.take(count.checked_mul(size_of::<Fingerprint>()).ok_or(malformed("cut short"))?)?;
+        let have = self.take(count.checked_mul(size_of::<Fingerprint>()).ok_or(malformed("truncated"))?)?;
         Ok(Wanted { kind, hash, location, have: have.as_chunks().0.to_vec() })
     }
 
@@ -200,7 +200,7 @@ impl Message {
 
     fn array<const SIZE: usize>(&mut self) -> Result<[u8; SIZE]> {
         let taken = self.take(SIZE)?;
-        Ok(*taken.first_chunk().expect("as many bytes as asked for"))
+        Ok(*taken.first_chunk().expect("`take` returns the requested length"))
     }
 
     fn location(&mut self) -> Result<Location> {
@@ -222,14 +222,14 @@ impl Message {
 
     fn take(&mut self, length: usize) -> Result<Bytes> {
         if self.rest.len() < length {
-            return Err(malformed("cut short"));
+            return Err(malformed("truncated"));
         }
         Ok(self.rest.split_to(length))
     }
 }
 
 pub(super) fn malformed(reason: &'static str) -> Error {
-    Error::Malformed { what: "message about pages", reason }
+    Error::Malformed { what: "page sync message", reason }
 }
 
 #[cfg(test)]
