@@ -63,7 +63,7 @@ impl ChunkFormat {
     /// Returns the number of the chunk that starts at this ciphertext offset.
     pub fn chunk_at(self, encrypted_position: u64) -> u64 {
         let size = self.encrypted_chunk_size() as u64;
-        assert!(encrypted_position.is_multiple_of(size), "a chunk begins there");
+        assert!(encrypted_position.is_multiple_of(size), "the position must be a chunk boundary");
         encrypted_position / size
     }
 }

@@ -69,7 +69,7 @@ impl Envelope {
     /// Panics unless the envelope has one or two keys. Creation and `decode` both guarantee this.
     pub fn format(&self) -> ChunkFormat {
         let layers = u8::try_from(self.keys.len()).ok();
-        layers.and_then(ChunkFormat::new).expect("checked where it was made")
+        layers.and_then(ChunkFormat::new).expect("the layer count was checked at construction")
     }
 
     /// Returns the names of the key service's keys that the envelope needs, or `None` if it needs any other kind of

@@ -67,7 +67,7 @@ impl Envelopes {
     pub fn new(env: &Env, config: EnvelopeConfig) -> Self {
         let EnvelopeConfig { master, service, s3_key } = config;
         let own = |purpose| {
-            let name = KeyName::parse(purpose).expect("the names of our own keys are names");
+            let name = KeyName::parse(purpose).expect("built-in key names are valid");
             (name, master.derive(purpose))
         };
         let own = BTreeMap::from([own(S3_PURPOSE), own(MANAGED_KEY)]);

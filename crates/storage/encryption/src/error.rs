@@ -13,19 +13,19 @@ pub enum Error {
         name: String,
     },
     /// The key service denies this server access to the key. Report it to the client and the operator.
-    #[error("the key service does not let us use the key {name:?}")]
+    #[error("the key service denied access to the key {name:?}")]
     KeyRefused {
         /// The requested key name.
         name: String,
     },
     /// The object is encrypted with SSE-C, but the request has no key.
-    #[error("the object needs its customer's key")]
+    #[error("the object is encrypted with SSE-C, but the request has no customer-provided key")]
     CustomerKeyMissing,
     /// The request's SSE-C key is not the one that the object is encrypted with.
-    #[error("the customer's key is not the one that the object is encrypted with")]
+    #[error("the customer-provided key does not match the object's key")]
     CustomerKeyWrong,
     /// The request has an SSE-C key, but the object is not encrypted with SSE-C.
-    #[error("the object is not encrypted with a customer's key")]
+    #[error("the object is not encrypted with a customer-provided key")]
     CustomerKeyUnexpected,
     /// The key service is unreachable or returned an unusable response. Retry later.
     #[error("the key service is unavailable: {reason}")]
@@ -34,7 +34,7 @@ pub enum Error {
         reason: String,
     },
     /// A wrapped key, an envelope or a chunk is malformed or fails authentication. The data must not be served.
-    #[error("{what} is damaged")]
+    #[error("{what} is corrupt")]
     Damaged {
         /// A description of the damaged item.
         what: &'static str,

@@ -35,13 +35,13 @@ impl KeyFile {
         // The TOML error message is not used, because it quotes the offending line, which may contain a key.
         let raw: RawFile = toml::from_str(text).map_err(|error| {
             let line = error.span().map_or(1, |span| text[..span.start].matches('\n').count() + 1);
-            setting(format!("line {line} is not as in `[keys]` and `NAME = \"BASE64\"`"))
+            setting(format!("line {line} is invalid: expected `[keys]`, then `NAME = \"BASE64\"` lines"))
         })?;
         let mut keys = BTreeMap::new();
         for (text, value) in raw.keys {
             let value = Zeroizing::new(value);
             let name = KeyName::parse(&text).ok().filter(|name| name.as_str() == text && text != MANAGED_KEY);
-            let name = name.ok_or_else(|| setting(format!("no key can be called {text:?}")))?;
+            let name = name.ok_or_else(|| setting(format!("{text:?} is not a valid key name")))?;
             let key =
                 parse_key(&value).ok_or_else(|| setting(format!("the key {text:?} is not 32 bytes in Base64")))?;
             keys.insert(name, key);
@@ -57,9 +57,11 @@ impl KeyFile {
     pub fn addition(text: &str, name: &str, entropy: &dyn Entropy) -> Result<Zeroizing<String>> {
         let file = Self::parse(text)?;
         let parsed = KeyName::parse(name).ok().filter(|parsed| parsed.as_str() == name && name != MANAGED_KEY);
-        let parsed = parsed.ok_or_else(|| setting(format!("no key can be called {name:?}")))?;
+        let parsed = parsed.ok_or_else(|| setting(format!("{name:?} is not a valid key name")))?;
         if file.keys.contains_key(&parsed) {
-            return Err(setting(format!("there is a key {name:?} already, and what it encrypts would be lost")));
+            return Err(setting(format!(
+                "the key {name:?} already exists; replacing it would make its data unreadable"
+            )));
         }
         let head = if text.lines().any(|line| line.trim() == "[keys]") { "" } else { "[keys]\n" };
         let key = MasterKey::generate(entropy).encode();
@@ -99,8 +101,8 @@ mod tests {
         for (text, reason) in [
             (format!("[keys]\na = \"{KEY}\n"), "line 2"),
             (format!("[keys]\na = \"{}\"", &KEY[4..]), "the key \"a\" is not 32 bytes"),
-            (format!("[keys]\n\"a b\" = \"{KEY}\""), "no key can be called \"a b\""),
-            (format!("[keys]\n\"aws/s3\" = \"{KEY}\""), "no key can be called \"aws/s3\""),
+            (format!("[keys]\n\"a b\" = \"{KEY}\""), "\"a b\" is not a valid key name"),
+            (format!("[keys]\n\"aws/s3\" = \"{KEY}\""), "\"aws/s3\" is not a valid key name"),
             (format!("a = \"{KEY}\""), "line 1"),
         ] {
             let error = KeyFile::parse(&text).unwrap_err().to_string();

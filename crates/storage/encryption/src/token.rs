@@ -49,12 +49,12 @@ fn read(files: &dyn Files, path: &PathBuf) -> Result<Zeroizing<String>> {
         file.read_exact_at(&mut bytes, 0)?;
         std::io::Result::Ok(bytes)
     };
-    let bytes = read().map_err(|error| setting(format!("the token of a Vault cannot be read in {path:?}: {error}")))?;
+    let bytes = read().map_err(|error| setting(format!("cannot read the Vault token file {path:?}: {error}")))?;
     let token = std::str::from_utf8(&bytes).unwrap_or_default().trim();
     let is_word = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
     if is_word {
         Ok(Zeroizing::new(token.to_owned()))
     } else {
-        Err(setting(format!("the token of a Vault is one word, in {path:?}")))
+        Err(setting(format!("the Vault token file {path:?} must contain one ASCII token without spaces")))
     }
 }

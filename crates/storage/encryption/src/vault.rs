@@ -75,23 +75,23 @@ impl Vault {
         let address = address.trim_end_matches('/').to_owned();
         let is_encrypted = address.starts_with("https://");
         if !is_encrypted && !address.starts_with("http://") {
-            return Err(setting("the address of a Vault begins with https:// or http://"));
+            return Err(setting("the Vault address must start with https:// or http://"));
         }
         let is_server = |server: Uri| {
             let names_host = server.host().is_some_and(|host| !host.is_empty());
             names_host && server.port_u16().is_some() && server.path_and_query().is_some_and(|path| path == "/")
         };
         if !address.parse().is_ok_and(is_server) {
-            return Err(setting("the address of a Vault ends in HOST:PORT"));
+            return Err(setting("the Vault address must end in HOST:PORT"));
         }
-        KeyName::parse(&mount).map_err(|_| setting("the mount of the transit engine is a path such as `transit`"))?;
+        KeyName::parse(&mount).map_err(|_| setting("the transit engine's mount must be a path such as `transit`"))?;
         let token = TokenFile::open(env, token_file)?;
         let roots = match authorities {
             _ if !is_encrypted => Roots::none(),
-            None => return Err(setting("an https address of a Vault needs the certificate of its authority")),
+            None => return Err(setting("an https Vault address requires a CA certificate")),
             Some(authorities) => {
                 let roots = Roots::none().with(&authorities);
-                roots.map_err(|_| setting("the certificates for a Vault cannot be read as PEM"))?
+                roots.map_err(|_| setting("the Vault CA certificates are not valid PEM"))?
             }
         };
         Ok(Self { client: Client::new(env, Reach::Everywhere, &roots), address, mount, token })
@@ -104,12 +104,12 @@ impl Vault {
         let (status, answer) = self.call(Method::POST, &path, question.to_string(), &token).await?;
         if status.is_success() {
             let answer = serde_json::from_slice::<Answer>(&answer);
-            return answer.map(|answer| answer.data).map_err(|_| unavailable("its answer cannot be read"));
+            return answer.map(|answer| answer.data).map_err(|_| unavailable("its response cannot be parsed"));
         }
         let refusal: Refusal = serde_json::from_slice(&answer).unwrap_or_default();
         let reason = refusal.errors.join("; ");
         if status == StatusCode::FORBIDDEN && (reason.contains("invalid token") || !self.knows(&token).await?) {
-            return Err(unavailable("its token has expired or was revoked: renew the one in the token file"));
+            return Err(unavailable("the Vault token has expired or was revoked: update the token file"));
         }
         Err(refused(status, &reason, name))
     }
@@ -144,7 +144,11 @@ impl KeyService for Vault {
                 "associated_data": STANDARD.encode(context),
             });
             let wrapped = self.ask("encrypt", name, question).await?.ciphertext;
-            if wrapped.is_empty() { Err(unavailable("its answer lacks the wrapped key")) } else { Ok(wrapped.into()) }
+            if wrapped.is_empty() {
+                Err(unavailable("its response does not contain the wrapped key"))
+            } else {
+                Ok(wrapped.into())
+            }
         })
     }
 
@@ -157,7 +161,7 @@ impl KeyService for Vault {
             });
             let answer = self.ask("decrypt", name, question).await?;
             let key = STANDARD.decode(Zeroizing::new(answer.plaintext).as_bytes()).map(Zeroizing::new);
-            DataKey::from_bytes(&key.map_err(|_| unavailable("its answer lacks the key"))?)
+            DataKey::from_bytes(&key.map_err(|_| unavailable("its response does not contain the key"))?)
         })
     }
 
@@ -176,7 +180,7 @@ fn refused(status: StatusCode, reason: &str, name: &KeyName) -> Error {
         StatusCode::BAD_REQUEST if reason.contains("authentication failed") || reason.contains("ciphertext") => {
             Error::Damaged { what: "a wrapped key" }
         }
-        status => unavailable(format_args!("it answers {status}: {reason}")),
+        status => unavailable(format_args!("it returned {status}: {reason}")),
     }
 }
 

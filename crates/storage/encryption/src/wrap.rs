@@ -52,7 +52,7 @@ pub(crate) fn derive(key: &DataKey, purpose: &[u8]) -> DataKey {
     let info = [b"stonecrop key v1".as_slice(), purpose];
     let expanded = extracted.expand(&info, HKDF_SHA256).expect("32 bytes are far below the limit of HKDF");
     expanded.fill(&mut derived[..]).expect("SHA-256 gives 32 bytes");
-    DataKey::from_bytes(&derived[..]).expect("32 bytes are a key")
+    DataKey::from_bytes(&derived[..]).expect("a key has 32 bytes")
 }
 
 fn cipher(wrapping: &DataKey, salt: &[u8]) -> LessSafeKey {

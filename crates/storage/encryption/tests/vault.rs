@@ -188,7 +188,7 @@ async fn nobody_there_is_unavailable() {
 fn settings_that_cannot_work_are_refused() {
     let env = machine();
     for (address, token, reason) in [
-        ("vault:8200", TOKEN, "begins with https:// or http://"),
+        ("vault:8200", TOKEN, "must start with https:// or http://"),
         ("http://vault", TOKEN, "HOST:PORT"),
         ("http://:8200", TOKEN, "HOST:PORT"),
         ("http://vault:8200/v1", TOKEN, "HOST:PORT"),
