@@ -6,7 +6,7 @@ use crate::ShardIdentity;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The geometry is invalid. The form is `data+parity`, with 1 to 255 data shards and at most 256 shards in total.
-    #[error("{text:?} is no erasure geometry: expected data+parity, such as 4+2, with at most 256 shards in all")]
+    #[error("invalid erasure geometry {text:?}: expected data+parity, such as 4+2, with at most 256 shards in total")]
     Geometry {
         /// The text that failed to parse.
         text: String,
@@ -22,7 +22,7 @@ pub enum Error {
         found: usize,
     },
     /// The shards differ in length. This is a bug in the caller.
-    #[error("shards of {expected} and of {found} bytes in one stripe")]
+    #[error("shard size mismatch in a stripe: expected {expected} bytes, found {found}")]
     ShardSize {
         /// Length of the first shard, in bytes.
         expected: usize,
@@ -30,13 +30,13 @@ pub enum Error {
         found: usize,
     },
     /// A shard index is out of range or repeated. This is a bug in the caller.
-    #[error("shard index {index} is outside the geometry or named twice")]
+    #[error("shard index {index} is out of range or repeated")]
     ShardIndex {
         /// The index.
         index: u8,
     },
     /// Too few shards are present. The stripe is unreadable until more are found.
-    #[error("{needed} shards are needed, {found} are present")]
+    #[error("too few shards: {needed} needed, {found} present")]
     TooFewShards {
         /// How many shards reconstruction needs.
         needed: usize,

@@ -77,7 +77,7 @@ pub fn block_count(payload_size: usize) -> usize {
 ///
 /// Panics if `bytes` is longer than [`BLOCK_SIZE`].
 pub fn block_checksum(identity: ShardIdentity, block_number: u32, bytes: &[u8]) -> BlockChecksum {
-    assert!(bytes.len() <= BLOCK_SIZE, "a block of {} bytes", bytes.len());
+    assert!(bytes.len() <= BLOCK_SIZE, "a block of {} bytes is too large", bytes.len());
     let block_size = u32::try_from(bytes.len()).expect("checked above");
     let mut key = [0; blake3::KEY_LEN];
     key[..3].copy_from_slice(&KEY_PREFIX);

@@ -26,7 +26,7 @@ impl Matrix {
         let element = |row| u8::try_from(row).expect("checked above");
         let vandermonde = Self::from_fn(shard_count, data_count, |row, column| galois::power(element(row), column));
         let top = vandermonde.select_rows(0..data_count);
-        vandermonde.multiply(&top.invert().expect("a Vandermonde matrix is regular"))
+        vandermonde.multiply(&top.invert().expect("a Vandermonde matrix is invertible"))
     }
 
     pub(crate) fn row_count(&self) -> usize {

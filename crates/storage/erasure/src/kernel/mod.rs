@@ -69,7 +69,7 @@ impl Kernel {
 
     /// Returns the fastest kernel that this CPU can run.
     pub fn fastest() -> Self {
-        *Self::available().last().expect("the portable kernel is always there")
+        *Self::available().last().expect("the portable kernel is always available")
     }
 
     /// Returns the name of the kernel's instruction set.
