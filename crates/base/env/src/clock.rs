@@ -47,7 +47,7 @@ pub struct RealClock {
     started: Instant,
 }
 
-#[expect(clippy::disallowed_methods, reason = "the one place that may read the real clocks")]
+#[expect(clippy::disallowed_methods, reason = "only this module may read the real clocks")]
 impl RealClock {
     /// Starts the monotonic clock at zero.
     pub fn new() -> Self {
@@ -61,7 +61,7 @@ impl Default for RealClock {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the one place that may read the real clocks")]
+#[expect(clippy::disallowed_methods, reason = "only this module may read the real clocks")]
 impl Clock for RealClock {
     fn now(&self) -> UnixMillis {
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -11,7 +11,7 @@ pub trait Entropy: Send + Sync + 'static {
 /// The operating system's generator.
 pub struct RealEntropy;
 
-#[expect(clippy::disallowed_methods, reason = "the one place that may ask the OS for randomness")]
+#[expect(clippy::disallowed_methods, reason = "only this module may read OS randomness")]
 impl Entropy for RealEntropy {
     fn fill(&self, bytes: &mut [u8]) {
         getrandom::fill(bytes).expect("the operating system always supplies randomness after boot");

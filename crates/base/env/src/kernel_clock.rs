@@ -9,11 +9,8 @@ const ERROR_MICROS_MAX: i64 = 16_000_000;
 
 /// Returns the wall-clock time if a time service keeps it synchronized. Needs no privilege, but a container may forbid
 /// the system call.
-#[expect(
-    unsafe_code,
-    reason = "neither `rustix` nor `nix` has `adjtimex`, which alone says how wrong the clock may be"
-)]
-#[allow(clippy::useless_conversion, reason = "on machines of 32 bits these are other types")]
+#[expect(unsafe_code, reason = "neither `rustix` nor `nix` has `adjtimex`, the only source of the clock's error bound")]
+#[allow(clippy::useless_conversion, reason = "the types differ on 32-bit targets")]
 pub(crate) fn synchronised() -> Option<UnixMillis> {
     // SAFETY: `timex` consists of integers, for which zeros are valid.
     let mut clock: libc::timex = unsafe { std::mem::zeroed() };
@@ -27,7 +24,7 @@ pub(crate) fn synchronised() -> Option<UnixMillis> {
 }
 
 /// Returns the random id that the kernel generates at each boot.
-#[expect(clippy::disallowed_methods, reason = "no file of a disk")]
+#[expect(clippy::disallowed_methods, reason = "reads a kernel file, not a data disk")]
 pub(crate) fn boot_id() -> Option<u128> {
     let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
     u128::from_str_radix(&text.trim().replace('-', ""), 16).ok()

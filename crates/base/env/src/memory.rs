@@ -17,7 +17,7 @@ pub fn memory_allowed() -> Option<u64> {
 }
 
 /// Returns the machine's installed memory in bytes, or `None` if the system does not report it.
-#[expect(clippy::disallowed_methods, reason = "files of the kernel, not of a disk")]
+#[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
 pub fn memory_installed() -> Option<u64> {
     installed(&fs::read_to_string("/proc/meminfo").ok()?)
 }
@@ -28,7 +28,7 @@ fn installed(lines: &str) -> Option<u64> {
     total.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
 }
 
-#[expect(clippy::disallowed_methods, reason = "files of the kernel, not of a disk")]
+#[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
 fn allowed(root: &Path) -> Option<u64> {
     let groups = fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     // Lines are `number:controllers:/path`; version 2 has the number 0 and no controllers.
@@ -47,7 +47,7 @@ fn allowed(root: &Path) -> Option<u64> {
 
 /// Returns the limits in `file` for the group at `path` and its ancestors. In a container, `path` may be the host's
 /// path, while only the container's own group is visible, at the mount point itself.
-#[expect(clippy::disallowed_methods, reason = "files of the kernel, not of a disk")]
+#[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
 fn limits(mount: PathBuf, path: &str, file: &'static str) -> impl Iterator<Item = u64> {
     let ancestors: Vec<PathBuf> = Path::new(path.trim_start_matches('/')).ancestors().map(Path::to_path_buf).collect();
     // Version 2 represents "no limit" as "max", which does not parse.
@@ -57,7 +57,7 @@ fn limits(mount: PathBuf, path: &str, file: &'static str) -> impl Iterator<Item 
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "files of the kernel, not of a disk")]
+#[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
 mod tests {
     use super::*;
 

@@ -32,7 +32,7 @@ pub struct ProcessUsage {
 
 impl ProcessUsage {
     /// Reads the current usage. Returns `None` if `/proc` does not provide it.
-    #[expect(clippy::disallowed_methods, reason = "files of the kernel, not of a disk")]
+    #[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
     pub fn read() -> Option<Self> {
         let own = |name: &str| fs::read_to_string(format!("/proc/self/{name}")).ok();
         let machine = fs::read_to_string("/proc/stat").ok()?;

@@ -40,7 +40,7 @@ pub struct FileStat {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct UserFiles;
 
-#[expect(clippy::disallowed_methods, reason = "one of the places that may touch the file system")]
+#[expect(clippy::disallowed_methods, reason = "this module implements access to user files")]
 impl UserFiles {
     /// Returns the metadata of `path`, following symbolic links.
     ///

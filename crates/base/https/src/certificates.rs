@@ -42,20 +42,20 @@ impl Certificate {
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&tidy(chain)?).collect();
         let chain = chain.map_err(|error| invalid(format!("the certificate cannot be read: {error}")))?;
         if chain.is_empty() {
-            return Err(invalid("there is no certificate in the file for it"));
+            return Err(invalid("the certificate file contains no certificate"));
         }
         let key = read_key(key)?;
         let checked = CertifiedKey::from_der(chain, key, &ring::default_provider());
         Self::of(checked.map_err(|error| match error {
-            rustls::Error::InconsistentKeys(_) => invalid("the private key belongs to another certificate"),
-            error => invalid(format!("certificate and private key cannot be used: {error}")),
+            rustls::Error::InconsistentKeys(_) => invalid("the private key does not match the certificate"),
+            error => invalid(format!("the certificate and private key cannot be used: {error}")),
         })?)
     }
 
     /// Wraps a certificate and a key that are known to match.
     pub(crate) fn of(key: CertifiedKey) -> io::Result<Self> {
         let fields = key.cert.first().and_then(|certificate| x509::read(certificate));
-        let fields = fields.ok_or_else(|| invalid("the certificate does not say how long it is valid"))?;
+        let fields = fields.ok_or_else(|| invalid("the certificate's validity period cannot be read"))?;
         Ok(Self { key: Arc::new(key), begins: fields.begins, expires: fields.expires })
     }
 
@@ -94,7 +94,7 @@ fn read_key(text: &[u8]) -> io::Result<PrivateKeyDer<'static>> {
         let is_encrypted = text.windows(9).any(|word| word == b"ENCRYPTED");
         match error {
             _ if is_encrypted => invalid("the private key is encrypted: store it without a password"),
-            rustls::pki_types::pem::Error::NoItemsFound => invalid("there is no private key in the file for it"),
+            rustls::pki_types::pem::Error::NoItemsFound => invalid("the key file contains no private key"),
             error => invalid(format!("the private key cannot be read: {error}")),
         }
     })
@@ -222,7 +222,7 @@ mod tests {
         let label = "ENCRYPTED PRIVATE KEY";
         let encrypted = format!("-----BEGIN {label}-----\nAAAA\n-----END {label}-----\n");
         let cases = [
-            (chain.as_str(), other.as_str(), "belongs to another certificate"),
+            (chain.as_str(), other.as_str(), "does not match the certificate"),
             (&chain, &chain, "no private key"),
             (&key, &key, "no certificate"),
             (&chain, &encrypted, "without a password"),

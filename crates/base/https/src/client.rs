@@ -119,7 +119,7 @@ impl Client {
             biased;
             done = work => done,
             () = self.env.clock.sleep(time) => {
-                Err(io::Error::new(io::ErrorKind::TimedOut, "the server does not answer in time"))
+                Err(io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for the server"))
             }
         }
     }

@@ -21,7 +21,7 @@ pub(crate) async fn connect(net: Arc<dyn Net>, reach: Reach, server: Uri) -> io:
         return Err(refused("only https is allowed"));
     }
     let (host, port) = host_and_port(&server, if is_encrypted { 443 } else { 80 })
-        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address names no server"))?;
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address has no host or has an invalid port"))?;
     Ok(Socket(TokioIo::new(reach.connect(net.as_ref(), &host, port).await?)))
 }
 
@@ -37,7 +37,7 @@ impl Reach {
         match self {
             _ if !addresses.is_empty() => Ok(addresses),
             Self::Private => Err(refused("link-local and metadata addresses are refused")),
-            Self::Public | Self::Everywhere => Err(refused("its addresses are not of the public internet")),
+            Self::Public | Self::Everywhere => Err(refused("the host has no public internet address")),
         }
     }
 

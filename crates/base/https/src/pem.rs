@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 /// line endings, for the PEM parser. The result is zeroized on drop, because it may contain a private key.
 pub(crate) fn tidy(text: &[u8]) -> io::Result<Zeroizing<Vec<u8>>> {
     if matches!(text, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [_, 0, ..] | [0, _, ..]) {
-        return Err(invalid("it is in UTF-16: save it as UTF-8"));
+        return Err(invalid("the file is encoded in UTF-16: save it as UTF-8"));
     }
     let text = text.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(text);
     let mut tidy = Zeroizing::new(Vec::with_capacity(text.len() + 1));

@@ -53,7 +53,7 @@ impl Roots {
             all.push(certificate);
         }
         if all.len() == self.certificates.len() {
-            return Err(invalid("there is no certificate in it"));
+            return Err(invalid("no PEM certificate was found"));
         }
         Ok(Self { anchors: Arc::new(anchors), certificates: all.into(), accepts_any: self.accepts_any })
     }

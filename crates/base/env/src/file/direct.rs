@@ -28,7 +28,7 @@ pub(super) struct DirectFile {
 impl DirectFile {
     /// Opens the existing file at `path` with `options` and `O_DIRECT`. Returns `None` if the file system does not
     /// support direct I/O.
-    #[expect(clippy::disallowed_methods, reason = "a part of the one place that may touch the file system")]
+    #[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
     pub(super) fn open(options: &mut OpenOptions, path: &Path, buffers: &Buffers) -> io::Result<Option<Self>> {
         match options.custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path) {
             Ok(file) => Ok(Some(Self { file, buffers: buffers.clone() })),
@@ -100,7 +100,7 @@ impl File for DirectFile {
             let mut target = &mut staging.as_mut()[..size];
             while !target.is_empty() {
                 if source.is_empty() {
-                    source = sources.next().expect("as many bytes as were counted");
+                    source = sources.next().expect("the sources contain the counted number of bytes");
                 }
                 let count = source.len().min(target.len());
                 let (now, later) = target.split_at_mut(count);

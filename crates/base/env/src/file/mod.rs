@@ -230,5 +230,5 @@ fn write_zeros<F: File + ?Sized>(file: &F, size: u64) -> io::Result<()> {
 fn assert_direct(offset: u64, size: usize) {
     let alignment = DIRECT_ALIGNMENT as u64;
     let aligned = offset.is_multiple_of(alignment) && (size as u64).is_multiple_of(alignment);
-    assert!(aligned, "a direct write of {size} bytes at {offset}");
+    assert!(aligned, "unaligned direct write of {size} bytes at offset {offset}");
 }

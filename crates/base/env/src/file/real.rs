@@ -50,7 +50,7 @@ impl RealFiles {
 
 /// Returns the device of the whole file system if `path` is on btrfs. Each subvolume has its own device number, but all
 /// of them fail together. The mount table has the number of the whole file system.
-#[expect(clippy::disallowed_methods, reason = "the one place that may touch the file system")]
+#[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
 fn file_system(path: &Path) -> Option<u64> {
     if rustix::fs::statfs(path).ok()?.f_type != BTRFS {
         return None;
@@ -67,7 +67,7 @@ fn mounted_device(mounts: &str, id: u64) -> Option<u64> {
     Some(rustix::fs::makedev(major.parse().ok()?, minor.parse().ok()?))
 }
 
-#[expect(clippy::disallowed_methods, reason = "the one place that may touch the file system")]
+#[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
 impl Files for RealFiles {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let mut options = OpenOptions::new();

@@ -105,7 +105,7 @@ fn wake_expired() {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "deadlines of the machine's own threads")]
+#[expect(clippy::disallowed_methods, reason = "real threads need real deadlines")]
 fn now() -> Instant {
     Instant::now()
 }

@@ -67,7 +67,7 @@ impl Task {
 /// Tokio's runtime and the machine's threads.
 pub struct RealSpawn;
 
-#[expect(clippy::disallowed_methods, reason = "the one place that may spawn")]
+#[expect(clippy::disallowed_methods, reason = "this module implements spawning")]
 impl Spawn for RealSpawn {
     fn task(&self, name: &'static str, future: Pin<Box<dyn Future<Output = ()> + Send>>) -> Task {
         Task { name, handle: tokio::spawn(future) }

@@ -32,7 +32,7 @@ impl SimSpawn {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "one of the places that may spawn")]
+#[expect(clippy::disallowed_methods, reason = "this module implements simulated spawning")]
 impl Spawn for SimSpawn {
     fn task(&self, name: &'static str, future: Pin<Box<dyn Future<Output = ()> + Send>>) -> Task {
         Task { name, handle: tokio::spawn(future) }

@@ -28,7 +28,7 @@ enum Running {
 
 impl Worker {
     /// Starts a thread for `work`. Needs no runtime.
-    #[expect(clippy::disallowed_methods, reason = "the one place that may spawn")]
+    #[expect(clippy::disallowed_methods, reason = "this module implements spawning")]
     pub(super) fn start(name: String, work: Work) -> Self {
         let (alive, ended) = oneshot::channel();
         let run = move || {

@@ -199,5 +199,5 @@ fn sectors(offset: u64, bytes: &[u8]) -> Vec<(u64, &[u8])> {
 }
 
 fn index(offset: u64) -> usize {
-    usize::try_from(offset).expect("simulated files fit memory")
+    usize::try_from(offset).expect("simulated files fit in memory")
 }

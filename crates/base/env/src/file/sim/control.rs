@@ -21,7 +21,7 @@ impl SimFiles {
     /// Simulates a power failure and a reboot. `seed` decides which unsynced bytes and directory entries survive.
     ///
     /// All earlier handles, open files and locks become invalid, and their calls fail.
-    #[must_use = "only the returned handle belongs to the new start"]
+    #[must_use = "only the returned handle is valid after the restart"]
     pub fn power_cut(&self, seed: u64) -> Self {
         let mut state = self.world.state.lock();
         state.start += 1;
@@ -35,7 +35,7 @@ impl SimFiles {
     /// still unsynced.
     ///
     /// All earlier handles, open files and locks become invalid, and their calls fail.
-    #[must_use = "only the returned handle belongs to the new start"]
+    #[must_use = "only the returned handle is valid after the restart"]
     pub fn kill(&self) -> Self {
         let mut state = self.world.state.lock();
         state.start += 1;
