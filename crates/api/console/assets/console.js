@@ -1,4 +1,4 @@
-// Comfort on top of pages that work without it: refusals beside their forms, and figures that stay fresh.
+// Progressive enhancement: shows errors next to their forms and refreshes live figures. Pages work without it.
 
 const REFRESH_MILLISECONDS = 5000;
 const TRACE_ROWS_MAX = 200;
@@ -8,7 +8,7 @@ export const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resol
 
 const times = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
 
-/** Shows the times of a page in the browser's zone. */
+/** Formats the page's timestamps in the browser's time zone. */
 function localize(page) {
   for (const time of page.querySelectorAll("time")) {
     time.title = time.dateTime;
@@ -21,11 +21,11 @@ async function send(address, body) {
   try {
     return await fetch(address, { method: body ? "POST" : "GET", headers, body });
   } catch {
-    throw new Error("The server does not answer.");
+    throw new Error("The server is not responding.");
   }
 }
 
-/** The page in an answer; throws what a refusal says. */
+/** Parses a response as a page. Throws the message of an error response. */
 async function read(answer) {
   const text = await answer.text();
   if (!answer.ok) throw new Error(text);
@@ -36,7 +36,7 @@ function complaint(id, text) {
   return Object.assign(document.createElement("p"), { id, className: "notice bad", role: "alert", textContent: text });
 }
 
-/** Whether the user confirms `question`. */
+/** Shows `question` in a dialog. Resolves to true if the user confirms. */
 export function confirm(question) {
   const dialog = document.getElementById("confirm");
   dialog.querySelector("p").textContent = question;
@@ -90,7 +90,7 @@ addEventListener("click", async ({ target }) => {
   }
 });
 
-/** Gives the elements that match `selector` the content that they have on the server now. */
+/** Reloads the content of the elements that match `selector` from the server. */
 export async function refresh(selector, body) {
   const page = await read(await send(location.href, body));
   for (const old of document.querySelectorAll(selector)) {
@@ -99,7 +99,7 @@ export async function refresh(selector, body) {
   }
 }
 
-/** Repeats `step` while the page is visible and has `selector`. Says so while it fails: old figures would mislead. */
+/** Repeats `step` while the page is visible and contains `selector`. Shows a stale-data warning while it fails. */
 async function repeat(selector, pause, step) {
   while (document.querySelector(selector)) {
     await sleep(pause);
@@ -115,7 +115,7 @@ async function repeat(selector, pause, step) {
   }
 }
 
-// What the user is working in stays as it is, but never an old verdict.
+// Elements that the user is interacting with are not refreshed. The health status is always refreshed.
 const IDLE = "#verdict, [data-live]:not(:has(:focus-visible, :popover-open, [aria-busy]))";
 repeat("[data-live]", REFRESH_MILLISECONDS, () => refresh(IDLE));
 

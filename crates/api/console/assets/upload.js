@@ -1,4 +1,4 @@
-// Uploads of files and folders that are dropped on a listing or chosen in it. Large files go in parts.
+// Uploads the files and folders that are dropped on a listing or selected in it. Large files use multipart uploads.
 
 import { confirm, headers, refresh, sleep } from "./console.js";
 
@@ -11,13 +11,13 @@ const here = new URLSearchParams(location.search);
 const panel = document.getElementById("uploads");
 const [status, cancel, bar, failures] = panel.querySelectorAll("p, button, progress, ul");
 
-/** The files under way, and what came of those before them; `null` while there are none. */
+/** The files and progress counters of the current batch, or `null` if no upload is in progress. */
 let batch = null;
 
-/** Spells out invisible characters, as the server does. */
+/** Escapes invisible characters, as the server does. */
 const printable = (name) => name.replace(/[\p{Cc}\p{Cf}]/gu, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
 
-/** Sends one request, and moves the bar while it sends bytes of a file. `fetch` tells no progress. */
+/** Sends one request and updates the progress bar. Uses XMLHttpRequest, because `fetch` reports no upload progress. */
 function attempt(query, body, more) {
   const [request, isContent] = [new XMLHttpRequest(), body instanceof Blob];
   let counted = 0;
@@ -42,27 +42,27 @@ function attempt(query, body, more) {
   });
 }
 
-/** The text of the answer. Tries again what may have failed in passing. */
+/** Sends a request and returns the response text. Retries network errors and 5xx responses with exponential backoff. */
 async function send(query, body, more) {
   for (let attempts = 1; !batch.isCancelled; attempts++) {
     const { status, responseText } = await attempt(query, body, more);
     if (200 <= status && status < 300) return responseText;
     if ((0 < status && status < 500) || attempts === ATTEMPTS_MAX) {
-      throw new Error(responseText || "The server does not answer.", { cause: status });
+      throw new Error(responseText || "The server is not responding.", { cause: status });
     }
     await sleep(500 * 2 ** attempts);
   }
   throw new Error("Cancelled.");
 }
 
-/** Sends the request that makes the object, and replaces one only if the user agrees. */
+/** Sends the request that creates the object. Overwrites an existing object only if the user confirms. */
 async function commit(query, body, more) {
   try {
     if (!(await batch.mayReplace)) return await send(query, body, { ...more, "if-none-match": "*" });
   } catch (error) {
     if (error.cause !== 412) throw error;
-    batch.mayReplace ??= confirm(`“${printable(query.key)}” exists. Replace it, and any others of this upload?`);
-    if (!(await batch.mayReplace)) throw new Error("It exists, and was not replaced.");
+    batch.mayReplace ??= confirm(`“${printable(query.key)}” exists. Overwrite it and any others that exist?`);
+    if (!(await batch.mayReplace)) throw new Error("The object already exists and was not overwritten.");
   }
   return send(query, body, more);
 }
@@ -101,7 +101,7 @@ function fail(path, error) {
   failures.append(Object.assign(document.createElement("li"), { className: "notice bad", textContent }));
 }
 
-/** Takes files until none is left. The last worker ends the batch. */
+/** Uploads queued files until the queue is empty. The last worker finishes the batch. */
 async function work() {
   const tally = () => `${batch.done} of ${batch.files.length} ${batch.files.length === 1 ? "file" : "files"}`;
   batch.workers++;
@@ -132,7 +132,7 @@ async function walk(entry, files) {
   try {
     if (entry.isFile) return files.push([path, await new Promise(entry.file.bind(entry))]);
     const reader = entry.createReader();
-    // A reader gives a hundred at a time.
+    // `readEntries` returns at most 100 entries per call.
     for (let some; (some = await new Promise(reader.readEntries.bind(reader))).length; ) {
       for (const child of some) await walk(child, files);
     }
@@ -150,7 +150,7 @@ for (const kind of ["dragover", "dragleave", "drop"]) {
 }
 
 addEventListener("drop", async ({ dataTransfer }) => {
-  // The items are gone after the first `await`.
+  // The items become invalid after the first `await`.
   const items = [...dataTransfer.items].map((item) => item.webkitGetAsEntry() ?? item.getAsFile());
   const files = [];
   if (!batch) failures.replaceChildren();

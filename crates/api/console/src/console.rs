@@ -104,7 +104,7 @@ async fn route(visit: &mut Visit, body: Body) -> Result<Response> {
             guard::check_change(visit, &visit.session()?.token)?;
             pages::upload::put(visit, body).await
         }
-        _ => Err(Failure::new(StatusCode::METHOD_NOT_ALLOWED, "The console has no such method.")),
+        _ => Err(Failure::new(StatusCode::METHOD_NOT_ALLOWED, "The console does not support this HTTP method.")),
     }
 }
 
@@ -121,9 +121,9 @@ async fn post(visit: &Visit) -> Result<Response> {
 
 async fn read_form(env: &Env, body: Body, size_max: usize) -> Result<Query> {
     match select(pin!(axum::body::to_bytes(body, size_max)), env.clock.sleep(FORM_TIME_MAX)).await {
-        Either::Left((Ok(bytes), _)) => {
-            Ok(Query::parse(str::from_utf8(&bytes).map_err(|_| Failure::invalid("The form is not UTF-8."))?)?)
-        }
-        _ => Err(Failure::invalid("The form is too large, or did not arrive in time.")),
+        Either::Left((Ok(bytes), _)) => Ok(Query::parse(
+            str::from_utf8(&bytes).map_err(|_| Failure::invalid("The form data is not valid UTF-8."))?,
+        )?),
+        _ => Err(Failure::invalid("The form data is too large, or the request timed out.")),
     }
 }

@@ -34,7 +34,7 @@ impl Failure {
     }
 
     pub(crate) fn unreadable() -> Self {
-        Self::new(StatusCode::BAD_GATEWAY, "The answer of the server cannot be read.")
+        Self::new(StatusCode::BAD_GATEWAY, "The server's response cannot be read.")
     }
 
     /// Returns whether the credentials are valid but lack the permission.
@@ -51,7 +51,7 @@ impl Failure {
     pub(crate) fn answer(&self, visit: &Visit) -> Response {
         if self.is_logged_out() {
             if visit.is_scripted() || visit.head.method == Method::PUT {
-                let message = "Your session has ended. Load the page again to log in.";
+                let message = "Your session has ended. Reload the page to log in.";
                 return (StatusCode::UNAUTHORIZED, message).into_response();
             }
             return visit.redirect(&url("login", &[("next", &visit.here())]));

@@ -35,12 +35,12 @@ pub(crate) fn harden(mut response: Response) -> Response {
 pub(crate) fn check_transport(visit: &Visit) -> Result<()> {
     let host = visit.header("host");
     if host.is_empty() || !host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte)) {
-        return Err(Failure::invalid("The request names no valid host."));
+        return Err(Failure::invalid("The Host header is missing or invalid."));
     }
     if visit.browser.is_secure || https::is_loopback(host) {
         return Ok(());
     }
-    let message = "Logging in from another machine needs TLS. Start the server with --tls-cert or --tls-acme, name \
+    let message = "Logging in from another machine needs TLS. Start the server with --tls-cert or --tls-acme, list \
                    your HTTPS proxy in --trusted-proxies, or use a tunnel: ssh -L 9001:127.0.0.1:9001 SERVER";
     Err(Failure::new(StatusCode::FORBIDDEN, message))
 }
@@ -50,12 +50,12 @@ pub(crate) fn check_change(visit: &Visit, token: &str) -> Result<()> {
     let refused = |message| Err(Failure::new(StatusCode::FORBIDDEN, message));
     if !visit.header("origin").eq_ignore_ascii_case(&visit.origin()) {
         return refused(
-            "Origin and Host of the request differ. A proxy must pass on the host, and be in --trusted-proxies.",
+            "The Origin and Host headers differ. A proxy must preserve Host and be listed in --trusted-proxies.",
         );
     }
     let sent = visit.form.get("token").unwrap_or_else(|| visit.header("x-console-token"));
     if token.is_empty() || !bool::from(sent.as_bytes().ct_eq(token.as_bytes())) {
-        return refused("This form is out of date. Load the page again.");
+        return refused("This form is out of date. Reload the page.");
     }
     Ok(())
 }

@@ -104,13 +104,18 @@ impl Visit {
     /// bucket, and an empty user name to mean the caller.
     pub(crate) fn required(&self, name: &str) -> Result<&str> {
         let found = if self.form.has(name) { self.field(name) } else { self.parameter(name) };
-        Some(found).filter(|value| !value.is_empty()).ok_or_else(|| Failure::invalid(format!("The {name} is missing.")))
+        Some(found)
+            .filter(|value| !value.is_empty())
+            .ok_or_else(|| Failure::invalid(format!("The field “{name}” is required.")))
     }
 
     /// Parses a form field as an integer. Returns `None` if it is empty.
     pub(crate) fn number(&self, name: &str) -> Result<Option<u64>> {
         let given = Some(self.field(name)).filter(|text| !text.is_empty());
-        given.map(str::parse).transpose().map_err(|_| Failure::invalid(format!("The {name} must be a whole number.")))
+        given
+            .map(str::parse)
+            .transpose()
+            .map_err(|_| Failure::invalid(format!("The field “{name}” must be a whole number.")))
     }
 
     /// Fails with the prompt `question` until the form is resubmitted with the user's confirmation.

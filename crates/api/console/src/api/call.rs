@@ -85,7 +85,7 @@ impl<'a> Call<'a> {
         let console = &self.api.visit.console;
         let request = self.head.uri(self.path).body(self.body.clone());
         let request = request.map_err(|_| {
-            Failure::invalid("A name or a value is too long, or has characters that HTTP cannot carry.")
+            Failure::invalid("A name or value is too long, or contains characters that are invalid in HTTP.")
         })?;
         let head = endpoint(SERVER, &console.config.region, self.api.keys)?.sign(
             request,
@@ -153,7 +153,7 @@ fn refusal(status: StatusCode, body: &[u8]) -> Failure {
     } else if let Ok(error) = Element::parse(body, "ErrorResponse") {
         (error.at("Error/Code").to_owned(), error.at("Error/Message").to_owned())
     } else {
-        (String::new(), format!("The server answers {status}."))
+        (String::new(), format!("The server returned {status}."))
     };
     Failure { status, code, message }
 }

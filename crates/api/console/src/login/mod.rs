@@ -46,7 +46,7 @@ pub(crate) fn show(visit: &Visit) -> Response {
                 details { summary { "Use an access key" } (by_key) }
             } @else {
                 (by_key)
-                p.hint { "The first start of the server prints the root keys." }
+                p.hint { "The server prints the root credentials when it first starts." }
             }
         }
     };

@@ -22,12 +22,9 @@ pub(crate) async fn begin(visit: &Visit) -> Result<Response> {
 
 pub(crate) async fn finish(visit: &Visit) -> Result<Response> {
     let begun = ATTEMPT.read(visit).and_then(|cookie| cookie.split_once('.'));
-    let (verifier, next) = begun.ok_or_else(|| Failure::invalid("This login was not begun in this browser."))?;
+    let (verifier, next) = begun.ok_or_else(|| Failure::invalid("This login was not started in this browser."))?;
     if let Some(error) = visit.query.get("error") {
-        return Err(Failure::new(
-            StatusCode::FORBIDDEN,
-            format!("The identity provider has refused the login: {error}"),
-        ));
+        return Err(Failure::new(StatusCode::FORBIDDEN, format!("The identity provider rejected the login: {error}")));
     }
     let attempt = Attempt { verifier, redirect_uri: &redirect_uri(visit) };
     let token = provider(visit)?.redeem(&attempt, visit.parameter("state"), visit.required("code")?).await?;

@@ -71,8 +71,8 @@ pub(crate) struct Grants(Mutex<VecDeque<(String, Duration, Grant)>>);
 pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let fields = html! {
         p {
-            "A terminal asks to act as you for up to an hour. Go on only if you have just run "
-            code { "stonecrop login" } " yourself. Never enter a code that somebody has sent you."
+            "A terminal requests your permissions for up to an hour. Continue only if you have just run "
+            code { "stonecrop login" } " yourself. Never enter a code that someone else sent you."
         }
         (form::required("Code from your terminal", "code", ""))
         (form::primary("allow", "Allow"))
@@ -83,7 +83,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
 pub(crate) async fn allow(visit: &Visit) -> Result<Response> {
     let request = visit.parameter("request");
     if !visit.field("code").eq_ignore_ascii_case(&code(request)) {
-        return Err(Failure::invalid("That is not the code that the terminal shows."));
+        return Err(Failure::invalid("The code does not match the code shown in the terminal."));
     }
     let keys = match visit.session()?.keys.clone() {
         // This call only checks that the credentials have not expired.

@@ -20,11 +20,11 @@ pub(super) async fn show(visit: &Visit) -> Result<Response> {
     let names = buckets.texts("Buckets/Bucket/Name");
     let chosen = if let [only] = names[..] { only } else { visit.parameter("bucket") };
     let fields = html! {
-        (hint("The application gets a user of its own, whose key opens this bucket and nothing else."))
-        (form::required("Name of the application", "user", ""))
+        (hint("Creates a user for the application, with an access key that is limited to this bucket."))
+        (form::required("Application name", "user", ""))
         (form::suggesting("Bucket", "bucket", chosen, &names))
-        (form::select("It may", "rights", "", &[("write", "Read, write and delete"), ("read", "Only read")]))
-        (form::primary("create", "Make a key"))
+        (form::select("Permissions", "rights", "", &[("write", "Read, write and delete"), ("read", "Read only")]))
+        (form::primary("create", "Create access key"))
     };
     Ok(Page::new(visit, "Connect an application").render(html! { section.card.narrow { (form::post(visit, fields)) } }))
 }
@@ -32,7 +32,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Response> {
 pub(super) async fn create(visit: &Visit) -> Result<Response> {
     let (api, bucket, user) = (visit.api(), visit.required("bucket")?, ("UserName", visit.required("user")?));
     if !s3_wire::is_valid_bucket_name(bucket) {
-        return Err(Failure::invalid("That is not the name of a bucket."));
+        return Err(Failure::invalid("The bucket name is not valid."));
     }
     permitted(visit.bucket(Method::GET, "location")?.run().await)?;
     let policy = if visit.field("rights") == "write" { template::read_write(bucket) } else { template::read(bucket) };
@@ -57,7 +57,7 @@ pub(super) fn pair(answer: &Element) -> [&str; 2] {
 
 /// Renders the page that shows a new key once. `bucket` may be empty.
 pub(super) fn reveal(visit: &Visit, key: [&str; 2], bucket: &str, next: &str) -> Response {
-    Page::new(visit, "The new key").tools(html! { a.button href=(next) { "Done" } }).render(html! {
+    Page::new(visit, "New access key").tools(html! { a.button href=(next) { "Done" } }).render(html! {
         p.notice.fair { "Copy the secret key now. It cannot be shown again." }
         .columns { (snippet("Access key", key[0])) (snippet("Secret key", key[1])) }
         (settings(visit, key, bucket))

@@ -41,9 +41,9 @@ pub(super) async fn show(visit: &Visit) -> Result<Response> {
         section.card.split {
             div {
                 h2 { "Connect an application" }
-                p.hint { "Get a key for one bucket, with settings for the aws CLI, rclone, boto3 or an env file." }
+                p.hint { "Create a key for one bucket, with settings for the aws CLI, rclone, boto3 or an env file." }
             }
-            a.button.primary href="/console/connect" { "Make a key" }
+            a.button.primary href="/console/connect" { "Create access key" }
         }
     }))
 }
@@ -55,7 +55,7 @@ fn figure(title: &str, value: &str, below: Markup) -> Markup {
 fn space(Capacity { used, available }: Capacity, growth: Option<Growth>) -> Markup {
     let all = used.saturating_add(available);
     let (forecast, basis) = match growth {
-        None => ("Measuring".to_owned(), "Needs ten minutes with all disks".to_owned()),
+        None => ("Measuring".to_owned(), "Requires ten minutes with all disks online".to_owned()),
         Some(Growth { measured_seconds, bytes_per_day, days_until_full }) => {
             let days = match days_until_full {
                 None => "Not growing".to_owned(),
@@ -63,7 +63,7 @@ fn space(Capacity { used, available }: Capacity, growth: Option<Growth>) -> Mark
                 Some(1000..) => "Over 999".to_owned(),
                 Some(days) => days.to_string(),
             };
-            (days, format!("{} a day in the last {}", size(bytes_per_day), span(measured_seconds)))
+            (days, format!("{} per day over the last {}", size(bytes_per_day), span(measured_seconds)))
         }
     };
     html! {
@@ -83,10 +83,10 @@ fn requests(Activity { node, hour, minutes, .. }: &Activity) -> Markup {
     };
     let counts = below(|minute| minute.count as f64, "good", format!("Last hour, on node {node}"));
     let errors =
-        below(|minute| minute.failed as f64, "bad", format!("Besides {} refused with 4xx", number(hour.refused)));
-    let times = below(|minute| minute.p99_milliseconds.unwrap_or(0.0), "plain", "To the first byte".to_owned());
+        below(|minute| minute.failed as f64, "bad", format!("Excludes {} rejected with 4xx", number(hour.refused)));
+    let times = below(|minute| minute.p99_milliseconds.unwrap_or(0.0), "plain", "Time to first byte".to_owned());
     html! {
-        section.card.figures id="requests" data-live aria-label="Requests of the last hour" {
+        section.card.figures id="requests" data-live aria-label="Requests in the last hour" {
             (figure("Requests", &number(hour.count), counts))
             (figure("Errors", &number(hour.failed), errors))
             (figure("Latency, p99", &hour.p99_milliseconds.map_or("–".to_owned(), milliseconds), times))

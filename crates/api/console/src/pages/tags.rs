@@ -18,7 +18,7 @@ pub(super) async fn editor(visit: &Visit, call: Call<'_>) -> Markup {
     };
     let tags: Vec<_> = document.all("TagSet/Tag").into_iter().map(|tag| (tag.at("Key"), tag.at("Value"))).collect();
     if super::bucket::snapshot_of(visit).is_some() {
-        return card("Tags", pairs(&tags, "It has no tags."));
+        return card("Tags", pairs(&tags, "No tags."));
     }
     let fields = html! { (form::pairs("Tag", &tags)) (form::button("tags", "Save tags")) };
     card("Tags", form::post(visit, fields))
@@ -29,12 +29,12 @@ pub(super) async fn save_of_bucket(visit: &Visit) -> Result<Response> {
         [] => visit.bucket(Method::DELETE, "tagging")?.run().await?,
         _ => visit.bucket(Method::PUT, "tagging")?.body(document(visit)).run().await?,
     };
-    visit.done("The tags are saved.")
+    visit.done("The tags were saved.")
 }
 
 pub(super) async fn save_of_object(visit: &Visit) -> Result<Response> {
     visit.object(Method::PUT)?.flag("tagging").body(document(visit)).run().await?;
-    visit.done("The tags are saved.")
+    visit.done("The tags were saved.")
 }
 
 fn document(visit: &Visit) -> String {

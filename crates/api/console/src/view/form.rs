@@ -110,7 +110,7 @@ pub(crate) fn pairs(what: &str, pairs: Parameters<'_>) -> Markup {
                 input name="value" value=(value) placeholder="Value" aria-label={ (what) " value" };
             }
         }
-        @if !pairs.is_empty() { p.hint { "Empty a name to remove it." } }
+        @if !pairs.is_empty() { p.hint { "Clear a name to remove its entry." } }
     }
 }
 

@@ -15,9 +15,9 @@ use crate::visit::Visit;
 
 const BLOCK: &str = "PublicAccessBlockConfiguration";
 const BLOCKS: [(&str, &str); 4] = [
-    ("BlockPublicPolicy", "Refuse new public policies"),
-    ("RestrictPublicBuckets", "Let no outsider in by a public policy"),
-    ("BlockPublicAcls", "Refuse new public ACLs"),
+    ("BlockPublicPolicy", "Block new public policies"),
+    ("RestrictPublicBuckets", "Block anonymous and cross-account access if the policy is public"),
+    ("BlockPublicAcls", "Block new public ACLs"),
     ("IgnorePublicAcls", "Ignore public ACLs"),
 ];
 
@@ -27,7 +27,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let draft = visit.form.has("document").then(|| visit.field("document").to_owned()).or(proposed);
     let controls = html! {
         p.hint.tools {
-            "Start from:"
+            "Templates:"
             @for (name, label) in template::OF_BUCKETS {
                 a href=(url("access", &[("bucket", bucket), ("template", name)])) { (label) }
             }
@@ -62,13 +62,13 @@ pub(crate) async fn save(visit: &Visit) -> Result<Response> {
     if document.is_empty() {
         visit.confirm("Remove the policy of this bucket?")?;
         visit.bucket(Method::DELETE, "policy")?.run().await?;
-        return visit.done_at(&page, "The policy is removed.");
+        return visit.done_at(&page, "The policy was removed.");
     }
     if Policy::of_bucket(document, bucket).is_ok_and(|policy| policy.is_public()) {
-        visit.confirm(format!("This policy opens {bucket} to anybody who can reach the server. Save it?"))?;
+        visit.confirm(format!("This policy opens {bucket} to anyone who can reach the server. Save it?"))?;
     }
     visit.bucket(Method::PUT, "policy")?.body(document.to_owned()).run().await?;
-    visit.done_at(&page, "The policy is saved.")
+    visit.done_at(&page, "The policy was saved.")
 }
 
 pub(crate) async fn block(visit: &Visit) -> Result<Response> {

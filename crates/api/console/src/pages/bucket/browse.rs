@@ -22,7 +22,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let (shows_deleted, is_writable) = (shows_deleted(visit), super::snapshot_of(visit).is_none());
     let (rows, last) = rows(visit).await?;
     let empty =
-        if is_writable { "Nothing here. Drop files or folders on this page to upload them." } else { "Nothing here." };
+        if is_writable { "No objects. Drop files or folders on this page to upload them." } else { "No objects." };
     let selection = html! {
         (table(&COLUMNS, &rows, empty))
         @if is_writable && !rows.is_empty() {
@@ -41,7 +41,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
             .split {
                 (super::crumbs(folder[0].1, folder[1].1))
                 .tools {
-                    (form::search(visit, "Name begins with", &kept))
+                    (form::search(visit, "Search by prefix", &kept))
                     a.button href=(url("objects", &[folder[0], folder[1], ("deleted", other)])) { (label) }
                 }
             }

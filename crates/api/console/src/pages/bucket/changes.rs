@@ -27,7 +27,7 @@ fn scope(visit: &Visit) -> [(&str, &str); 2] {
 fn scope_in_words(visit: &Visit) -> String {
     match scope(visit) {
         [(_, ""), (_, "")] => "the whole bucket".to_owned(),
-        [(_, prefix), (_, "")] => format!("everything below “{prefix}”"),
+        [(_, prefix), (_, "")] => format!("all objects with the prefix “{prefix}”"),
         [_, (_, key)] => format!("the object “{key}”"),
     }
 }
@@ -51,13 +51,16 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
         if rows.len() < page.changes.len() { Some(&page.changes[rows.len() - 1].key) } else { page.next.as_ref() };
     Ok(super::page(visit).render(html! {
         section.card.split { div { h2 { "Snapshot " (name) } (time::dates(&all[index])) } .tools { (tools(visit)) } }
-        (card("Changes since", html! {
+        (card("Changes since the snapshot", html! {
             (chooser(visit, &all[index.saturating_sub(OTHERS_MAX)..index]))
-            (table(&COLUMNS, &rows, if last.is_some() { "No changes on this page." } else { "Nothing has changed." }))
+            (table(&COLUMNS, &rows, if last.is_some() { "No changes on this page." } else { "No changes." }))
             (pager(visit, last.map(String::as_str)))
         }))
         section.card.split {
-            p { "Put " (short(&scope_in_words(visit), 200)) " back as it was. The present state is kept for 7 days." }
+            p {
+                "Restore " (short(&scope_in_words(visit), 200)) " to this snapshot. "
+                "The current state is kept for 7 days."
+            }
             (form::post(visit, form::primary("restore", "Restore")))
         }
     }))
@@ -71,7 +74,7 @@ fn chooser(visit: &Visit, later: &[Snapshot]) -> Markup {
             (form::hidden(&["bucket", "snapshot", "key"].map(|name| (name, visit.parameter(name)))))
             (form::select("Compare with", "with", visit.parameter("with"), &options))
             @if visit.parameter("key").is_empty() {
-                (form::input("Keys begin with", "prefix", visit.parameter("prefix")))
+                (form::input("Key prefix", "prefix", visit.parameter("prefix")))
             }
             button { "Compare" }
         }
@@ -94,8 +97,8 @@ fn row([before, after]: [&str; 2], change: &Change) -> Markup {
 }
 
 fn tools(visit: &Visit) -> Markup {
-    let lock = form::number("Days in which nobody can delete it", "period", "30");
-    let expiry = form::number("Days until it is deleted; empty for never", "period", "");
+    let lock = form::number("Lock period in days", "period", "30");
+    let expiry = form::number("Days until deletion (empty for no expiry)", "period", "");
     html! {
         (form::dialog(visit, "fork", ["Fork", "Create"], form::required("Name of the writable copy", "name", "")))
         (form::dialog(visit, "lock", ["Lock", "Save"], lock))
@@ -106,7 +109,7 @@ fn tools(visit: &Visit) -> Markup {
 
 pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
     let (name, what) = (visit.required("snapshot")?, scope_in_words(visit));
-    visit.confirm(format!("Restore {what} to the snapshot {name}? What was added since then is deleted."))?;
+    visit.confirm(format!("Restore {what} to the snapshot {name}? Objects added since then will be deleted."))?;
     check_restore(visit, name).await?;
     let (undo, mut first_undo) = (format!("before-restore-{:.12}", visit.console.random_token()), None);
     let (mut after, mut skipped, mut is_changed, mut is_lifecycle_disabled) = (Some(String::new()), 0, false, false);
@@ -123,19 +126,19 @@ pub(crate) async fn restore(visit: &Visit) -> Result<Response> {
     let undo = first_undo.unwrap_or(undo);
     if 0 < skipped {
         return Err(Failure::invalid(format!(
-            "Skipped {} that changed meanwhile. Restore again.",
+            "Skipped {} that changed during the restore. Run the restore again.",
             count(skipped, "key")
         )));
     }
     let rules = if is_lifecycle_disabled {
-        " Lifecycle rules are disabled now: they would expire old objects again."
+        " Lifecycle rules were disabled, because they would expire old objects again."
     } else {
         ""
     };
     let notice = if is_changed {
-        format!("Restored {what}. To undo it, restore {undo}.{rules}{warning}")
+        format!("Restored {what}. To undo this, restore the snapshot {undo}.{rules}{warning}")
     } else {
-        "Nothing had changed.".to_owned()
+        "There were no changes to restore.".to_owned()
     };
     visit.done_at(&url("time", &[("bucket", visit.parameter("bucket"))]), notice)
 }
@@ -156,12 +159,12 @@ async fn check_restore(visit: &Visit, name: &str) -> Result<()> {
 pub(crate) async fn fork(visit: &Visit) -> Result<Response> {
     let name = visit.required("name")?;
     visit.api().bucket(Method::POST, &full_name(visit)?).flag("stonecrop-fork").with(&[("to", name)]).run().await?;
-    visit.done_at(&url("objects", &[("bucket", name)]), format!("The fork {name} is ready."))
+    visit.done_at(&url("objects", &[("bucket", name)]), format!("The fork {name} was created."))
 }
 
 pub(crate) async fn lock(visit: &Visit) -> Result<Response> {
     visit.confirm(format!(
-        "Nobody can delete this snapshot for {} days, or shorten that. Lock it?",
+        "The snapshot cannot be deleted for {} days, and the lock cannot be shortened. Lock it?",
         visit.required("period")?
     ))?;
     set_period(visit, "stonecrop-lock").await
@@ -171,7 +174,7 @@ pub(crate) async fn expire(visit: &Visit) -> Result<Response> {
     let name = visit.required("snapshot")?;
     let warning = time::deletion_warning(name);
     if !warning.is_empty() && visit.number("period")?.is_some() {
-        visit.confirm(format!("{warning}Let the snapshot {name} expire?"))?;
+        visit.confirm(format!("{warning}Set an expiry for the snapshot {name}?"))?;
     }
     set_period(visit, "stonecrop-expiry").await
 }
@@ -183,12 +186,12 @@ async fn set_period(visit: &Visit, subresource: &str) -> Result<Response> {
         .with(&[("name", visit.required("snapshot")?), ("seconds", &seconds)])
         .run()
         .await?;
-    visit.done("The period is saved.")
+    visit.done("The period was saved.")
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
     let name = visit.required("snapshot")?;
-    visit.confirm(format!("{}Delete the snapshot {name} for good?", time::deletion_warning(name)))?;
+    visit.confirm(format!("{}Permanently delete the snapshot {name}?", time::deletion_warning(name)))?;
     visit.api().bucket(Method::DELETE, &full_name(visit)?).run().await?;
-    visit.done_at(&url("time", &[("bucket", visit.parameter("bucket"))]), "The snapshot is deleted.")
+    visit.done_at(&url("time", &[("bucket", visit.parameter("bucket"))]), "The snapshot was deleted.")
 }

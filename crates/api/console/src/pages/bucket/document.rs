@@ -26,7 +26,7 @@ const LIFECYCLE: Document = Document {
     subresource: "lifecycle",
     title: "Lifecycle",
     root: "LifecycleConfiguration",
-    about: "Deletes objects, old versions and unfinished uploads when they reach an age.",
+    about: "Deletes objects, noncurrent versions and incomplete multipart uploads at a given age.",
     example: "<Rule><Filter><Prefix>tmp/</Prefix></Filter><Status>Enabled</Status>\
               <Expiration><Days>30</Days></Expiration></Rule>",
 };
@@ -36,7 +36,7 @@ const ALL: [Document; 5] = [
         subresource: "cors",
         title: "CORS",
         root: "CORSConfiguration",
-        about: "Lets pages of other sites send requests to this bucket.",
+        about: "Allows web pages from other origins to send requests to this bucket.",
         example: "<CORSRule><AllowedOrigin>https://app.example.com</AllowedOrigin>\
                   <AllowedMethod>GET</AllowedMethod></CORSRule>",
     },
@@ -44,21 +44,21 @@ const ALL: [Document; 5] = [
         subresource: "website",
         title: "Website",
         root: "WebsiteConfiguration",
-        about: "Serves public objects as a site below the server's --website-domain.",
+        about: "Serves public objects as a static website under the server's --website-domain.",
         example: "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>",
     },
     Document {
         subresource: "logging",
         title: "Access log",
         root: "BucketLoggingStatus",
-        about: "Writes a line for each request into a bucket that lets logging.s3.amazonaws.com in.",
+        about: "Logs each request to a target bucket, which must grant access to logging.s3.amazonaws.com.",
         example: "<LoggingEnabled><TargetBucket>logs</TargetBucket><TargetPrefix>s3/</TargetPrefix></LoggingEnabled>",
     },
     Document {
         subresource: "acl",
         title: "ACL",
         root: "AccessControlPolicy",
-        about: "Grants access to other accounts. Prefer a policy.",
+        about: "Grants access to other accounts. A bucket policy is recommended instead.",
         example: "",
     },
 ];
@@ -66,8 +66,8 @@ const ALL: [Document; 5] = [
 /// The actions of a new lifecycle rule: label, XML element, and the child element for the number of days.
 const EXPIRIES: [(&str, &str, &str); 3] = [
     ("Objects", "Expiration", "Days"),
-    ("Old versions", "NoncurrentVersionExpiration", "NoncurrentDays"),
-    ("Unfinished uploads", "AbortIncompleteMultipartUpload", "DaysAfterInitiation"),
+    ("Noncurrent versions", "NoncurrentVersionExpiration", "NoncurrentDays"),
+    ("Incomplete uploads", "AbortIncompleteMultipartUpload", "DaysAfterInitiation"),
 ];
 
 impl Document {
@@ -83,7 +83,7 @@ impl Document {
 
     async fn write(&self, visit: &Visit, text: String) -> Result<Response> {
         visit.bucket(Method::PUT, self.subresource)?.body(text).run().await?;
-        visit.done("The rules are saved.")
+        visit.done("The rules were saved.")
     }
 }
 
@@ -118,7 +118,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     };
     let rule = html! {
         (form::select("Delete", "what", "", &EXPIRIES.map(|(label, element, _)| (element, label))))
-        .row { (form::input("Whose keys begin with", "prefix", "")) (form::number("After days", "age", "30")) }
+        .row { (form::input("Key prefix", "prefix", "")) (form::number("Age in days", "age", "30")) }
         (form::button("rule", "Add rule"))
     };
     Ok(super::page(visit).render(html! {
@@ -145,17 +145,17 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
         _ => visit.bucket(Method::DELETE, subresource)?,
     };
     call.run().await?;
-    visit.done("The rules are removed.")
+    visit.done("The rules were removed.")
 }
 
 pub(crate) async fn add_rule(visit: &Visit) -> Result<Response> {
     let found = EXPIRIES.into_iter().find(|(_, element, _)| *element == visit.field("what"));
     let (label, element, days) = found.ok_or_else(|| missing("rule"))?;
     let (prefix, age) = (visit.form.get("prefix").unwrap_or_default(), visit.required("age")?);
-    let scope = if prefix.is_empty() { "in the whole bucket".to_owned() } else { format!("below “{prefix}”") };
-    visit.confirm(format!(
-        "{label} {scope} will be deleted after {age} days, also those that are there now. Add the rule?"
-    ))?;
+    let scope =
+        if prefix.is_empty() { "in the whole bucket".to_owned() } else { format!("with the prefix “{prefix}”") };
+    visit
+        .confirm(format!("{label} {scope} will be deleted after {age} days, including existing ones. Add the rule?"))?;
     let mut rule = Writer::without_namespace("Rule");
     rule.open("Filter");
     rule.text("Prefix", prefix);

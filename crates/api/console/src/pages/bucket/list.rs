@@ -16,11 +16,11 @@ use crate::view::{Icon, Page, form, hint, url};
 use crate::visit::Visit;
 
 const PAGE_SIZE: usize = 50;
-const NONE: &str = "There is no bucket here yet.";
+const NONE: &str = "No buckets.";
 
 pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let buckets = table_of(visit, PAGE_SIZE).await?;
-    let content = html! { section.card { (form::search(visit, "Name begins with", &[])) (buckets) } };
+    let content = html! { section.card { (form::search(visit, "Search by prefix", &[])) (buckets) } };
     Ok(Page::new(visit, "Buckets").tools(creator(visit)).render(content))
 }
 
@@ -78,7 +78,7 @@ async fn with_names(visit: &Visit, limit: usize) -> Result<Markup> {
     let listed = visit.api().bucket(Method::GET, "").with(&page).xml("ListAllMyBucketsResult").await;
     let Some(listed) = permitted(listed)? else {
         return Ok(html! {
-            (hint("You may not list buckets. Open one by its name."))
+            (hint("You do not have permission to list buckets. Open a bucket by name."))
             form.row action="/console/objects" {
                 (form::required("Bucket to open", "bucket", ""))
                 (form::input("Folder, such as home/ann/", "prefix", ""))
@@ -96,8 +96,8 @@ pub(crate) fn creator(visit: &Visit) -> Markup {
     let fields = html! {
         (form::required("Bucket name", "bucket", ""))
         (hint("3 to 63 lowercase letters, digits, dots and hyphens."))
-        (form::checkbox("Keep versions, so that deletions can be undone", "versioning", false))
-        (form::checkbox("Allow object lock (always keeps versions)", "lock", false))
+        (form::checkbox("Enable versioning, so that deletions can be undone", "versioning", false))
+        (form::checkbox("Enable object lock (also enables versioning)", "lock", false))
     };
     form::dialog(visit, "create", ["New bucket", "Create"], fields)
 }
@@ -106,20 +106,20 @@ pub(crate) async fn create(visit: &Visit) -> Result<Response> {
     let bucket = visit.required("bucket")?;
     // CreateBucket may succeed for an existing bucket of the same owner, whose versioning would then be changed.
     if visit.api().bucket(Method::HEAD, bucket).run().await.is_ok() {
-        return Err(Failure::invalid("There is a bucket of this name already."));
+        return Err(Failure::invalid("A bucket with this name already exists."));
     }
     let call = visit.api().bucket(Method::PUT, bucket);
     if visit.form.has("lock") { call.header("x-amz-bucket-object-lock-enabled", "true") } else { call }.run().await?;
     if visit.form.has("versioning") {
         settings::VERSIONING.set(visit, "Enabled").await?;
     }
-    visit.done_at(&url("objects", &[("bucket", bucket)]), format!("The bucket {bucket} is ready."))
+    visit.done_at(&url("objects", &[("bucket", bucket)]), format!("The bucket {bucket} was created."))
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
     let bucket = visit.required("bucket")?;
     let warning = bucket.rsplit_once(AT).map_or("", |(_, snapshot)| time::deletion_warning(snapshot));
-    visit.confirm(format!("{warning}Delete the bucket {bucket} with its settings?"))?;
+    visit.confirm(format!("{warning}Delete the bucket {bucket} and its settings?"))?;
     visit.api().bucket(Method::DELETE, bucket).run().await?;
-    visit.done_at("/console/buckets", format!("The bucket {bucket} is deleted."))
+    visit.done_at("/console/buckets", format!("The bucket {bucket} was deleted."))
 }

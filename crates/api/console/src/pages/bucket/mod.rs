@@ -48,7 +48,7 @@ pub(super) fn page(visit: &Visit) -> Page<'_> {
         @if let Some((_, name)) = snapshot {
             @let scope = ["prefix", "key"].map(|name| (name, visit.parameter(name)));
             p.notice.fair {
-                "You are looking at the snapshot " strong { (short(name, 64)) } ", which cannot be changed. "
+                "You are viewing the snapshot " strong { (short(name, 64)) } ", which is read-only. "
                 a href=(url("changes", &[("bucket", bucket), ("snapshot", name), scope[0], scope[1]])) {
                     "Compare and restore"
                 }

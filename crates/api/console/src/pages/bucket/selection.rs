@@ -80,7 +80,9 @@ impl Run<'_> {
             let mut after = Some(String::new());
             while let Some(marker) = after {
                 if deadline < clock.monotonic() {
-                    return Err(Failure::invalid("More are left: repeat this, or use the command line."));
+                    return Err(Failure::invalid(
+                        "The time limit was reached. Repeat the operation, or use the command line.",
+                    ));
                 }
                 after = self.change_page(folder, &marker).await?;
             }

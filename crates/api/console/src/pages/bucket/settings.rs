@@ -31,7 +31,7 @@ const OFF_OR_ON: Parameters<'static> = &[("Suspended", "Off"), ("Enabled", "On")
 
 pub(crate) const VERSIONING: Choice = Choice {
     title: "Versioning",
-    label: "Keep what is overwritten or deleted",
+    label: "Keep overwritten and deleted objects as versions",
     subresource: "versioning",
     path: &["VersioningConfiguration", "Status"],
     options: OFF_OR_ON,
@@ -42,36 +42,36 @@ pub(super) const OWNERSHIP: Choice = Choice {
     subresource: "ownershipControls",
     path: &["OwnershipControls", "Rule", "ObjectOwnership"],
     options: &[
-        ("ObjectWriter", "Their writer"),
-        ("BucketOwnerPreferred", "The bucket's owner, if the writer agrees"),
-        ("BucketOwnerEnforced", "The bucket's owner; ACLs are off"),
+        ("ObjectWriter", "The object writer"),
+        ("BucketOwnerPreferred", "The bucket owner, if uploaded with bucket-owner-full-control"),
+        ("BucketOwnerEnforced", "The bucket owner (ACLs disabled)"),
     ],
 };
 const RARE: [Choice; 4] = [
     Choice {
         title: "Attribute-based access",
-        label: "Policies see the bucket's tags",
+        label: "Allow bucket tags in policy conditions",
         subresource: "abac",
         path: &["AbacStatus", "Status"],
         options: &[("Disabled", "Off"), ("Enabled", "On")],
     },
     Choice {
         title: "Storage class",
-        label: "New objects report",
+        label: "Storage class reported for new objects",
         subresource: "default-storage-class",
         path: &["DefaultStorageClassConfiguration", "DefaultStorageClass"],
         options: &[("STANDARD", "Standard"), ("INTELLIGENT_TIERING", "Intelligent tiering")],
     },
     Choice {
         title: "Requester pays",
-        label: "Other accounts must agree to pay (nobody is billed)",
+        label: "Require other accounts to accept charges (nothing is billed)",
         subresource: "requestPayment",
         path: &["RequestPaymentConfiguration", "Payer"],
         options: &[("BucketOwner", "Off"), ("Requester", "On")],
     },
     Choice {
         title: "Acceleration",
-        label: "Answer at the accelerate host (it is no faster)",
+        label: "Serve the accelerate endpoint (no effect on speed)",
         subresource: "accelerate",
         path: &["AccelerateConfiguration", "Status"],
         options: OFF_OR_ON,
@@ -113,7 +113,7 @@ pub(super) async fn read(visit: &Visit, subresource: &str, root: &str) -> Result
 
 pub(super) async fn write(visit: &Visit, subresource: &str, document: Writer) -> Result<Response> {
     visit.bucket(Method::PUT, subresource)?.body(document.finish()).run().await?;
-    visit.done("The setting is saved.")
+    visit.done("The setting was saved.")
 }
 
 /// Renders the form of a setting, or the error from reading it. Each setting has its own permission.
@@ -124,7 +124,7 @@ pub(super) fn card(visit: &Visit, title: &str, fields: Result<Markup>) -> Markup
 pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let documents = document::list(visit).await?;
     let deletion =
-        html! { (hint("It must be empty, also of old versions.")) (form::button("delete", "Delete bucket")) };
+        html! { (hint("The bucket must contain no objects or versions.")) (form::button("delete", "Delete bucket")) };
     let content = html! {
         .columns {
             (VERSIONING.card(visit).await)
@@ -154,7 +154,7 @@ async fn quota(visit: &Visit) -> Result<Markup> {
     let unit = quota.bytes.map_or(3, |bytes| (bytes.trailing_zeros() / 10).min(4));
     let text = |limit: Option<u64>| limit.map(|limit| limit.to_string()).unwrap_or_default();
     Ok(html! {
-        (hint(&format!("It holds {bytes} in {objects}. An empty field sets no limit.")))
+        (hint(&format!("The bucket stores {bytes} in {objects}. Leave a field empty for no limit.")))
         .row {
             (form::number("Size limit", "size", &text(quota.bytes.map(|bytes| bytes >> (10 * unit)))))
             (form::select("Unit", "unit", &unit.to_string(), &UNITS))
@@ -170,17 +170,18 @@ pub(crate) async fn limit(visit: &Visit) -> Result<Response> {
     let quota = NewQuota { bytes: visit.number("size")?.map(bytes).transpose()?, objects: visit.number("count")? };
     let call = visit.api().admin(Method::PUT, &["buckets", visit.required("bucket")?, "quota"]);
     call.body(json!(quota).to_string()).run().await?;
-    visit.done("The quota is saved.")
+    visit.done("The quota was saved.")
 }
 
 async fn encryption(visit: &Visit) -> Result<Markup> {
     let set = read(visit, "encryption", ENCRYPTION).await?;
-    let kinds = [("", "No key"), ("AES256", "The server's key (SSE-S3)"), ("aws:kms", "A named key (SSE-KMS)")];
+    let kinds =
+        [("", "No default encryption"), ("AES256", "Server-managed key (SSE-S3)"), ("aws:kms", "Named key (SSE-KMS)")];
     Ok(html! {
         (form::hidden(&[("bucket-key", set.at("Rule/BucketKeyEnabled"))]))
-        (form::select("Encrypt new objects with", "algorithm", set.at("Rule/*/SSEAlgorithm"), &kinds))
-        (form::input("Named key", "name", set.at("Rule/*/KMSMasterKeyID")))
-        (form::checkbox("Refuse keys that clients bring (SSE-C)", "block", set.at("Rule/*/EncryptionType") == "SSE-C"))
+        (form::select("Encryption of new objects", "algorithm", set.at("Rule/*/SSEAlgorithm"), &kinds))
+        (form::input("Key name (SSE-KMS)", "name", set.at("Rule/*/KMSMasterKeyID")))
+        (form::checkbox("Block customer-provided keys (SSE-C)", "block", set.at("Rule/*/EncryptionType") == "SSE-C"))
         (form::button("encryption", "Save"))
     })
 }
@@ -216,10 +217,10 @@ async fn retention(visit: &Visit) -> Result<Markup> {
         .row {
             (form::select("Default mode", "mode", set.at("Rule/*/Mode"), &MODES))
             (form::number("Period", "period", set.at(&format!("Rule/*/{unit}"))))
-            (form::select("In", "unit", unit, &[("Days", "days"), ("Years", "years")]))
+            (form::select("Unit", "unit", unit, &[("Days", "days"), ("Years", "years")]))
         }
-        (hint("Locked versions cannot be deleted. It needs versioning."))
-        (form::button("lock", if set.is_empty() { "Turn on object lock" } else { "Save" }))
+        (hint("Locked versions cannot be deleted. Object lock requires versioning."))
+        (form::button("lock", if set.is_empty() { "Enable object lock" } else { "Save" }))
     })
 }
 
@@ -232,8 +233,6 @@ pub(crate) async fn lock(visit: &Visit) -> Result<Response> {
         document.text("Mode", visit.field("mode"));
         document.text(if visit.field("unit") == "Years" { "Years" } else { "Days" }, visit.required("period")?);
     }
-    visit.confirm(
-        "Object lock cannot be turned off again, and nobody can shorten a retention in compliance mode. Save?",
-    )?;
+    visit.confirm("Object lock cannot be disabled later. Retention in compliance mode cannot be shortened. Save?")?;
     write(visit, "object-lock", document).await
 }

@@ -23,8 +23,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let SnapshotList { snapshots, schedule, .. } = snapshots(visit).await?;
     let (points, pager) =
         paged(visit, &snapshots, ROWS_SIZE_MAX, |snapshot| point(visit.parameter("bucket"), snapshot));
-    let name =
-        html! { (form::input("Snapshot name", "name", "")) (hint("Without a name it is called after the time.")) };
+    let name = html! { (form::input("Snapshot name", "name", "")) (hint("The default name is the creation time.")) };
     let schedule = html! {
         .row { (form::input("Rules", "rules", &schedule.unwrap_or_default())) (form::button("schedule", "Save")) }
         (hint("For example, hourly:24 daily:30 keeps a snapshot of each of the last 24 hours and 30 days."))
@@ -33,7 +32,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
         section.card {
             @if points.is_empty() {
                 p.empty {
-                    "A snapshot keeps the bucket as it is now, and takes space only for what changes afterwards."
+                    "No snapshots. A snapshot preserves the bucket's current state. Only later changes use space."
                 }
             } @else {
                 ol.timeline { li { strong { "Now" } } @for point in &points { li.split { (point) } } }
@@ -71,14 +70,14 @@ pub(super) fn deletion_warning(name: &str) -> &'static str {
     if !Hold::is_name(name) {
         return "";
     }
-    "A replication or a backup compares with this snapshot. Without it, the next run compares all objects, and a \
-     two-way replication brings back objects that only one site has deleted so far. In a paired bucket, stop writing \
+    "This snapshot is pinned by a replication or backup. Without it, the next run compares all objects, and \
+     two-way replication restores objects that only one site has deleted so far. In a paired bucket, stop writing \
      and wait for “stonecrop replicate status” to succeed first. "
 }
 
 pub(crate) async fn take(visit: &Visit) -> Result<Response> {
     let call = visit.bucket(Method::POST, "stonecrop-snapshots")?.with(&[("name", visit.field("name"))]);
-    visit.done(format!("The snapshot {} is taken.", call.json::<Snapshot>().await?.name))
+    visit.done(format!("The snapshot {} was created.", call.json::<Snapshot>().await?.name))
 }
 
 pub(crate) async fn schedule(visit: &Visit) -> Result<Response> {
@@ -88,5 +87,5 @@ pub(crate) async fn schedule(visit: &Visit) -> Result<Response> {
             .confirm(format!("Scheduled snapshots that “{rules}” does not keep will be deleted. Save the schedule?"))?;
     }
     visit.bucket(Method::POST, "stonecrop-schedule")?.with(&[("rules", rules)]).run().await?;
-    visit.done("The schedule is saved.")
+    visit.done("The schedule was saved.")
 }

@@ -14,7 +14,7 @@ use crate::view::{Page, form};
 use crate::visit::Visit;
 
 const COLUMNS: [Column; 4] =
-    [Column::Text("Name"), Column::Text("Account id"), Column::Extra("Created"), Column::Controls("Actions")];
+    [Column::Text("Name"), Column::Text("Account ID"), Column::Extra("Created"), Column::Controls("Actions")];
 
 pub(crate) async fn list(visit: &Visit) -> Result<Response> {
     let Accounts { mut accounts } = visit.api().status("accounts").await?;
@@ -29,7 +29,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Response> {
     };
     let (rows, pager) = paged(visit, &accounts, ROWS_SIZE_MAX, row);
     let fields = html! { (form::required("Name", "name", "")) (form::input("Email (optional)", "email", "")) };
-    let empty = "An account has buckets and users of its own, apart from yours. There is none yet.";
+    let empty = "No additional accounts. Each account has its own buckets and users.";
     let page = Page::new(visit, "Accounts").tools(form::dialog(visit, "create", ["New account", "Create"], fields));
     Ok(page.render(html! { section.card { (table(&COLUMNS, &rows, empty)) (pager) } }))
 }
@@ -46,5 +46,5 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
     let name = visit.required("name")?;
     visit.confirm(format!("Remove the account {name}?"))?;
     visit.api().admin(Method::DELETE, &["accounts", name]).run().await?;
-    visit.done("The account is removed.")
+    visit.done("The account was removed.")
 }

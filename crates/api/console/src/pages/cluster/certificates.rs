@@ -18,15 +18,15 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let now = visit.console.env.clock.now().0;
     let (rows, pager) = paged(visit, &certificates, ROWS_SIZE_MAX, |certificate| row(certificate, now));
     Ok(Page::new(visit, "Certificates").render(html! {
-        (card("For clients", html! {
-            (table(&COLUMNS, &rows, "This node speaks plain HTTP. For TLS, start it in one of these ways."))
+        (card("Server certificates", html! {
+            (table(&COLUMNS, &rows, "This node serves plain HTTP. To enable TLS, use one of these commands."))
             (pager)
             @if rows.is_empty() {
                 (snippet("From Let's Encrypt", "stonecrop server --address :443 --tls-acme s3.example.com DISK..."))
                 (snippet("From files", "stonecrop server --tls-cert public.crt --tls-key private.key DISK..."))
             }
         }))
-        (hint("Between nodes, the cluster issues and renews certificates by itself."))
+        (hint("Certificates for connections between nodes are issued and renewed automatically."))
     }))
 }
 
@@ -39,6 +39,8 @@ fn row(Certificate { names, renewal_due, expires, acme }: &Certificate, now: u64
             @else { (Tone::Bad.badge("Expired")) }
         }
         td.extra { (moment(*expires)) }
-        td.extra { @if *acme { "By ACME, from " (moment(*renewal_due)) } @else { "Replace its files; no restart" } }
+        td.extra {
+            @if *acme { "By ACME, from " (moment(*renewal_due)) } @else { "Replace the files (no restart needed)" }
+        }
     }
 }

@@ -49,12 +49,12 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
                 dt { "State" } dd { (tone.badge(word)) }
                 dt { "Node" } dd { a href=(nodes::link(disk.node)) { "Node " (disk.node) } }
                 dt { "Directory" } dd { (short(&disk.path, 1000)) }
-                dt { "Identity" } dd { code { (disk.id) } }
-                dt { "Share" } dd { (disk.weight) " GiB, " (disk.slots) " slots" }
+                dt { "Disk ID" } dd { code { (disk.id) } }
+                dt { "Weight" } dd { (disk.weight) " GiB" }
             }
             (grid::work(&cluster))
         }
-        section.card id="steps" data-live { h2 { "What you can do" } (steps(visit, disk)) }
+        section.card id="steps" data-live { h2 { "Actions" } (steps(visit, disk)) }
     }))
 }
 
@@ -63,20 +63,23 @@ fn steps(visit: &Visit, disk: &Disk) -> Markup {
     let (drain, undrain, remove) = (("drain", "Drain"), ("undrain", "Undrain"), ("delete", "Remove"));
     let (advice, actions): (_, &[_]) = match state {
         DiskState::In => (
-            "Draining moves its data to the other disks. Replacing adds a new disk first.",
+            "Draining moves this disk's data to the other disks. Replacing adds a new disk first.",
             &[drain, ("offline", "Take offline")],
         ),
-        DiskState::Draining => ("Its data is being moved. Remove it once it is empty.", &[undrain]),
-        DiskState::Empty => ("It holds nothing any more. Remove it, and then take it out.", &[undrain, remove]),
-        DiskState::Offline => ("Within 15 minutes its data is rebuilt on the others.", &[("online", "Bring online")]),
+        DiskState::Draining => ("The disk is being drained. Remove it when it is empty.", &[undrain]),
+        DiskState::Empty => ("The disk is empty. Remove it from the cluster, then detach it.", &[undrain, remove]),
+        DiskState::Offline => {
+            ("After 15 minutes offline, the disk's data is rebuilt on other disks.", &[("online", "Bring online")])
+        }
         DiskState::Absent | DiskState::Out if disk.slots == 0 => {
-            ("No data is placed on it any more. Remove it.", &[remove])
+            ("No data is assigned to this disk. Remove it.", &[remove])
         }
         DiskState::Absent | DiskState::Suspect | DiskState::Out => (
-            "Mount an empty file system at the same path, and it is filled by itself. Or replace it by one elsewhere.",
+            "Mount an empty file system at the same path, and the data is rebuilt automatically. Alternatively, \
+             replace the disk with a disk at another path.",
             &[remove],
         ),
-        DiskState::Removed | DiskState::Other(_) => ("It is not in use.", &[]),
+        DiskState::Removed | DiskState::Other(_) => ("The disk is not in use.", &[]),
     };
     let is_replaceable = matches!(state, DiskState::In | DiskState::Absent | DiskState::Suspect | DiskState::Out);
     html! {
@@ -108,7 +111,7 @@ async fn add_to(visit: &Visit, cluster: &Overview, node: &str) -> Result<()> {
 pub(crate) async fn add(visit: &Visit) -> Result<Response> {
     let cluster: Overview = visit.api().status("cluster").await?;
     add_to(visit, &cluster, visit.required("node")?).await?;
-    visit.done("The disk is added, and is being given its share.")
+    visit.done("The disk was added. Data is being rebalanced to it.")
 }
 
 pub(crate) async fn replace(visit: &Visit) -> Result<Response> {
@@ -116,21 +119,21 @@ pub(crate) async fn replace(visit: &Visit) -> Result<Response> {
     add_to(visit, &cluster, &find(visit, &cluster)?.node.to_string()).await?;
     let drained = visit.api().admin(Method::POST, &["disks", visit.required("disk")?, "drain"]).run().await;
     let explain = |failure: Failure| Failure {
-        message: format!("The new disk is added, but this one is not drained: {}", failure.message),
+        message: format!("The new disk was added, but the old disk could not be drained: {}", failure.message),
         ..failure
     };
     drained.map_err(explain)?;
-    visit.done("The new disk is added, and this one is being drained.")
+    visit.done("The new disk was added. The old disk is being drained.")
 }
 
 pub(crate) async fn command(visit: &Visit) -> Result<Response> {
     let command = visit.field("do");
     let notice = match command {
         "drain" => {
-            visit.confirm("Move everything on this disk to the others?").map(|()| "The disk is being drained.")?
+            visit.confirm("Move all data on this disk to other disks?").map(|()| "The disk is being drained.")?
         }
         "offline" => visit
-            .confirm("Take this disk offline? Objects then have one spare shard less.")
+            .confirm("Take this disk offline? Objects on it will have one less redundant shard.")
             .map(|()| "The disk is offline.")?,
         _ => "The disk is in service again.",
     };
@@ -139,7 +142,7 @@ pub(crate) async fn command(visit: &Visit) -> Result<Response> {
 }
 
 pub(crate) async fn remove(visit: &Visit) -> Result<Response> {
-    visit.confirm("Remove this disk from the cluster for good?")?;
+    visit.confirm("Permanently remove this disk from the cluster?")?;
     visit.api().admin(Method::DELETE, &["disks", visit.required("disk")?]).run().await?;
-    visit.done_at("/console/nodes", "The disk is removed, and can be taken out.")
+    visit.done_at("/console/nodes", "The disk was removed and can be detached.")
 }

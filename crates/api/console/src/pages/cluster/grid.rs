@@ -67,12 +67,12 @@ pub(super) fn work(cluster: &Overview) -> Markup {
     let rebuilding = if cluster.is_repair_blocked_by_loss() { 0 } else { cluster.slots_rebuilding };
     let lines = [
         line("Repair", &cluster.heal, [rebuilding, slots]),
-        line("Moving data", &cluster.rebalance, [cluster.slots_moving, slots]),
+        line("Rebalancing", &cluster.rebalance, [cluster.slots_moving, slots]),
     ];
     html! {
         @for line in lines.iter().flatten() { (line) }
         @if lines.iter().all(Option::is_none) {
-            (hint(&format!("Erasure code {}. No repair is under way.", cluster.profile)))
+            (hint(&format!("Erasure code {}. No repair is in progress.", cluster.profile)))
         }
     }
 }
@@ -85,7 +85,7 @@ fn line(title: &str, progress: &Progress, [waiting, slots]: [u64; 2]) -> Option<
             p { a href="/console/work" { (title) } ": " (summary(progress)) }
             @if 0 < waiting {
                 @let percent = 100 * slots.saturating_sub(waiting) / slots.max(1);
-                label { progress value=(percent) max="100" {} small { (percent) "% of all slots are in place" } }
+                label { progress value=(percent) max="100" {} small { (percent) "% of the data is in place" } }
             }
         }
     })
@@ -94,17 +94,16 @@ fn line(title: &str, progress: &Progress, [waiting, slots]: [u64; 2]) -> Option<
 /// Describes the remaining work, its rate and the estimated time.
 pub(super) fn summary(Progress { paused, left, rate, seconds_left }: &Progress) -> String {
     let mut parts = vec![match left {
-        None => "not known yet how much is left".to_owned(),
-        Some(left) if left.shards == 0 => "nothing left".to_owned(),
-        Some(left) => format!("{} left in {}", size(left.bytes), count(left.shards, "shard")),
+        None => "remaining work not yet known".to_owned(),
+        Some(left) if left.shards == 0 => "no work remaining".to_owned(),
+        Some(left) => format!("{} remaining in {}", size(left.bytes), count(left.shards, "shard")),
     }];
     if *paused {
         parts.push("paused by an operator".to_owned());
     } else {
         parts.extend(rate.map(|rate| format!("{}/s", size(rate))));
-        parts.extend(
-            seconds_left.filter(|seconds| 0 < *seconds).map(|seconds| format!("about {} to go", span(seconds))),
-        );
+        parts
+            .extend(seconds_left.filter(|seconds| 0 < *seconds).map(|seconds| format!("about {} left", span(seconds))));
     }
     parts.join(" · ")
 }

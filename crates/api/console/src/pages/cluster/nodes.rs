@@ -14,7 +14,7 @@ use crate::view::{Page, Tone, card, form, hint, snippet};
 use crate::visit::Visit;
 
 const COLUMNS: [Column; 4] =
-    [Column::Text("Directory"), Column::Text("State"), Column::Extra("Identity"), Column::Number("Share")];
+    [Column::Text("Directory"), Column::Text("State"), Column::Extra("Disk ID"), Column::Number("Weight")];
 
 pub(super) fn link(node: u64) -> String {
     format!("/console/node?node={node}")
@@ -35,15 +35,17 @@ pub(crate) async fn list(visit: &Visit) -> Result<Response> {
         if verdict::is_available(&cluster) { visit.api().status::<Upgrade>("upgrade").await.ok() } else { None };
     let (rows, pager) = paged(visit, &cluster.nodes, ROWS_SIZE_MAX, |node| grid::row(&cluster, node));
     Ok(Page::new(visit, "Nodes and disks").tools(form::action(visit, "join", "Add a node", &[])).render(html! {
-        (hint("Choose a node to add a disk to it, or a disk to drain, replace or remove it."))
+        (hint("Select a node to add a disk. Select a disk to drain, replace or remove it."))
         section.card id="grid" data-live { @for row in &rows { (row) } (pager) (grid::work(&cluster)) }
         (card("Cluster", html! {
             dl {
-                dt { "Identity" } dd { code { (cluster.cluster) } }
+                dt { "Cluster ID" } dd { code { (cluster.cluster) } }
                 dt { "Erasure code" } dd { (cluster.profile) " data and parity shards, chosen at the first start" }
                 dt { "Leader" } dd { @if let Some(node) = cluster.leader { "Node " (node) } @else { "None" } }
                 dt { "This console" } dd { "Node " (cluster.answered_by) ", Stonecrop " (env!("CARGO_PKG_VERSION")) }
-                @if let Some(upgrade) = &upgrade { dt { "Data level" } dd { (upgrade.level) " of " (upgrade.highest) } }
+                @if let Some(upgrade) = &upgrade {
+                    dt { "Feature level" } dd { (upgrade.level) " of " (upgrade.highest) }
+                }
             }
             @if upgrade.is_some_and(|upgrade| upgrade.level < upgrade.highest) {
                 (form::action(visit, "upgrade", "Finish the upgrade", &[]))
@@ -73,25 +75,25 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
         .stack id="node" data-live {
             @if node.state == NodeState::Down {
                 p.notice.bad {
-                    "This node does not answer. Start it again and it rejoins. If it is lost for good, remove it."
+                    "This node is not responding. It rejoins when restarted. If it is permanently lost, remove it."
                 }
             }
             section.card { (details(node, safety)) }
-            (card("Disks", html! { (table(&COLUMNS, &rows, "It has no disks.")) (pager) }))
+            (card("Disks", html! { (table(&COLUMNS, &rows, "This node has no disks.")) (pager) }))
         }
     }))
 }
 
 fn details(node: &Node, safety: Result<Safety>) -> Markup {
     let safety = match safety {
-        Ok(Safety { safe: true, .. }) => "Yes: clients would notice nothing".to_owned(),
+        Ok(Safety { safe: true, .. }) => "Yes: clients are not affected".to_owned(),
         Ok(Safety { reasons, .. }) => format!("No: {}", reasons.join("; ")),
-        Err(failure) => format!("Not known: {}", failure.message),
+        Err(failure) => format!("Unknown: {}", failure.message),
     };
     html! {
         dl {
             dt { "State" } dd { (badge(node)) }
-            dt { "Role" } dd { @if node.votes { "Votes" } @else { "Follows" } }
+            dt { "Role" } dd { @if node.votes { "Voter" } @else { "Non-voter" } }
             @if !node.address.is_empty() { dt { "Address" } dd { (name(&node.address)) } }
             @if !node.rack.is_empty() { dt { "Rack" } dd { (name(&node.rack)) } }
             @if let Some(offset) = node.clock_offset_seconds { dt { "Clock offset" } dd { (offset) " s" } }
@@ -113,34 +115,34 @@ fn row(own: &Disk) -> Markup {
 pub(crate) async fn command(visit: &Visit) -> Result<Response> {
     let (node, command) = (visit.required("node")?, visit.field("do"));
     if command == "drain" {
-        visit.confirm(format!("Move everything on node {node} to the others? It goes on serving."))?;
+        visit.confirm(format!("Move all data on node {node} to other nodes? The node continues to serve requests."))?;
     }
     visit.api().admin(Method::POST, &["nodes", node, command]).run().await?;
-    visit.done(if command == "drain" { "The node is being drained." } else { "The node takes its share again." })
+    visit.done(if command == "drain" { "The node is being drained." } else { "The node is in service again." })
 }
 
 pub(crate) async fn remove(visit: &Visit) -> Result<Response> {
     let node = visit.required("node")?;
-    visit.confirm(format!("Move everything on node {node} to the others, and then remove it for good?"))?;
+    visit.confirm(format!("Move all data on node {node} to other nodes, then permanently remove the node?"))?;
     visit.api().admin(Method::DELETE, &["nodes", node]).run().await?;
-    visit.done_at("/console/nodes", format!("Node {node} leaves once its disks are empty."))
+    visit.done_at("/console/nodes", format!("Node {node} will be removed when its disks are empty."))
 }
 
 pub(crate) async fn invite(visit: &Visit) -> Result<Response> {
     let cluster: Overview = visit.api().status("cluster").await?;
     let own = cluster.nodes.iter().find(|node| node.id == cluster.answered_by && !node.address.is_empty());
-    let own = own.ok_or_else(|| Failure::invalid("Others can join only a server that runs with --node-address."))?;
+    let own = own.ok_or_else(|| Failure::invalid("To add nodes, start this server with --node-address."))?;
     disk::confirm_more_disks(visit, &cluster, "Add a node?")?;
     let JoinToken { token } = visit.api().admin(Method::POST, &["join-tokens"]).json().await?;
     let command = format!("stonecrop server --node-address HOST:PORT --join {} --token {token} DISK...", own.address);
     Ok(Page::new(visit, "Add a node").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
-        p { "Run this on the new machine within a day, with its own address and directories." }
+        p { "Run this command on the new machine, with its address and directories. The token is valid for one day." }
         (snippet("Command", &command))
     }))
 }
 
 pub(crate) async fn finish_upgrade(visit: &Visit) -> Result<Response> {
-    visit.confirm("Finish the upgrade? The older release cannot be put back afterwards.")?;
+    visit.confirm("Finish the upgrade? You cannot downgrade to the previous release afterwards.")?;
     let upgrade: Upgrade = visit.api().admin(Method::POST, &["upgrade", "finish"]).json().await?;
-    visit.done(format!("The data has level {}.", upgrade.level))
+    visit.done(format!("The cluster is at feature level {}.", upgrade.level))
 }

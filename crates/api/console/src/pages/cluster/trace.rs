@@ -20,7 +20,7 @@ const COLUMNS: [Column; 5] = [
     Column::Text("Status"),
     Column::Text("Request"),
     Column::Extra("Client"),
-    Column::Number("Took"),
+    Column::Number("Duration"),
 ];
 
 pub(crate) async fn show(visit: &Visit) -> Result<Response> {
@@ -40,7 +40,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
         }
         section.card {
             .split {
-                (hint(&format!("Requests that node {} answers from now on, the newest first.", trace.node)))
+                (hint(&format!("Live requests on node {}, newest first.", trace.node)))
                 (form::checkbox("Pause", "pause", false))
             }
             noscript { a href=(next) { "Show new requests" } }

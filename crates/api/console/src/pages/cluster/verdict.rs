@@ -47,7 +47,7 @@ fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup 
         *state == VerdictState::Degraded && cluster.verdict.as_ref().is_some_and(|verdict| verdict.missing.is_empty());
     let is_repairing = 0 < cluster.slots_rebuilding || cluster.heal.left.is_some_and(|left| 0 < left.shards);
     if *state == VerdictState::Lost {
-        link("See the lost objects", "/console/work")
+        link("View lost objects", "/console/work")
     } else if let Some(node) = cluster.nodes.iter().find(|node| node.state == NodeState::Down) {
         link(&format!("Check node {}", node.id), &nodes::link(node.id))
     } else if cluster.heal.paused {
@@ -57,14 +57,14 @@ fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup 
     } else if let Some(failed) = disk_in(&[DiskState::Absent, DiskState::Suspect]) {
         link(if failed.slots == 0 { "Remove the failed disk" } else { "Replace the disk" }, &disk::link(&failed.id))
     } else if is_repairing {
-        link("Watch the repair", "/console/work")
+        link("View repair progress", "/console/work")
     } else if cluster.rebalance.paused {
-        work::button(visit, "rebalance/resume", "Resume moves")
+        work::button(visit, "rebalance/resume", "Resume rebalancing")
     } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {
         link("Remove the unused disk", &disk::link(&unused.id))
     } else if cluster.profile.ends_with("+0") {
         // Further disks would add no parity.
-        link("See the disks", "/console/nodes")
+        link("View disks", "/console/nodes")
     } else if (*state != VerdictState::Healthy && !has_only_warnings) || cluster.disks.iter().any(|disk| disk.full) {
         link("Add a disk", &nodes::link(cluster.answered_by))
     } else {

@@ -16,15 +16,15 @@ use crate::visit::Visit;
 
 /// The admin API path of each command, and the notice shown when it succeeds.
 const ORDERS: [(&str, &str); 6] = [
-    ("heal/start", "All nodes look for what is missing, and repair it."),
+    ("heal/start", "All nodes are checking for missing shards and repairing them."),
     ("heal/stop", "Repair is stopped until you resume it."),
-    ("rebalance/pause", "Moves are paused until you resume them."),
-    ("rebalance/resume", "Moves go on."),
-    ("scrub/start", "All disks are being reread."),
-    ("reclaim", "What only deleted snapshots had is being freed."),
+    ("rebalance/pause", "Rebalancing is paused until you resume it."),
+    ("rebalance/resume", "Rebalancing was resumed."),
+    ("scrub/start", "All disks are being scrubbed."),
+    ("reclaim", "Garbage collection was started."),
 ];
 const COLUMNS: [Column; 4] =
-    [Column::Text("Disk"), Column::Extra("Last pass"), Column::Text("Next pass"), Column::Number("Damaged")];
+    [Column::Text("Disk"), Column::Extra("Last pass"), Column::Text("Next pass"), Column::Number("Corrupt shards")];
 
 pub(super) fn button(visit: &Visit, order: &str, label: &str) -> Markup {
     form::action(visit, "order", label, &[("order", order)])
@@ -35,12 +35,15 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let (heal, moves, scrubs) = (api.status("heal").await?, api.status("rebalance").await?, api.status("scrub").await?);
     Ok(Page::new(visit, "Background work").render(html! {
         .columns id="work" data-live {
-            (card("Repair", repair(visit, &heal))) (card("Moves", rebalance(visit, &moves)))
+            (card("Repair", repair(visit, &heal))) (card("Rebalancing", rebalance(visit, &moves)))
         }
         div id="scrub" data-live { (card("Scrub", scrub(visit, &scrubs))) }
         section.card.split {
-            div { h2 { "Freeing space" } (hint("What only deleted snapshots and forks had is found within a day.")) }
-            (button(visit, "reclaim", "Free it now"))
+            div {
+                h2 { "Garbage collection" }
+                (hint("Finds data that only deleted snapshots and forks referenced, and frees it within a day."))
+            }
+            (button(visit, "reclaim", "Run now"))
         }
     }))
 }
@@ -51,7 +54,7 @@ fn progress(title: &str, ShardWork { done, rate, left }: ShardWork, seconds_left
         dt { (title) }
         dd {
             (grid::summary(&Progress { paused: false, left, rate, seconds_left: waiting.and(seconds_left) }))
-            small { (size(done.bytes)) " done since the start" }
+            small { (size(done.bytes)) " done since the server started" }
             @if let Some(left) = waiting {
                 progress value=(done.bytes) max=(done.bytes + left.bytes) aria-label=(title) {}
             }
@@ -63,16 +66,16 @@ fn repair(visit: &Visit, heal: &HealStatus) -> Markup {
     let state = match (heal.stopped, heal.complete) {
         (true, _) => Tone::Bad.badge("Stopped"),
         _ if heal.unreadable.as_ref().is_some_and(|objects| objects.lost) => Tone::Bad.badge("Objects are lost"),
-        (false, true) => Tone::Good.badge("Nothing is missing"),
+        (false, true) => Tone::Good.badge("No missing shards"),
         (false, false) => Tone::Fair.badge("Checking and repairing"),
     };
     html! {
-        (hint("Makes missing and damaged shards anew from the others of their stripe."))
+        (hint("Reconstructs missing and corrupt shards from the remaining shards."))
         dl {
             dt { "State" } dd { (state) }
-            (progress("Single shards", heal.repair, heal.seconds_left))
-            (progress("Whole disks", heal.rebuild, heal.seconds_left))
-            @if 0 < heal.slots_vacant { dt { "Without a disk" } dd { (count(heal.slots_vacant, "slot")) } }
+            (progress("Shard repair", heal.repair, heal.seconds_left))
+            (progress("Disk rebuild", heal.rebuild, heal.seconds_left))
+            @if 0 < heal.slots_vacant { dt { "Waiting for a disk" } dd { "Some shards have no disk assigned." } }
         }
         @if let Some(objects) = &heal.unreadable { (unreadable(objects)) }
         .tools {
@@ -88,27 +91,27 @@ fn unreadable(Unreadable { lost, count: total, truncated, objects, absent_disks 
             @if *truncated { "At least " }
             (count(*total, "object"))
             @if *lost {
-                " cannot be read or repaired. Restore from a backup or a replica, or delete what is lost."
+                " cannot be read or repaired. Restore lost objects from a backup or a replica, or delete them."
             } @else {
                 " cannot be read without " (short(&absent_disks.join(", "), 1000)) "."
             }
         }
         ul { @for object in objects { li { (short(object, 200)) } } }
-        p.hint { code { "stonecrop admin heal lost" } " lists all of them." }
+        p.hint { code { "stonecrop admin heal lost" } " prints the full list." }
     }
 }
 
 fn rebalance(visit: &Visit, status: &RebalanceStatus) -> Markup {
     let state = match (status.paused, status.slots_moving) {
         (true, _) => Tone::Bad.badge("Paused"),
-        (false, 0) => Tone::Good.badge("Everything is in place"),
-        (false, slots) => Tone::Fair.badge(&format!("Moving {}", count(slots, "slot"))),
+        (false, 0) => Tone::Good.badge("Balanced"),
+        (false, _) => Tone::Fair.badge("Moving data"),
     };
     html! {
-        (hint("Gives new disks their share, and empties those that are drained."))
+        (hint("Moves data to new disks and off draining disks."))
         dl { dt { "State" } dd { (state) } (progress("Shards", status.moves, status.seconds_left)) }
-        @if status.paused { (button(visit, "rebalance/resume", "Resume moves")) }
-        @else { (button(visit, "rebalance/pause", "Pause moves")) }
+        @if status.paused { (button(visit, "rebalance/resume", "Resume rebalancing")) }
+        @else { (button(visit, "rebalance/pause", "Pause rebalancing")) }
     }
 }
 
@@ -121,7 +124,7 @@ fn scrub(visit: &Visit, status: &ScrubStatus) -> Markup {
                 @else { "–" }
             }
             td {
-                @if let Some((_, done)) = scrub.under_way { "Under way: " (size(done.bytes)) " of " (size(scrub.size)) }
+                @if let Some((_, done)) = scrub.under_way { "Running: " (size(done.bytes)) " of " (size(scrub.size)) }
                 @if let Some(due) = scrub.due { (moment(due)) }
             }
             td.number { (number(scrub.damaged)) }
@@ -130,25 +133,27 @@ fn scrub(visit: &Visit, status: &ScrubStatus) -> Markup {
     let (rows, pager) = paged(visit, &status.disks, ROWS_SIZE_MAX, row);
     html! {
         .split {
-            (hint("Rereads everything slowly, to find damage early.")) (button(visit, "scrub/start", "Scrub now"))
+            (hint("Rereads all shards at a limited rate to detect corruption."))
+            (button(visit, "scrub/start", "Scrub now"))
         }
-        @for silent in &status.silent { p.notice.fair { "Node " (silent.node) " does not answer." } }
-        (table(&COLUMNS, &rows, "No disk answers."))
+        @for silent in &status.silent { p.notice.fair { "Node " (silent.node) " is not responding." } }
+        (table(&COLUMNS, &rows, "No disks are responding."))
         (pager)
     }
 }
 
 pub(crate) async fn order(visit: &Visit) -> Result<Response> {
     let (path, notice) =
-        ORDERS.into_iter().find(|(path, _)| *path == visit.field("order")).ok_or_else(|| missing("order"))?;
+        ORDERS.into_iter().find(|(path, _)| *path == visit.field("order")).ok_or_else(|| missing("command"))?;
     if path == "heal/stop" {
-        visit.confirm("Stop repair? What is lost stays lost until you resume it, also after a restart.")?;
+        visit.confirm("Stop repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
     }
     let answer = visit.api().admin(Method::POST, &path.split('/').collect::<Vec<_>>()).run().await?;
     match serde_json::from_slice(&answer).map_or(0, |Ordered { silent }| silent.len()) {
         0 => visit.done(notice),
-        silent => {
-            Err(Failure::invalid(format!("{} did not answer. The others have begun.", count(silent as u64, "node"))))
-        }
+        silent => Err(Failure::invalid(format!(
+            "{} did not respond. The other nodes have started.",
+            count(silent as u64, "node")
+        ))),
     }
 }

@@ -59,19 +59,19 @@ async fn find(visit: &Visit, wanted: &str) -> Result<String> {
 pub(crate) async fn attach(visit: &Visit) -> Result<Response> {
     let arn = find(visit, visit.required("policy")?).await?;
     Holder::of(visit).call(visit, "Attach_Policy", &[("PolicyArn", &arn)]).await?;
-    visit.done("The policy is attached.")
+    visit.done("The policy was attached.")
 }
 
 pub(crate) async fn detach(visit: &Visit) -> Result<Response> {
     Holder::of(visit).call(visit, "Detach_Policy", &[("PolicyArn", visit.required("policy")?)]).await?;
-    visit.done("The policy is detached.")
+    visit.done("The policy was detached.")
 }
 
 pub(crate) async fn delete_inline(visit: &Visit) -> Result<Response> {
     let policy = visit.required("policy")?;
     visit.confirm(format!("Delete the inline policy {policy}?"))?;
     Holder::of(visit).call(visit, "Delete_Policy", &[("PolicyName", policy)]).await?;
-    visit.done("The policy is deleted.")
+    visit.done("The policy was deleted.")
 }
 
 pub(super) async fn clear(visit: &Visit, holder: Holder) -> Result<()> {

@@ -44,12 +44,12 @@ pub(super) async fn memberships(visit: &Visit, other: Holder, listed: &Element) 
 
 pub(crate) async fn join(visit: &Visit) -> Result<Response> {
     GROUP.call(visit, "AddUserToGroup", &[("UserName", visit.required("user")?)]).await?;
-    visit.done("The user is in the group.")
+    visit.done("The user was added to the group.")
 }
 
 pub(crate) async fn leave(visit: &Visit) -> Result<Response> {
     GROUP.call(visit, "RemoveUserFromGroup", &[("UserName", visit.required("user")?)]).await?;
-    visit.done("The user is no longer in the group.")
+    visit.done("The user was removed from the group.")
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
@@ -58,5 +58,5 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
         grants::clear(visit, GROUP).await?;
         GROUP.call(visit, "DeleteGroup", &[]).await?;
     }
-    visit.done_at("/console/groups", "The group is deleted. Its members are still users.")
+    visit.done_at("/console/groups", "The group was deleted. Its users were not deleted.")
 }

@@ -28,9 +28,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let session = visit.session()?;
     let keys = if session.keys.session_token.is_some() { None } else { permitted(card(visit).await)? };
     Ok(Page::new(visit, "My keys").render(html! {
-        (hint(&format!("You are {}", session.arn)))
+        (hint(&format!("Logged in as {}", session.arn)))
         (keys.unwrap_or_default())
-        (snippet("Temporary keys for a terminal", &format!("stonecrop login {}", visit.origin())))
+        (snippet("Temporary credentials for a terminal", &format!("stonecrop login {}", visit.origin())))
     }))
 }
 
@@ -40,11 +40,11 @@ pub(super) async fn card(visit: &Visit) -> Result<Markup> {
         let used = visit.api().iam("GetAccessKeyLastUsed", &[("AccessKeyId", key.at("AccessKeyId"))]).await;
         rows.push(row(visit, key, used.unwrap_or_default().at("*/*/LastUsedDate")));
     }
-    let period = form::number("Days until it expires; empty for never", "period", "");
+    let period = form::number("Days until expiry (empty for no expiry)", "period", "");
     Ok(view::card(
         "Access keys",
         html! {
-            (table(&COLUMNS, &rows, "No key has been made here yet."))
+            (table(&COLUMNS, &rows, "No access keys have been created."))
             .tools { (form::dialog(visit, "create-key", ["New key", "Create"], period)) }
         },
     ))
@@ -75,7 +75,9 @@ pub(crate) async fn create(visit: &Visit) -> Result<Response> {
 pub(crate) async fn switch(visit: &Visit) -> Result<Response> {
     let (key, status) = (visit.required("key")?, visit.required("status")?);
     if key == visit.session()?.keys.access_key {
-        visit.confirm("You are logged in with this key, and cannot log in with it again. Disable it?")?;
+        visit.confirm(
+            "You are logged in with this key. Disabling it ends your session and prevents new logins. Disable it?",
+        )?;
     }
     call(visit, "UpdateAccessKey", &[("AccessKeyId", key), ("Status", status)]).await?;
     visit.done(format!("The key {key} is {}.", status.to_lowercase()))
@@ -83,7 +85,7 @@ pub(crate) async fn switch(visit: &Visit) -> Result<Response> {
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
     let key = visit.required("key")?;
-    visit.confirm(format!("Delete the key {key}? Whatever uses it stops working."))?;
+    visit.confirm(format!("Delete the key {key}? Applications that use it will lose access."))?;
     call(visit, "DeleteAccessKey", &[("AccessKeyId", key)]).await?;
-    visit.done("The key is deleted.")
+    visit.done("The key was deleted.")
 }

@@ -72,7 +72,7 @@ impl Holder {
 
     async fn create(self, visit: &Visit) -> Result<Response> {
         self.call(visit, "Create_", &[]).await?;
-        let notice = format!("The {} is created, and has no permissions yet.", self.page);
+        let notice = format!("The {} was created. It has no permissions yet.", self.page);
         visit.done_at(&url(self.page, &[(self.page, visit.required(self.page)?)]), notice)
     }
 
@@ -80,7 +80,7 @@ impl Holder {
     /// whether it was deleted. Trying this first stops a caller without the delete permission from removing its keys
     /// and policies.
     async fn try_delete(self, visit: &Visit, with: &str) -> Result<bool> {
-        visit.confirm(format!("Delete the {} {} with its {with}?", self.page, visit.required(self.page)?))?;
+        visit.confirm(format!("Delete the {} {}, including its {with}?", self.page, visit.required(self.page)?))?;
         match self.call(visit, "Delete_", &[]).await {
             Err(failure) if failure.code == "DeleteConflict" => Ok(false),
             deleted => deleted.map(|_| true),

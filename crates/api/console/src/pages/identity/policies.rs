@@ -68,14 +68,15 @@ pub(crate) async fn list(visit: &Visit) -> Result<Response> {
         html! {
             td { (link(policy.at("Arn"))) }
             td.number {
-                @if is_builtin(policy.at("Arn")) { (Tone::Plain.badge("Built in")) } @else { (Tone::Good.badge("Own")) }
+                @if is_builtin(policy.at("Arn")) { (Tone::Plain.badge("Built in")) }
+                @else { (Tone::Good.badge("Custom")) }
             }
         }
     };
     let rows: Vec<_> = listed.all("*/*/member").into_iter().map(row).collect();
     Ok(Page::new(visit, "Policies").tools(html! { a.button href="/console/policy" { "New policy" } }).render(html! {
         section.card {
-            (table(&[Column::Text("Name"), Column::Number("Kind")], &rows, "There are no more policies."))
+            (table(&[Column::Text("Name"), Column::Number("Kind")], &rows, "No more policies."))
             (pager(visit, Some(listed.at("*/Marker"))))
         }
     }))
@@ -99,7 +100,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     };
     Ok(Page::new(visit, title).render(html! {
         (policy::editor(visit, &document, Policy::of_identity(&document, PolicyLimit::Managed), controls))
-        @if let Some(holders) = holders { (card("Who has it", holders)) }
+        @if let Some(holders) = holders { (card("Attached to", holders)) }
     }))
 }
 
@@ -110,9 +111,9 @@ async fn holders(visit: &Visit, arn: &str) -> Result<Markup> {
         @for holder in [GROUP, USER] {
             @for own in listed.texts(&format!("*/*/member/{}", holder.parameter)) { (holder.link(own)) }
         }
-        @for role in listed.texts("*/*/member/RoleName") { p { "The role " (name(role)) } }
-        @if listed.all("*/*/member").is_empty() { p { "No user, group or role." } }
-        (hint("Where such logins are set up, so does whoever has its name in a claim, an LDAP group or a certificate."))
+        @for role in listed.texts("*/*/member/RoleName") { p { "Role " (name(role)) } }
+        @if listed.all("*/*/member").is_empty() { p { "No users, groups or roles." } }
+        (hint("The policy also applies to external logins whose OIDC claim, LDAP group or certificate names it."))
         (pager(visit, Some(listed.at("*/Marker"))))
     })
 }
@@ -122,7 +123,7 @@ pub(crate) async fn save(visit: &Visit) -> Result<Response> {
     match Subject::of(visit) {
         Subject::New => {
             let created = api.iam("CreatePolicy", &[("PolicyName", visit.required("name")?), document]).await?;
-            return visit.done_at(&url("policy", &[("arn", created.at("*/Policy/Arn"))]), "The policy is created.");
+            return visit.done_at(&url("policy", &[("arn", created.at("*/Policy/Arn"))]), "The policy was created.");
         }
         Subject::Inline { holder, name } => holder.call(visit, "Put_Policy", &[("PolicyName", name), document]).await?,
         Subject::Managed { arn } => {
@@ -130,13 +131,13 @@ pub(crate) async fn save(visit: &Visit) -> Result<Response> {
                 .map_err(|error| Failure::invalid(error.to_string()))?;
             let old = old_versions(visit, arn).await?;
             if VERSIONS_MAX <= old.len() + 1 {
-                visit.confirm("A policy keeps five versions. Delete the oldest to save this one?")?;
+                visit.confirm("A policy can have at most five versions. Delete the oldest version and save?")?;
                 delete_version(visit, arn, &old[0]).await?;
             }
             api.iam("CreatePolicyVersion", &[("PolicyArn", arn), document, ("SetAsDefault", "true")]).await?
         }
     };
-    visit.done("The policy is saved.")
+    visit.done("The policy was saved.")
 }
 
 /// Returns the ids of the non-default versions, oldest first.
@@ -155,12 +156,12 @@ async fn delete_version(visit: &Visit, arn: &str, id: &str) -> Result<Element> {
 pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
     let (api, arn) = (visit.api(), visit.required("arn")?);
     if !api.iam("ListEntitiesForPolicy", &[("PolicyArn", arn)]).await?.all("*/*/member").is_empty() {
-        return Err(Failure::invalid("Detach the policy from all who have it first."));
+        return Err(Failure::invalid("Detach the policy from all users, groups and roles first."));
     }
-    visit.confirm(format!("Delete the policy {} with all its versions?", name_of(arn)))?;
+    visit.confirm(format!("Delete the policy {} and all its versions?", name_of(arn)))?;
     for id in old_versions(visit, arn).await? {
         delete_version(visit, arn, &id).await?;
     }
     api.iam("DeletePolicy", &[("PolicyArn", arn)]).await?;
-    visit.done_at("/console/policies", "The policy is deleted.")
+    visit.done_at("/console/policies", "The policy was deleted.")
 }

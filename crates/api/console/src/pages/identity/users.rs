@@ -23,7 +23,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let boundary = user.at("*/User/*/PermissionsBoundaryArn");
     let content = html! {
         (hint(user.at("*/User/Arn")))
-        @if !boundary.is_empty() { (hint(&format!("Its permissions end at the boundary {boundary}."))) }
+        @if !boundary.is_empty() { (hint(&format!("Permissions boundary: {boundary}"))) }
         (keys::card(visit).await?)
         .columns { (grants::card(visit).await?) (card("Groups", groups::memberships(visit, GROUP, &groups).await?)) }
     };
@@ -39,5 +39,5 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
         grants::clear(visit, USER).await?;
         USER.call(visit, "DeleteUser", &[]).await?;
     }
-    visit.done_at("/console/users", "The user is deleted.")
+    visit.done_at("/console/users", "The user was deleted.")
 }

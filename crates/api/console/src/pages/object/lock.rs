@@ -23,11 +23,11 @@ pub(super) async fn card(visit: &Visit, head: &Head) -> Result<Markup> {
     if !has_lock || bucket::snapshot_of(visit).is_some() {
         return Ok(html! {});
     }
-    let (label, status) = if hold == "ON" { ("Lift legal hold", "OFF") } else { ("Place legal hold", "ON") };
+    let (label, status) = if hold == "ON" { ("Remove legal hold", "OFF") } else { ("Place legal hold", "ON") };
     let retention = html! {
         (form::select("Retention mode", "mode", mode, &MODES))
-        label { "Until the end of (UTC)" input type="date" name="day" value=[until.get(..10)]; }
-        (form::checkbox("Override a retention in governance mode", "bypass", false))
+        label { "Last day of retention (UTC)" input type="date" name="day" value=[until.get(..10)]; }
+        (form::checkbox("Bypass governance retention", "bypass", false))
     };
     Ok(view::card(
         "Lock",
@@ -55,7 +55,7 @@ pub(crate) async fn retain(visit: &Visit) -> Result<Response> {
     }
     if mode == "COMPLIANCE" {
         visit.confirm(format!(
-            "Nobody can delete this version until {}, or shorten that. Lock it?",
+            "This version cannot be deleted until the end of {} (UTC), and the retention cannot be shortened. Lock it?",
             visit.field("day")
         ))?;
     }
@@ -63,12 +63,12 @@ pub(crate) async fn retain(visit: &Visit) -> Result<Response> {
     if visit.form.has("bypass") { call.header("x-amz-bypass-governance-retention", "true") } else { call }
         .run()
         .await?;
-    visit.done("The retention is saved.")
+    visit.done("The retention was saved.")
 }
 
 pub(crate) async fn hold(visit: &Visit) -> Result<Response> {
     let mut document = Writer::new("LegalHold");
     document.text("Status", visit.required("status")?);
     visit.object(Method::PUT)?.flag("legal-hold").body(document.finish()).run().await?;
-    visit.done("The legal hold is changed.")
+    visit.done("The legal hold was updated.")
 }

@@ -33,10 +33,10 @@ pub(super) fn editor(visit: &Visit, head: &Head) -> Markup {
         (form::hidden(&[("etag", head.get("etag"))]))
         (form::input("Content type", "type", head.get("content-type")))
         (form::pairs("Metadata", &pairs))
-        (hint("Saving writes the object anew: with today's date, a private ACL and the bucket's default lock."))
+        (hint("Saving rewrites the object with the current time, a private ACL and the bucket's default retention."))
     };
     html! {
-        (view::pairs(&pairs, "It has no metadata of its own."))
+        (view::pairs(&pairs, "No user-defined metadata."))
         @if bucket::snapshot_of(visit).is_none() && visit.parameter("version").is_empty() {
             .tools { (form::dialog(visit, "metadata", ["Edit metadata", "Save"], fields)) }
         }
@@ -65,5 +65,5 @@ pub(crate) async fn save(visit: &Visit) -> Result<Response> {
         .header("if-match", visit.required("etag")?)
         .xml("CopyObjectResult")
         .await?;
-    visit.done("The metadata is saved.")
+    visit.done("The metadata was saved.")
 }

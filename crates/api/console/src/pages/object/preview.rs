@@ -41,11 +41,11 @@ pub(super) async fn of(visit: &Visit, head: &Head) -> Result<Markup> {
         return Ok(html! { p.empty { "This object is empty." } });
     }
     if picture_type(key, head).is_some() && head.size() <= PICTURE_SIZE_MAX {
-        return Ok(html! { img.preview src=(link(visit, "download")) alt="The object as a picture"; });
+        return Ok(html! { img.preview src=(link(visit, "download")) alt="Image preview of the object"; });
     }
     let bytes = visit.object(Method::GET)?.header("range", &format!("bytes=0-{}", TEXT_SIZE_MAX - 1)).run().await?;
     let Some(text) = decode(&bytes) else {
-        return Ok(html! { p.empty { "There is no preview of this kind of file." } });
+        return Ok(html! { p.empty { "No preview is available for this file type." } });
     };
     let is_table =
         [("csv", "text/csv"), ("tsv", "text/tab-separated")].into_iter().any(|kind| is_of_kind(key, head, kind));
@@ -57,7 +57,7 @@ pub(super) async fn of(visit: &Visit, head: &Head) -> Result<Markup> {
             @if is_table { table { @for row in &shown { (row) } } } @else { pre { @for piece in &shown { (piece) } } }
         }
         @if shown.len() < count || (bytes.len() as u64) < head.size() {
-            (hint("This is the beginning. Download it to see all."))
+            (hint("The preview is truncated. Download the object to see all of it."))
         }
     })
 }

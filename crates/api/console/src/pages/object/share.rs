@@ -21,29 +21,32 @@ pub(super) fn dialog(visit: &Visit) -> Markup {
     form::dialog(
         visit,
         "share",
-        ["Share", "Make a link"],
-        form::select("The link works for", "period", "3600", &periods),
+        ["Share", "Create presigned URL"],
+        form::select("Expires after", "period", "3600", &periods),
     )
 }
 
 pub(crate) async fn create(visit: &Visit) -> Result<Response> {
     let seconds = visit.number("period")?.filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
-    let seconds = seconds.ok_or_else(|| Failure::invalid("A link works for 7 days at most."))?;
+    let seconds = seconds
+        .ok_or_else(|| Failure::invalid("The expiry of a presigned URL must be between 1 second and 7 days."))?;
     visit.object(Method::HEAD)?.run().await?;
     let (env, key, version) = (&visit.console.env, visit.required("key")?, visit.query.get_non_empty("version"));
     let (url, region, keys) = (visit.s3_url(), visit.console.config.region.clone(), visit.session()?.keys.clone());
     let end = match keys.session_token {
-        Some(_) => "The link ends with your login at the latest, which lasts an hour.",
-        None => "It ends earlier if the access key that you logged in with is disabled.",
+        Some(_) => {
+            "The URL stops working earlier if the temporary credentials of your login expire. They last one hour."
+        }
+        None => "The URL stops working earlier if the access key that you logged in with is disabled.",
     };
     let service = Service::new(env, env.blocking(move || endpoint(&url, &region, Some(&keys))).await?);
     let link = service.link(Method::GET, visit.required("bucket")?, key, version, Duration::from_secs(seconds))?;
-    Ok(Page::new(visit, "Link to share").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
+    Ok(Page::new(visit, "Presigned URL").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
         p {
-            "Anybody with this link can download " strong { (short(key, 200)) }
+            "Anyone with this URL can download " strong { (short(key, 200)) }
             " until " (moment(env.clock.now().0 + 1000 * seconds)) "."
         }
-        (snippet("Link", &link))
+        (snippet("URL", &link))
         (hint(end))
     }))
 }

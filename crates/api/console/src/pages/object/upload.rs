@@ -13,7 +13,8 @@ use crate::visit::Visit;
 /// Uploads an object or a part, and responds with its ETag.
 pub(crate) async fn put(visit: &Visit, body: Body) -> Result<Response> {
     let size = visit.header("content-length").parse();
-    let size = size.map_err(|_| Failure::new(StatusCode::LENGTH_REQUIRED, "An upload needs a Content-Length."))?;
+    let size =
+        size.map_err(|_| Failure::new(StatusCode::LENGTH_REQUIRED, "An upload requires a Content-Length header."))?;
     let call = visit
         .object(Method::PUT)?
         .with(&[("uploadId", visit.parameter("upload")), ("partNumber", visit.parameter("part"))]);

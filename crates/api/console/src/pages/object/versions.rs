@@ -16,7 +16,7 @@ use crate::visit::Visit;
 
 const PAGE_SIZE: usize = 20;
 const COLUMNS: [Column; 4] =
-    [Column::Text("Written"), Column::Extra("Version"), Column::Number("Size"), Column::Controls("Actions")];
+    [Column::Text("Modified"), Column::Extra("Version"), Column::Number("Size"), Column::Controls("Actions")];
 
 /// Renders the version list. Returns `None` if the object has no versions or the user may not list them.
 pub(super) async fn card(visit: &Visit) -> Result<Option<Markup>> {
@@ -62,9 +62,9 @@ fn row(visit: &Visit, Entry { kind, version, is_latest, modified, size: bytes, .
 /// Asks for confirmation before `what` is deleted. The prompt states whether the deletion can be undone.
 pub(crate) async fn confirm_deletion(visit: &Visit, what: &str) -> Result<()> {
     let consequence = match permitted(VERSIONING.get(visit).await)?.as_deref() {
-        Some("Enabled") => "The bucket keeps versions, so this can be undone.",
-        Some(_) => "The bucket keeps no versions: this cannot be undone.",
-        None => "This can be undone only if the bucket keeps versions.",
+        Some("Enabled") => "Versioning is enabled, so this can be undone.",
+        Some(_) => "Versioning is off, so this cannot be undone.",
+        None => "This can be undone only if versioning is enabled.",
     };
     visit.confirm(format!("Delete {what}? {consequence}"))
 }
@@ -73,7 +73,7 @@ pub(crate) async fn delete_object(visit: &Visit) -> Result<Response> {
     let key = visit.required("key")?;
     confirm_deletion(visit, &format!("“{}”", file_name(key))).await?;
     visit.api().object(Method::DELETE, visit.required("bucket")?, key).run().await?;
-    visit.done_at(&folder(visit), "The object is deleted.")
+    visit.done_at(&folder(visit), "The object was deleted.")
 }
 
 /// Removes the delete markers above the newest version of `key`. Returns whether a version was restored.
@@ -98,23 +98,23 @@ async fn remove(visit: &Visit, key: &str, version: &str) -> Result<()> {
 
 pub(crate) async fn undelete_object(visit: &Visit) -> Result<Response> {
     if !undelete(visit, visit.required("key")?).await? {
-        return Err(Failure::invalid("There is no recent version to bring back."));
+        return Err(Failure::invalid("There is no recent version to restore."));
     }
-    visit.done_at(&link(visit, ""), "The object is back.")
+    visit.done_at(&link(visit, ""), "The object was restored.")
 }
 
 pub(crate) async fn revert(visit: &Visit) -> Result<Response> {
     if permitted(VERSIONING.get(visit).await)?.as_deref() != Some("Enabled") {
-        visit.confirm("While versioning is off, the current object may be replaced for good. Go on?")?;
+        visit.confirm("If versioning is off, the current object may be permanently overwritten. Continue?")?;
     }
     metadata::copy(visit, visit.required("id")?).await?.1.xml("CopyObjectResult").await?;
-    visit.done_at(&link(visit, ""), "A copy of that version is the current one now.")
+    visit.done_at(&link(visit, ""), "A copy of that version is now the current version.")
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
     let key = visit.required("key")?;
-    visit.confirm("Remove this version for good?")?;
+    visit.confirm("Permanently remove this version?")?;
     remove(visit, key, visit.required("id")?).await?;
     let is_gone = Listing::history(visit, key, "", 1).await?.entries.is_empty();
-    visit.done_at(&if is_gone { folder(visit) } else { link(visit, "") }, "The version is removed.")
+    visit.done_at(&if is_gone { folder(visit) } else { link(visit, "") }, "The version was removed.")
 }

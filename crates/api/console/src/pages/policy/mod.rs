@@ -24,7 +24,7 @@ pub(super) fn editor(visit: &Visit, document: &str, parsed: Result<Policy, Polic
     let is_indented = parsed.is_ok() && !document.contains('\n') && indented.len() <= INDENTED_SIZE_MAX;
     let shown = if is_indented { indented } else { document.replace('\r', "").replace('\t', "  ") };
     let meaning = match parsed {
-        _ if document.is_empty() => hint("There is no policy, so it allows and denies nothing."),
+        _ if document.is_empty() => hint("No policy is set."),
         Err(error) => html! { p.notice.bad { "This is not a valid policy: " (short(&error.to_string(), 500)) } },
         Ok(policy) => meaning(&policy, &value),
     };
@@ -36,7 +36,7 @@ pub(super) fn editor(visit: &Visit, document: &str, parsed: Result<Policy, Polic
     html! {
         .columns {
             section.card { (form::post(visit, fields)) }
-            (card("What it means", html! { .stack id="meaning" aria-live="polite" { (meaning) } }))
+            (card("Explanation", html! { .stack id="meaning" aria-live="polite" { (meaning) } }))
         }
     }
 }
@@ -53,7 +53,7 @@ fn meaning(policy: &Policy, document: &Value) -> Markup {
     html! {
         @if policy.is_public() { p.notice.fair { "This policy makes the bucket public." } }
         ul.sentences { @for item in &items { li { (item) } } }
-        @if items.len() < statements.len() { p { (statements.len() - items.len()) " more statements are not shown." } }
-        (hint("A denial wins over every permission, also over those of other policies."))
+        @if items.len() < statements.len() { p { "Statements not shown: " (statements.len() - items.len()) } }
+        (hint("An explicit Deny takes precedence over every Allow, including those in other policies."))
     }
 }

@@ -10,22 +10,22 @@ const ACTIONS: [(&str, &str); 23] = [
     ("s3:List*", "list buckets, objects and versions"),
     ("s3:Put*", "write objects and settings"),
     ("s3:GetObject", "download objects"),
-    ("s3:GetObjectVersion", "download old versions"),
+    ("s3:GetObjectVersion", "download object versions"),
     ("s3:PutObject", "upload or overwrite objects"),
     ("s3:DeleteObject", "delete objects"),
-    ("s3:DeleteObjectVersion", "delete versions for good"),
+    ("s3:DeleteObjectVersion", "permanently delete versions"),
     ("s3:GetObjectTagging", "read tags"),
     ("s3:PutObjectTagging", "set tags"),
-    ("s3:PutObjectAcl", "set ACLs of objects"),
+    ("s3:PutObjectAcl", "set object ACLs"),
     ("s3:ListBucket", "list objects"),
     ("s3:ListBucketVersions", "list versions"),
     ("s3:ListAllMyBuckets", "list buckets"),
-    ("s3:GetBucketLocation", "see the region"),
+    ("s3:GetBucketLocation", "read the bucket region"),
     ("s3:CreateBucket", "create buckets"),
     ("s3:DeleteBucket", "delete buckets"),
-    ("s3:AbortMultipartUpload", "cancel uploads"),
+    ("s3:AbortMultipartUpload", "abort multipart uploads"),
     ("s3:ListMultipartUploadParts", "list parts of uploads"),
-    ("s3:ListBucketMultipartUploads", "list unfinished uploads"),
+    ("s3:ListBucketMultipartUploads", "list incomplete uploads"),
 ];
 
 const OPERATORS: [(&str, &str); 9] = [
@@ -45,12 +45,12 @@ pub(super) fn of(statement: &Value) -> String {
     let denies = statement["Effect"] == "Deny";
     let who = match (principals(&statement["Principal"]), principals(&statement["NotPrincipal"])) {
         (named, _) if named.iter().any(|name| name == "*") => {
-            (if denies { "Nobody may" } else { "Anybody, even without a key, may" }).to_owned()
+            (if denies { "Nobody may" } else { "Anyone, including anonymous users, may" }).to_owned()
         }
         (named, spared) => {
             let who = match (&named[..], &spared[..]) {
-                ([], []) => "Whoever has this policy".to_owned(),
-                ([], _) => format!("All but the {}", join(&spared, "and")),
+                ([], []) => "An identity with this policy".to_owned(),
+                ([], _) => format!("Everyone except the {}", join(&spared, "and")),
                 _ => format!("The {}", join(&named, "and")),
             };
             format!("{who} {}", if denies { "may not" } else { "may" })
@@ -149,9 +149,9 @@ mod tests {
         });
         assert_eq!(
             of(&statement),
-            "All but the user ann of account 1 may not do anything except download objects and call s3:PutBucketCors. \
-             This applies to everything except objects in b that match “tmp/*”, but only if s3:max-keys \
-             NumericLessThan 5."
+            "Everyone except the user ann of account 1 may not do anything except download objects and call \
+             s3:PutBucketCors. This applies to everything except objects in b that match “tmp/*”, but only if \
+             s3:max-keys NumericLessThan 5."
         );
     }
 
@@ -159,6 +159,6 @@ mod tests {
     fn a_star_among_principals_is_anybody() {
         let statement =
             json!({ "Effect": "Allow", "Principal": { "AWS": ["1", "*"] }, "Action": "*", "Resource": "*" });
-        assert_eq!(of(&statement), "Anybody, even without a key, may do everything. This applies to everything.");
+        assert_eq!(of(&statement), "Anyone, including anonymous users, may do everything. This applies to everything.");
     }
 }
