@@ -126,12 +126,12 @@ impl Audit {
                 }
                 Ok(StatusCode::PAYLOAD_TOO_LARGE) if 1 < batch.len() => count_max = batch.len() / 2,
                 Ok(StatusCode::PAYLOAD_TOO_LARGE) => {
-                    tracing::error!(size = batch[0].len(), "an audit event is too large for the webhook, and dropped");
+                    tracing::error!(size = batch[0].len(), "audit event dropped: too large for the webhook");
                     count("dropped", 1);
                     events = rest;
                 }
                 _ => {
-                    tracing::warn!(webhook = ?self.webhook, reason = reason(&attempt), "audit events stay queued");
+                    tracing::warn!(webhook = ?self.webhook, reason = reason(&attempt), "retrying audit delivery");
                     self.env.clock.sleep(pause(&self.env, &attempt, failures)).await;
                     failures += 1;
                 }

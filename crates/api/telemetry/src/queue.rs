@@ -46,7 +46,7 @@ impl Queue {
                     batches.extend(found);
                     folders.push_back(directory.join(FOLDER));
                 }
-                Err(error) => tracing::warn!(?directory, %error, "cannot keep audit events on this disk"),
+                Err(error) => tracing::warn!(?directory, %error, "cannot store the audit queue on this disk"),
             }
         }
         batches.sort_by_key(|batch| batch.number);
@@ -74,7 +74,7 @@ impl Queue {
             return Ok(());
         }
         self.is_open = false;
-        let mut failure = io::Error::other("no disk can keep the queue");
+        let mut failure = io::Error::other("no disk can store the queue");
         for _ in 0..self.folders.len() {
             let Err(error) = self.begin_batch(lines) else { return Ok(()) };
             failure = error;
@@ -144,7 +144,7 @@ fn read(files: &dyn Files, batch: &Batch) -> io::Result<Vec<Vec<u8>>> {
     let lines = bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::to_vec);
     let (intact, torn): (Vec<_>, Vec<_>) = lines.partition(is_intact);
     if !torn.is_empty() {
-        tracing::warn!(path = ?batch.path, count = torn.len(), "damaged audit events are dropped");
+        tracing::warn!(path = ?batch.path, count = torn.len(), "corrupt audit events were dropped");
         crate::audit::count("dropped", torn.len());
     }
     Ok(intact)
