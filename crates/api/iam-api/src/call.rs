@@ -127,7 +127,7 @@ impl Call<'_> {
         let temporary = self.known.as_ref().is_some_and(|known| known.is_temporary() && !known.is_external());
         if temporary && !self.caller.principal.is_assumed_role() {
             // AWS denies this too, unless the session was authenticated with MFA.
-            return Err(CallError::denied("Sessions of users cannot change or read identities."));
+            return Err(CallError::denied("Temporary credentials of a user cannot read or modify IAM identities."));
         }
         let (resource, tags) = self.resource(subject).await?;
         self.check(action, &resource, &tags)

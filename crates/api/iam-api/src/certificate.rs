@@ -18,11 +18,11 @@ const SECONDS_MAX: u32 = 7 * 86_400;
 /// Handles AssumeRoleWithCertificate. The request is unsigned, and the certificate authenticates the caller. Its common
 /// name is the name of a policy in the cluster's own account.
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
-    let missing = || CallError::denied("The client has shown no certificate that this server knows how to verify.");
+    let missing = || CallError::denied("The client did not present a certificate that this server can verify.");
     let certificate = call.client_certificate.as_ref().ok_or_else(missing)?;
     // A resumed TLS session can outlive the certificate.
     if certificate.expires <= call.api.env.clock.now() {
-        return Err(CallError::denied("The certificate of the client has expired."));
+        return Err(CallError::denied("The client certificate has expired."));
     }
     let parameters = &call.parameters;
     parameters.refuse(&["PolicyArns"])?;

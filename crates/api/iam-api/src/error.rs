@@ -131,8 +131,12 @@ impl From<ldap::Error> for CallError {
         if matches!(error, ldap::Error::Refused) {
             return Self::denied("The user name or the password is wrong.");
         }
-        tracing::warn!(%error, "a login by LDAP failed");
-        Self::new("IDPCommunicationError", StatusCode::BAD_REQUEST, "The LDAP server cannot be used: the log says why.")
+        tracing::warn!(%error, "LDAP login failed");
+        Self::new(
+            "IDPCommunicationError",
+            StatusCode::BAD_REQUEST,
+            "The LDAP request failed. See the server log for the cause.",
+        )
     }
 }
 
@@ -172,7 +176,7 @@ impl From<identity::Error> for CallError {
             Identity::Unmodifiable(_) => ("AccessDenied", StatusCode::FORBIDDEN),
             Identity::Meta(_) | Identity::Contended => ("ServiceUnavailable", StatusCode::SERVICE_UNAVAILABLE),
             Identity::OtherRootSecret | Identity::Damaged { .. } => {
-                tracing::error!(error = message, "an identity cannot be read");
+                tracing::error!(error = message, "cannot read an identity record");
                 return ErrorCode::InternalError.into();
             }
         };

@@ -41,7 +41,7 @@ pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document:
         None => token.claims.texts(policy_claim),
     };
     let policies = names.into_iter().map(str::to_owned).collect();
-    let lacking = format!("The claim {policy_claim} of the token names no policy that exists.");
+    let lacking = format!("The token's {policy_claim} claim does not name an existing policy.");
     begin(call, format!("oidc:{subject}"), policies, lacking, document).await?;
     document.text("SubjectFromWebIdentityToken", subject);
     document.text("Provider", issuer);
@@ -54,11 +54,11 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
     let directory = call.api.logins.ldap.as_ref().ok_or_else(|| CallError::bad_value("LDAP is not configured."))?;
     let is_local = call.headers.get(HOST).and_then(|host| host.to_str().ok()).is_some_and(https::is_loopback);
     if !call.is_secure && !is_local {
-        return Err(CallError::denied("Passwords are accepted over TLS or at a loopback address only."));
+        return Err(CallError::denied("Passwords are accepted only over TLS or on a loopback address."));
     }
     let password = call.parameters.text("LDAPPassword").unwrap_or_default();
     let user = directory.authenticate(call.parameters.required("LDAPUsername")?, &password).await?;
-    let lacking = "None of the user's groups has the name of a policy.".to_owned();
+    let lacking = "None of the user's LDAP groups matches the name of a policy.".to_owned();
     begin(call, format!("ldap:{}", user.dn), user.groups, lacking, document).await
 }
 

@@ -127,7 +127,7 @@ fn arn(call: &Call<'_>) -> Result<String> {
 fn version_number(call: &Call<'_>) -> Result<u32> {
     let text = call.parameters.required("VersionId")?;
     let number = text.strip_prefix('v').and_then(|number| number.parse().ok());
-    number.ok_or_else(|| CallError::validation(format!("VersionId must look like v1, not {text}")))
+    number.ok_or_else(|| CallError::validation(format!("VersionId must be a version ID such as v1, not {text}")))
 }
 
 fn write(document: &mut Writer, policy: &ManagedPolicy) {

@@ -69,7 +69,9 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     }
     // The role session could outlive the certificate, token or login that authenticated the caller.
     if call.caller.principal.is_federated_user() {
-        return Err(CallError::denied("Roles may not be assumed by sessions of certificates, claims or LDAP."));
+        return Err(CallError::denied(
+            "Roles may not be assumed by sessions from certificate, OIDC claim or LDAP logins.",
+        ));
     }
     let user_session = known.is_temporary() && !call.caller.principal.is_assumed_role();
     let (account, role) = find_role(call, Action::AssumeRole, arn).await?;
@@ -115,7 +117,7 @@ pub(crate) fn token_size_min(call: &Call<'_>) -> Result<usize> {
 fn refuse_second_factor(call: &Call<'_>) -> Result<()> {
     let named = ["SerialNumber", "TokenCode"].iter().any(|name| call.parameters.optional(name).is_some());
     if named {
-        Err(CallError::denied("MultiFactorAuthentication failed: there are no second factors here"))
+        Err(CallError::denied("MultiFactorAuthentication failed: this server does not support MFA"))
     } else {
         Ok(())
     }
@@ -174,7 +176,7 @@ pub(crate) fn check_duration(seconds: u32, longest: u32) -> Result<u32> {
         return Ok(seconds);
     }
     Err(CallError::validation(format!(
-        "The requested DurationSeconds must be between {SECONDS_MIN} and the longest session, {longest}."
+        "The requested DurationSeconds must be between {SECONDS_MIN} and {longest}, the maximum session duration."
     )))
 }
 

@@ -82,8 +82,9 @@ async fn trusted_provider(call: &Call<'_>, account: &str, claims: &Claims) -> Re
 /// Checks the token's validity period, and that its audience is one of `client_ids`. Returns the matching client ID.
 pub(crate) fn check_claims(call: &Call<'_>, client_ids: &[String], claims: &Claims) -> Result<String> {
     let now = call.api.env.clock.now().0 / 1000;
-    let expires =
-        claims.seconds("exp").ok_or_else(|| CallError::bad_web_token("The token does not say when it ends."))?;
+    let expires = claims
+        .seconds("exp")
+        .ok_or_else(|| CallError::bad_web_token("The token has no expiration time (exp claim)."))?;
     if expires <= now {
         return Err(CallError::expired_web_token());
     }
