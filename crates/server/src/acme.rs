@@ -89,15 +89,21 @@ impl AcmeCertificate {
                     let left = fresh.renewal_due().0.saturating_sub(self.env.clock.now().0);
                     current = Some(fresh);
                     if PAUSE_MIN < Duration::from_millis(left) {
-                        tracing::info!(domains = self.config.domains.join(" "), "clients see a fresh certificate");
+                        tracing::info!(domains = self.config.domains.join(" "), "serving a new certificate");
                         pause = PAUSE_MIN;
                         continue;
                     }
-                    tracing::error!("the fresh certificate is over by the clock of this machine, which must be wrong");
+                    tracing::error!(
+                        "the new certificate is already due for renewal: the clock of this machine must be wrong"
+                    );
                 }
                 Err(error) => {
                     let (error, retry_seconds) = (format!("{error:#}"), pause.as_secs());
-                    tracing::warn!(error, retry_seconds, "no fresh certificate: clients go on seeing the former one");
+                    tracing::warn!(
+                        error,
+                        retry_seconds,
+                        "cannot obtain a new certificate: still serving the previous certificate"
+                    );
                 }
             }
             self.env.clock.sleep(pause).await;
@@ -128,7 +134,7 @@ impl AcmeCertificate {
     async fn order(&self, client: &Client) -> anyhow::Result<Certificate> {
         let (account, credentials) = self.account(client).await?;
         let names: Vec<Identifier> = self.config.domains.iter().cloned().map(Identifier::Dns).collect();
-        let mut order = account.new_order(&NewOrder::new(&names)).await.context("the order was refused")?;
+        let mut order = account.new_order(&NewOrder::new(&names)).await.context("the certificate order was refused")?;
         let proved = self.prove(&mut order).await;
         self.shown.answer_acme(BTreeMap::new());
         proved?;
@@ -154,7 +160,8 @@ impl AcmeCertificate {
             }
             let name = authorization.identifier().to_string();
             let challenge = authorization.challenge(ChallengeType::TlsAlpn01);
-            let mut challenge = challenge.with_context(|| format!("TLS-ALPN-01 is not possible for {name}"))?;
+            let mut challenge =
+                challenge.with_context(|| format!("the ACME server offers no TLS-ALPN-01 challenge for {name}"))?;
             let answer = Certificate::acme_answer(&name, challenge.key_authorization().digest().as_ref())?;
             answers.insert(name, answer);
             self.shown.answer_acme(answers.clone());
@@ -164,8 +171,8 @@ impl AcmeCertificate {
             Ok(OrderStatus::Ready) => Ok(()),
             outcome => {
                 let reasons = refusals(order).await;
-                outcome.with_context(|| format!("the ACME server does not find this one: {reasons}"))?;
-                bail!("the ACME server does not find this one: {reasons}")
+                outcome.with_context(|| format!("the ACME server could not validate the domains: {reasons}"))?;
+                bail!("the ACME server could not validate the domains: {reasons}")
             }
         }
     }
@@ -182,14 +189,18 @@ impl AcmeCertificate {
         let directory = &self.config.directory;
         let builder = Account::builder_with_http(Box::new(AcmeClient(client.clone())));
         let found = builder.create_from_key(pair, directory.clone()).await;
-        let (account, credentials) = found.with_context(|| format!("{directory} gives no account"))?;
+        let (account, credentials) =
+            found.with_context(|| format!("cannot obtain an ACME account from {directory}"))?;
         let credentials = Zeroizing::new(serde_json::to_string(&credentials)?);
         if kept.is_none() {
             self.write(ACCOUNT, credentials.clone()).await;
         }
         if let Some(email) = &self.config.email {
             let contact = format!("mailto:{email}");
-            account.update_contacts(&[&contact]).await.with_context(|| format!("{email} was refused"))?;
+            account
+                .update_contacts(&[&contact])
+                .await
+                .with_context(|| format!("cannot set the ACME contact address {email}"))?;
         }
         Ok((account, credentials))
     }
@@ -210,7 +221,7 @@ impl AcmeCertificate {
         let write = move || {
             for directory in &directories {
                 if let Err(error) = replace_file(files.as_ref(), directory, name, text.as_bytes()) {
-                    tracing::warn!(%error, ?directory, "cannot keep {name}");
+                    tracing::warn!(%error, ?directory, "cannot store {name}");
                 }
             }
         };

@@ -33,7 +33,7 @@ pub(crate) fn read(files: &dyn Files, config: Option<&CertificateSource>) -> any
         }
         let text = read_text(files, &path)?;
         if text.contains("BEGIN CERTIFICATE") {
-            Roots::none().with(text.as_bytes()).with_context(|| format!("the authority {path:?} cannot be used"))?;
+            Roots::none().with(text.as_bytes()).with_context(|| format!("cannot use the CA certificate {path:?}"))?;
             all.extend_from_slice(text.trim_start_matches('\u{feff}').as_bytes());
             all.push(b'\n');
         }
@@ -47,7 +47,7 @@ pub(crate) async fn roots(env: &env::Env, authorities: &[u8]) -> anyhow::Result<
     if authorities.is_empty() {
         Ok(roots)
     } else {
-        roots.with(authorities).context("cannot use the authorities of --certs-dir")
+        roots.with(authorities).context("cannot use the CA certificates in --certs-dir")
     }
 }
 

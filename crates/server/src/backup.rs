@@ -29,7 +29,8 @@ pub(crate) fn run(command: BackupCommand) -> anyhow::Result<ExitCode> {
             with(&repository, async |backups| backups.verify(own.read).await)
         }
         BackupCommand::Prune(In { repository, own }) => with(&repository, async |backups| {
-            let usage = "rules are hourly:N, daily:N, weekly:N, monthly:N and every:PERIOD:SPAN, and keep at most 1800";
+            let usage = "valid rules are hourly:N, daily:N, weekly:N, monthly:N and every:PERIOD:SPAN; they may keep \
+                         at most 1800 backups";
             let rules = Schedule::parse(&own.rules.join(" ")).ok().filter(|rules| !rules.locks());
             let rules = rules.ok_or(cli::Error::Usage(usage))?;
             backups.prune(|taken| rules.keeps(taken), mode(own.dry_run)).await

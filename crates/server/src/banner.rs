@@ -35,7 +35,7 @@ impl Banner<'_> {
         let scheme = if *has_tls { "https" } else { "http" };
         let own = format!("{scheme}://{host}:{}", address.port());
         let endpoint = public_url.unwrap_or(&own);
-        let public = public_url.map(|url| format!(", for clients at {url}")).unwrap_or_default();
+        let public = public_url.map(|url| format!(", public URL {url}")).unwrap_or_default();
         let head = format!("Stonecrop {} serves S3 on {own}{public}\n{redundancy}\n", env!("CARGO_PKG_VERSION"));
         let head = head
             + &console
@@ -44,7 +44,7 @@ impl Banner<'_> {
                 .unwrap_or_default();
         let invitation = join.map_or(String::new(), |(address, token)| {
             format!(
-                "\nTo add a node within a day (more tokens: stonecrop admin token):\n\n  \
+                "\nTo add a node, use this token within one day (`stonecrop admin token` creates more):\n\n  \
                  stonecrop server --node-address HOST:PORT --join {address} \\\n    --token {token} DISK...\n"
             )
         });
@@ -53,8 +53,8 @@ impl Banner<'_> {
             Origin::Kept => format!("{head}Root credentials: see {kept_in}\n"),
             Origin::Generated => format!(
                 "{head}
-These are the root credentials. They are shown this once, and kept in {kept_in}.
-Paste into a shell to use the aws CLI or any SDK:
+These are the root credentials. They are shown only once. They are stored in {kept_in}.
+Paste these lines into a shell to use the aws CLI or any SDK:
 
   export AWS_ENDPOINT_URL={endpoint}
   export AWS_DEFAULT_REGION={region}

@@ -12,8 +12,8 @@ use crate::terminal::plain;
 
 /// Runs the workload against the endpoint and prints the report.
 pub(crate) fn run(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
-    ensure!((1..=10_000).contains(&arguments.concurrency), "--concurrency takes 1 to 10000");
-    ensure!(0 < arguments.part_size, "--part-size takes at least 1");
+    ensure!((1..=10_000).contains(&arguments.concurrency), "--concurrency must be between 1 and 10000");
+    ensure!(0 < arguments.part_size, "--part-size must be at least 1");
     let endpoint = arguments.signing.endpoint(&arguments.endpoint)?;
     let load = load_of(arguments);
     let runtime =
@@ -37,7 +37,7 @@ fn explained(error: s3_client::Error) -> anyhow::Error {
         "NoSuchKey" => "; run `stonecrop bench put` first",
         _ => "",
     };
-    anyhow!("{method} {path} was answered {status}: {} ({}){advice}", plain(&refusal.message), plain(&refusal.code))
+    anyhow!("{method} {path} returned {status}: {} ({}){advice}", plain(&refusal.message), plain(&refusal.code))
 }
 
 fn load_of(arguments: &BenchArguments) -> Load {
@@ -64,7 +64,7 @@ fn load_of(arguments: &BenchArguments) -> Load {
 
 fn print_for_people(report: &Report) {
     let Report { operations, seconds, p50_milliseconds, p99_milliseconds, .. } = report;
-    #[expect(clippy::cast_precision_loss, reason = "a rate for people to read")]
+    #[expect(clippy::cast_precision_loss, reason = "the rate is only displayed")]
     let (rate, mib_rate) = (*operations as f64 / seconds, report.bytes as f64 / seconds / 1024.0 / 1024.0);
     println!(
         "{operations} operations in {seconds:.2} s: {rate:.0} ops/s, {mib_rate:.1} MiB/s, p50 {p50_milliseconds:.2} ms, \

@@ -69,7 +69,7 @@ impl KeptCertificates {
         };
         let read_roots = |path: &PathBuf| {
             let roots = Roots::none().with(read_text(env.files.as_ref(), path)?.as_bytes());
-            roots.with_context(|| format!("the authorities of clients in {path:?} cannot be used"))
+            roots.with_context(|| format!("cannot use the client CA certificates in {path:?}"))
         };
         let client_authorities = config.client_authorities.as_ref().map(read_roots).transpose()?;
         Ok(Self { shown: Arc::new(Certificates::new(certificates)), source, client_authorities, hangup })
@@ -134,7 +134,7 @@ impl ReadFiles {
             let read = env.blocking(move || read(files.as_ref(), &config)).await;
             let failure = read.as_ref().err().map(|error| format!("{error:#}"));
             if let Some(error) = failure.as_ref().filter(|_| failure != self.failure) {
-                tracing::warn!(error, "cannot read the certificates again");
+                tracing::warn!(error, "cannot reload the certificates");
             }
             self.failure = failure;
             if let Some(read) = read.ok().filter(|read| *read != self.read) {
@@ -149,10 +149,13 @@ fn show(shown: &Certificates, read: &[Pair]) {
     match parse(read) {
         Ok(certificates) => {
             shown.replace(certificates);
-            tracing::info!("clients see the certificates that are in the files now");
+            tracing::info!("reloaded the certificates");
         }
         Err(error) => {
-            tracing::error!(error = format!("{error:#}"), "clients go on seeing the former certificates");
+            tracing::error!(
+                error = format!("{error:#}"),
+                "cannot use the new certificates: still serving the previous certificates"
+            );
         }
     }
 }
@@ -182,7 +185,7 @@ fn read(files: &dyn Files, config: &CertificateFiles) -> anyhow::Result<Vec<Pair
         }
     }
     if pairs.is_empty() {
-        bail!("{directory:?} has no {CERTIFICATE} with a {KEY}, and no directory in it has");
+        bail!("{directory:?} and its subdirectories contain no {CERTIFICATE} with a {KEY}");
     }
     Ok(pairs)
 }
@@ -191,7 +194,7 @@ fn read(files: &dyn Files, config: &CertificateFiles) -> anyhow::Result<Vec<Pair
 fn parse(pairs: &[Pair]) -> anyhow::Result<Vec<Certificate>> {
     let certificates = pairs.iter().map(|pair| {
         let read = Certificate::read(pair.certificate.as_bytes(), pair.key.as_bytes());
-        read.with_context(|| format!("the certificate {:?} cannot be used", pair.path))
+        read.with_context(|| format!("cannot use the certificate {:?}", pair.path))
     });
     let certificates: Vec<Certificate> = certificates.collect::<anyhow::Result<_>>()?;
     tell_expiry(&certificates);
@@ -227,7 +230,7 @@ mod tests {
         }
         assert_eq!(read().unwrap().len(), 1);
         write("public.crt");
-        assert!(read().err().unwrap().to_string().contains("private.key"), "half a pair is a mistake");
+        assert!(read().err().unwrap().to_string().contains("private.key"), "a certificate without its key is an error");
         write("private.key");
         let paths: Vec<PathBuf> = read().unwrap().into_iter().map(|pair| pair.path).collect();
         assert_eq!(paths, [root.path().join("public.crt"), root.path().join("b.example/public.crt")]);

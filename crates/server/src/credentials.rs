@@ -49,7 +49,8 @@ fn generate(env: &Env) -> KeyPair {
     env.entropy.fill(&mut random);
     let (name, secret) = random.split_at(17);
     let name: String = name.iter().map(|byte| char::from(ALPHABET[usize::from(byte % 32)])).collect();
-    KeyPair::parse(&format!("STC{name}"), &STANDARD.encode(secret)).expect("made of the right characters")
+    KeyPair::parse(&format!("STC{name}"), &STANDARD.encode(secret))
+        .expect("generated keys contain only valid characters")
 }
 
 fn encode(pair: &KeyPair) -> String {
@@ -57,7 +58,7 @@ fn encode(pair: &KeyPair) -> String {
         access_key: pair.access_key.as_str().to_owned(),
         secret_key: pair.secret_key.expose().to_owned(),
     };
-    toml::to_string(&file).expect("two strings are TOML")
+    toml::to_string(&file).expect("two strings always encode as TOML")
 }
 
 fn decode(bytes: &[u8]) -> Option<KeyPair> {

@@ -19,10 +19,10 @@ pub(crate) const CUT_SHORT: u8 = 130;
 
 /// The exit codes with their descriptions for users.
 pub(crate) const TABLE: [(u8, &str); 4] = [
-    (0, "done, or the answer is yes"),
-    (NO, "refused or failed, or the answer is no, as when a check finds problems"),
-    (WRONG_USE, "wrong flags, variables or files of settings"),
-    (CUT_SHORT, "ended at once by a second Ctrl-C"),
+    (0, "the command succeeded, or the result of a check is positive"),
+    (NO, "the command was refused or failed, or the result of a check is negative"),
+    (WRONG_USE, "the flags, environment variables or configuration files are invalid"),
+    (CUT_SHORT, "a second Ctrl-C ended the process immediately"),
 ];
 
 /// Returns the exit code for the result of a yes-or-no check.

@@ -95,8 +95,8 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
     let mut text = missing_disks(checked)?;
     writeln!(
         text,
-        "{} objects in {} buckets, {} versions that are not current, {} delete markers, {} annotations, {} bytes; {} \
-         stripes with {} shards",
+        "{} objects in {} buckets, {} noncurrent versions, {} delete markers, {} annotations, {} bytes; {} stripes \
+         with {} shards",
         report.objects,
         report.buckets,
         report.noncurrent_versions,
@@ -117,12 +117,12 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
     if 0 < unknown {
         writeln!(
             text,
-            "{unknown} stripes cannot be read without the missing disks, which may have all that they need"
+            "{unknown} stripes cannot be read without the missing disks, which may hold enough shards to recover them"
         )?;
     }
     writeln!(
         text,
-        "missing {}, corrupt {}, on disks that do not answer {}; stripes that cannot be read {}; orphans {}",
+        "shards: missing {}, corrupt {}, unreachable {}; unreadable stripes {}; orphaned shards {}",
         report.missing_shards,
         report.corrupt_shards,
         report.unreachable_shards,
@@ -143,11 +143,11 @@ fn verdict(Checked { report, missing_disks, keys, .. }: &Checked) -> String {
     let (tone, title, advice) = if report.is_clean() && keys.is_clean() {
         return Tone::Good.paint("clean");
     } else if report.is_clean() {
-        (Tone::Bad, "KEYS MISSING", "the shards are intact, and cannot be read without the keys")
+        (Tone::Bad, "KEYS MISSING", "the shards are intact, but cannot be decrypted without the keys")
     } else if 0 < report.lost_stripes {
         (Tone::Bad, "LOST", "the objects above cannot be repaired; restore them from a backup or a replica")
     } else if !missing_disks.is_empty() && !has_damage {
-        (Tone::Fair, "INCOMPLETE", "what is on the disks that are there is intact")
+        (Tone::Fair, "INCOMPLETE", "the data on the available disks is intact")
     } else if 0 < report.unreadable_stripes {
         (Tone::Bad, "UNAVAILABLE", "some objects cannot be read; start the server with all disks and nodes")
     } else if has_damage {
@@ -166,7 +166,7 @@ fn missing_disks(checked: &Checked) -> Result<String, std::fmt::Error> {
     }
     let (missing, all) = (checked.missing_disks.len(), checked.disk_count);
     let title = Tone::Bad.paint(&format!("{missing} of {all} disks are missing"));
-    writeln!(text, "{title}: name their directories, too, or mount them, for a check of everything")?;
+    writeln!(text, "{title}: specify their directories too, or mount them, for a complete check")?;
     for MissingDisk { id, path } in &checked.missing_disks {
         writeln!(text, "  {id:.8}  {}", plain(path))?;
     }
@@ -183,16 +183,18 @@ fn sentence(problem: &Problem) -> String {
                 (false, true) => Tone::Bad.paint("LOST"),
             };
             format!(
-                "{name}: stripe {stripe} of write {write_id} is {fate}: shards missing {missing:?}, corrupt {corrupt:?}, \
-                 on disks that do not answer {unreachable:?}"
+                "{name}: stripe {stripe} of write {write_id} is {fate}: shards missing {missing:?}, corrupt \
+                 {corrupt:?}, unreachable {unreachable:?}"
             )
         }
         Problem::Version { key, version } => {
             let key = plain(key);
-            format!("{key}: version {version} is listed, but not found by its name, or counts its annotations wrong")
+            format!(
+                "{key}: version {version} is listed, but a lookup does not find it or its annotation count is wrong"
+            )
         }
         Problem::Manifest { write_id, key } => {
-            format!("{}: write {write_id} is told differently by the object and by the index of writes", plain(key))
+            format!("{}: the object and the write index disagree about write {write_id}", plain(key))
         }
     }
 }

@@ -63,7 +63,7 @@ impl KeyReport {
         }
         for key in &self.unchecked_keys {
             let advice = "pass --key-file, or run `stonecrop key usage` on the running server";
-            writeln!(text, "the key {} is needed and was not checked: {advice}", plain(key))?;
+            writeln!(text, "the key {} is required but was not checked: {advice}", plain(key))?;
         }
         Ok(text)
     }

@@ -25,7 +25,7 @@ use crate::terminal;
 
 /// The master key, which is used when no named key is requested.
 pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
-    what: "master key of encryption",
+    what: "master encryption key",
     file_name: "encryption-key.toml",
     document: "encryption-key",
     preserves_other_values: true,
@@ -49,7 +49,7 @@ struct MasterKeyFile {
 
 fn encode(key: &MasterKey) -> String {
     let file = MasterKeyFile { master_key: key.encode().as_str().to_owned() };
-    toml::to_string(&file).expect("a string is TOML")
+    toml::to_string(&file).expect("a string always encodes as TOML")
 }
 
 fn decode(bytes: &[u8]) -> Option<MasterKey> {
@@ -85,7 +85,7 @@ fn open_service(env: &Env, config: &KeyServiceConfig, shared: &[u8]) -> anyhow::
             let authorities = authorities.map(|text| text.as_bytes().to_vec()).or(shared);
             let (address, mount, token_file) = (address.clone(), mount.clone(), token_file.clone());
             let config = VaultConfig { address, mount, token_file, authorities };
-            Ok(Arc::new(Vault::new(env, config).context("the settings of the Vault cannot be used")?))
+            Ok(Arc::new(Vault::new(env, config).context("cannot use the Vault settings")?))
         }
     }
 }
@@ -99,7 +99,7 @@ pub(crate) fn local_keys(env: &Env, config: Option<&KeyServiceConfig>) -> anyhow
     match config {
         Some(KeyServiceConfig::File(path)) => {
             let text = read_text(env.files.as_ref(), path)?;
-            Ok(KeyFile::parse(&text).with_context(|| format!("the key file {path:?} cannot be used"))?.keys)
+            Ok(KeyFile::parse(&text).with_context(|| format!("cannot use the key file {path:?}"))?.keys)
         }
         Some(KeyServiceConfig::Keys(keys)) => Ok(keys.clone()),
         Some(KeyServiceConfig::Vault { .. }) | None => Ok(BTreeMap::new()),
@@ -116,14 +116,14 @@ pub(crate) fn read_text(files: &dyn Files, path: &Path) -> anyhow::Result<Zeroiz
     let file = files.open(path, OpenMode::Read).with_context(reading)?;
     let size = file.size().with_context(reading)?;
     if FILE_SIZE_MAX < size {
-        bail!("{path:?} is too large for what it should be");
+        bail!("{path:?} is larger than the limit of 1 MiB");
     }
     let mut bytes = vec![0; usize::try_from(size).with_context(reading)?];
     file.read_exact_at(&mut bytes, 0).with_context(reading)?;
     if matches!(bytes[..], [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [_, 0, ..] | [0, _, ..]) {
         bail!("{path:?} is in UTF-16: save it as UTF-8");
     }
-    Ok(Zeroizing::new(String::from_utf8(bytes).map_err(|_| anyhow::anyhow!("{path:?} is not text"))?))
+    Ok(Zeroizing::new(String::from_utf8(bytes).map_err(|_| anyhow::anyhow!("{path:?} is not UTF-8 text"))?))
 }
 
 /// Runs `stonecrop key`.
@@ -151,7 +151,10 @@ pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
         terminal::print_json(&json!({ "key": name, "file": file }))?;
     } else {
         let file = terminal::plain(&file);
-        terminal::print(&format!("The key {name} is in {file}. Keep a copy: what it encrypts is lost without it.\n"));
+        terminal::print(&format!(
+            "The key {name} is stored in {file}. Back up this file: objects encrypted with the key are unreadable \
+             without it.\n"
+        ));
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -188,11 +191,11 @@ fn lock(files: &dyn Files, path: &Path) -> anyhow::Result<Box<dyn FileLock>> {
         }
         std::thread::sleep(LOCK_PAUSE);
     }
-    bail!("another process has locked it")
+    bail!("another process has locked the file")
 }
 
 /// Removes the permissions of others. The group keeps its access, because the server may read the file through it.
-#[expect(clippy::disallowed_methods, reason = "`Files` has no permissions")]
+#[expect(clippy::disallowed_methods, reason = "`Files` has no methods for permissions")]
 fn hide_from_others(path: &Path) -> std::io::Result<()> {
     let mode = std::fs::metadata(path)?.permissions().mode();
     let hidden = mode & !0o007;

@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &LoginArguments) -> anyhow::Result<ExitCode> {
 async fn wait_for_grant(arguments: &LoginArguments) -> anyhow::Result<Grant> {
     let (env, url) = (Env::real(), arguments.url.trim_end_matches('/').trim_end_matches("/console"));
     if !config::is_confidential(url) {
-        bail!(config::Error::Together("a login needs an https:// address, or an http:// one of this machine"));
+        bail!(config::Error::Together("login requires an https:// address, or an http:// address of this machine"));
     }
     let roots = match arguments.ca_bundle.as_deref().filter(|path| !path.is_empty()) {
         Some(path) => Roots::of_system().with(read_text(env.files.as_ref(), Path::new(path))?.as_bytes())?,
@@ -65,7 +65,7 @@ async fn wait_for_grant(arguments: &LoginArguments) -> anyhow::Result<Grant> {
             return Ok(grant);
         }
     }
-    bail!("nobody has entered the code within ten minutes")
+    bail!("the login timed out: the code was not entered within ten minutes")
 }
 
 async fn ask(client: &Client, url: &str, login: &TerminalLogin) -> anyhow::Result<Option<Grant>> {
@@ -74,8 +74,8 @@ async fn ask(client: &Client, url: &str, login: &TerminalLogin) -> anyhow::Resul
     let answer = client.ask(request, LIMITS).await.with_context(|| format!("cannot reach {url}"))?;
     match answer.status() {
         StatusCode::NO_CONTENT => Ok(None),
-        StatusCode::OK => serde_json::from_slice(answer.body()).map(Some).context("the answer is not understood"),
-        status => bail!("{url} answers {status}: give the address of the console, which usually has port 9001"),
+        StatusCode::OK => serde_json::from_slice(answer.body()).map(Some).context("cannot parse the response"),
+        status => bail!("{url} returned {status}: specify the address of the console, which usually uses port 9001"),
     }
 }
 

@@ -34,17 +34,17 @@ const SYNONYMS: [(&str, &str); 7] = [
     ("anonymous public", "anonymous set public"),
 ];
 
-/// Stonecrop's client in the place of MinIO's, for init jobs and health checks.
+/// Run Stonecrop's client in place of MinIO's, for init jobs and health checks.
 #[derive(Debug, Parser)]
 #[command(name = "mc", version = concat!("(stonecrop) ", env!("CARGO_PKG_VERSION")), args_override_self = true)]
 #[command(max_term_width = 100)]
 enum Mc {
-    /// Wait until a server takes reads and writes.
+    /// Wait until a server accepts reads and writes.
     Ready(With<Ready>),
-    /// Tell or set what anybody may do with a bucket.
+    /// Show or set anonymous access to a bucket.
     #[command(subcommand)]
     Anonymous(Anonymous),
-    /// Have a bucket keep versions.
+    /// Configure versioning for a bucket.
     #[command(subcommand)]
     Version(Version),
     #[command(flatten)]
@@ -55,42 +55,42 @@ enum Mc {
 
 #[derive(Debug, Args)]
 struct Ready {
-    /// The server; `local` is port 9000 of this machine.
+    /// Select the server by its alias. `local` is port 9000 of this machine.
     alias: String,
-    /// Wait for reads only.
+    /// Wait only until the server accepts reads.
     #[arg(long)]
     cluster_read: bool,
-    /// Wait until the cluster can do without this node.
+    /// Wait until this node can be stopped safely.
     #[arg(long, conflicts_with = "cluster_read")]
     maintenance: bool,
 }
 
 #[derive(Debug, Subcommand)]
 enum Anonymous {
-    /// Set what anybody may do.
+    /// Set the permissions of anonymous users.
     Set(With<Grant>),
-    /// Tell it.
+    /// Show the permissions of anonymous users.
     Get(With<Target>),
 }
 
 #[derive(Debug, Subcommand)]
 enum Version {
-    /// Keep what is overwritten and deleted.
+    /// Enable versioning, which keeps overwritten and deleted objects.
     Enable(With<Target>),
 }
 
 #[derive(Debug, Args)]
 struct Grant {
-    /// `download` (list and read), `upload` (write and delete), `public` (both) or `none`.
+    /// Grant `download` (list and read), `upload` (write and delete), `public` (both) or `none`.
     #[arg(hide_possible_values = true)]
     permission: Openness,
-    /// ALIAS/BUCKET, perhaps with a prefix.
+    /// Specify the bucket as ALIAS/BUCKET, optionally with a prefix.
     place: String,
 }
 
 #[derive(Debug, Args)]
 struct Target {
-    /// ALIAS/BUCKET.
+    /// Specify the bucket as ALIAS/BUCKET.
     place: String,
 }
 
@@ -137,7 +137,7 @@ pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
             }
             ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::WholePath).await.map(done),
             ShellCommand::Rm(With { own, .. }) if (own.recursive || own.versions) && !own.force && !own.dry_run => {
-                Err(cli::Error::Usage("mc needs --force for rm --recursive and rm --versions"))
+                Err(cli::Error::Usage("mc requires --force for rm --recursive and rm --versions"))
             }
             ShellCommand::Rm(With { own, .. }) => {
                 let options = RemoveOptions { includes_named_object: true, ..remove_options(&own) };
@@ -146,8 +146,8 @@ pub(crate) fn run(words: Vec<OsString>) -> anyhow::Result<ExitCode> {
             other => carry_out(shell, other).await,
         }),
         Mc::Other(words) => bail!(
-            "this mc is Stonecrop's, and has no command {:?}: `mc --help` lists those that it has. Users, policies and \
-             settings of buckets are made by `stonecrop server --provision FILE`",
+            "Stonecrop's mc has no command {:?}: `mc --help` lists the supported commands. Create users, policies and \
+             bucket settings with `stonecrop server --provision FILE`",
             words[0]
         ),
     }

@@ -56,24 +56,25 @@ fn text_of(standing: &Standing, took_over: bool) -> Result<String, std::fmt::Err
     let Standing { node, cluster_id, newest: (term, index), decided, voters, members } = standing;
     let mut text = String::new();
     writeln!(text, "node {} of cluster {cluster_id:032x}", node.0)?;
-    writeln!(text, "newest entry of its log: term {term}, index {index}; known to be decided: up to {decided}")?;
+    writeln!(text, "last Raft log entry: term {term}, index {index}; last known committed index: {decided}")?;
     for (id, address) in members {
-        let votes = if voters.contains(id) { "votes" } else { "follows" };
+        let votes = if voters.contains(id) { "voter" } else { "non-voter" };
         let itself = if *id == node.0 { ", this node" } else { "" };
         writeln!(text, "  node {id}, {address}: {votes}{itself}")?;
     }
     if took_over {
         writeln!(
             text,
-            "Node {} decides alone from its next start on, and the others follow it: start it, then those that are left.\n\
-             Remove the lost ones with `stonecrop admin node remove`, and never start them again.",
+            "Node {} is the only voter from its next start. Start it first, and then the other remaining nodes.\n\
+             Remove the lost nodes with `stonecrop admin node remove`, and never start them again.",
             node.0
         )?;
     } else {
         writeln!(
             text,
-            "If most of those that vote are lost for good, stop all nodes that are left, look at each of them in this way,\n\
-             and use --take-over on the one with the highest term, and among those the highest index: what it lacks is gone."
+            "If a majority of the voters is permanently lost, stop the remaining nodes and run `recover` on each.\n\
+             Use --take-over on the node with the highest term. Among equal terms, choose the highest index.\n\
+             Log entries that the chosen node lacks are lost."
         )?;
     }
     Ok(text)

@@ -45,7 +45,7 @@ pub(crate) fn run(arguments: ReplicateArguments) -> anyhow::Result<ExitCode> {
     } = arguments;
     match command {
         None => {
-            let (bucket, site) = bucket.zip(site).expect("they are required without a subcommand");
+            let (bucket, site) = bucket.zip(site).expect("the bucket and the site are required without a subcommand");
             let options = ReplicateOptions {
                 to,
                 keeps_deleted: keep_deleted,

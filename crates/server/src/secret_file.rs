@@ -29,7 +29,7 @@ pub(crate) struct SecretFile<T> {
 pub(crate) enum Error {
     #[error("cannot {operation} the {what} in {path:?}: {reason}")]
     Io { what: &'static str, operation: &'static str, path: PathBuf, reason: io::Error },
-    #[error("{path:?} is damaged: restore the {what} from another storage directory or a backup")]
+    #[error("{path:?} is corrupt: restore the {what} from another storage directory or a backup")]
     Damaged { what: &'static str, path: PathBuf },
 }
 

@@ -53,13 +53,16 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     logging::start(config.log.log_format, config.log.filter())?;
     let MinioVariables { read, unknown, certificates, .. } = &config.minio;
     if let Some(directory) = certificates {
-        tracing::info!(?directory, "TLS uses the certificates of MinIO; `--certs-dir off` serves plain HTTP");
+        tracing::info!(?directory, "using MinIO's certificates for TLS; `--certs-dir off` serves plain HTTP");
     }
     if !read.is_empty() {
-        tracing::info!(variables = read.join(" "), "variables of MinIO count where nothing else is set");
+        tracing::info!(
+            variables = read.join(" "),
+            "using MinIO environment variables for settings that are not set otherwise"
+        );
     }
     if !unknown.is_empty() {
-        tracing::warn!(variables = unknown.join(" "), "these settings of MinIO mean nothing here");
+        tracing::warn!(variables = unknown.join(" "), "unsupported MinIO environment variables ignored");
     }
     for UnknownVariable { name, similar } in &config.unknown_variables {
         tracing::warn!(variable = name.as_str(), similar = similar.as_deref(), "unknown environment variable ignored");
@@ -78,7 +81,7 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     ManuallyDrop::new(runtime).block_on(async {
         let upkeep = keep_metrics(&env, metrics.clone());
         while serve(env.clone(), config.clone(), metrics.clone(), resources).await? == End::Again {
-            tracing::warn!("the disks take metadata again: starting anew with what they have");
+            tracing::warn!("the disks accept metadata writes again: restarting from the stored state");
         }
         upkeep.abort();
         anyhow::Ok(())
@@ -134,7 +137,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         opened = open(&env, &config, &authorities, resources) => opened?,
         // A start may wait for other nodes. It is safe to interrupt, because the next start resumes it.
         () = signals.end() => {
-            tracing::info!("stopped before the start was complete");
+            tracing::info!("stopped before startup was complete");
             return Ok(End::Asked);
         }
     };
@@ -193,7 +196,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     });
 
     let (shutdown, answered) = (CancellationToken::new(), CancellationToken::new());
-    tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resources");
+    tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resource limits");
     let replication = env.spawn.task("sites", frontend.sites.clone().run());
     let uses = note_uses(&env, directory, &shutdown);
     let shadows = sweep_shadows(&env, stack.store.clone(), &shutdown);
@@ -215,7 +218,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         failure = stack.cluster.failed() => (Some(failure), End::Asked),
         () = stack.cluster.writable_again() => (None, End::Again),
     };
-    tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process at once");
+    tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process immediately");
     if end == End::Asked {
         supervisor::stopping();
         stack.cluster.announce_stop();
@@ -238,11 +241,13 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     drop(deliveries.join().await);
     let closed = stack.close().await;
     if let Some(failure) = failed {
-        return Err(failure).context("this node can serve nobody any more: start it again");
+        return Err(failure).context("this node can no longer serve requests: restart it");
     }
     match end {
         // Write errors are expected here, because the disks were not writable.
-        End::Again => drop(closed.inspect_err(|error| tracing::debug!(%error, "closed as it was"))),
+        End::Again => drop(closed.inspect_err(
+            |error| tracing::debug!(%error, "ignored an error while closing the storage for the restart"),
+        )),
         End::Asked => closed?,
     }
     tracing::info!("stopped");
@@ -309,7 +314,7 @@ async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
 async fn carry_out(plan: &Plan, env: &Env, stack: &Stack, directory: &Directory) {
     match plan.carry_out(env, &stack.store, stack.cluster.consensus(), directory).await {
         Ok(left) => left.iter().for_each(|sentence| tracing::warn!("{sentence}")),
-        Err(error) => tracing::error!("{:#}: the next start goes on with it", anyhow::Error::from(error)),
+        Err(error) => tracing::error!("{:#}: provisioning continues at the next start", anyhow::Error::from(error)),
     }
 }
 
@@ -319,7 +324,8 @@ async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
         if frontend.is_public(bucket).await == Some(true) {
             tracing::warn!(
                 bucket,
-                "the plan says private, but the bucket is public: `stonecrop public … none` closes it"
+                "the provisioning plan declares the bucket private, but it is public: revoke the access with \
+                 `stonecrop public … none`"
             );
         }
     }
@@ -342,7 +348,7 @@ fn keep_metrics(env: &Env, metrics: Metrics) -> env::Task {
 
 async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
     let listening = TcpListener::bind(address).await;
-    listening.with_context(|| format!("cannot listen on {address}, choose another with {flag}"))
+    listening.with_context(|| format!("cannot listen on {address}, choose another address with {flag}"))
 }
 
 fn stack_config(config: &Config, resources: Resources) -> StackConfig {

@@ -131,7 +131,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> cli::Resu
         ShellCommand::Du(With { own, .. }) if own.is_own => shell.past().own_usage(&own.places, own.depth).await?,
         ShellCommand::Du(With { own, .. }) => shell.usage(&own.places, own.depth).await?,
         ShellCommand::Put(With { own, .. }) => {
-            let (target, source) = own.places.split_last().ok_or(cli::Error::Usage("name the object to write"))?;
+            let (target, source) = own.places.split_last().ok_or(cli::Error::Usage("specify the object to write"))?;
             shell.put(source.first().map(String::as_str), target).await?;
         }
         ShellCommand::Find(With { own, .. }) => {
@@ -193,7 +193,7 @@ async fn change(shell: &Shell, command: ShellCommand) -> cli::Result<()> {
             AliasAction::List => shell.list_aliases(),
             AliasAction::Remove { name } => shell.remove_alias(&name),
         },
-        other => unreachable!("{other:?} is carried out before"),
+        other => unreachable!("{other:?} is handled by the caller"),
     }
 }
 
@@ -251,7 +251,7 @@ pub(crate) async fn copy(
 ) -> cli::Result<()> {
     let (is_recursive, mode, filter) = (own.recursive, mode(own.dry_run), filter(own.filter));
     let options = CopyOptions { is_recursive, afterwards, folder_names, mode, filter };
-    let (target, sources) = own.places.split_last().ok_or(cli::Error::Usage("name a source and a target"))?;
+    let (target, sources) = own.places.split_last().ok_or(cli::Error::Usage("specify a source and a target"))?;
     shell.telling(own.verbose).copy(sources, target, &options).await
 }
 

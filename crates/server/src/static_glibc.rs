@@ -3,7 +3,7 @@
 //! glibc would load the modules listed in `/etc/nsswitch.conf` (`myhostname`, `resolve`, `mdns4_minimal`). They were
 //! built for the machine's own glibc and may crash with another version. `files` and `dns` are built in since 2.34.
 
-#![expect(unsafe_code, reason = "glibc has no other way to choose them")]
+#![expect(unsafe_code, reason = "glibc has no other way to select the resolvers")]
 
 use std::ffi::{c_char, c_int};
 

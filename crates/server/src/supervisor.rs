@@ -9,12 +9,12 @@ use sd_notify::NotifyState;
 
 /// Reports that the server is ready. This completes `systemctl start` for a unit with `Type=notify`.
 pub(crate) fn ready(url: &str) {
-    notify(&[NotifyState::Ready, NotifyState::Status(&format!("serves S3 on {url}"))]);
+    notify(&[NotifyState::Ready, NotifyState::Status(&format!("serving S3 on {url}"))]);
 }
 
 /// Reports that the server is shutting down.
 pub(crate) fn stopping() {
-    notify(&[NotifyState::Stopping, NotifyState::Status("finishes requests in progress")]);
+    notify(&[NotifyState::Stopping, NotifyState::Status("finishing requests in progress")]);
 }
 
 /// Notifies the service manager. Does nothing without `NOTIFY_SOCKET`.
@@ -39,6 +39,6 @@ pub(crate) fn write_url(path: &Path, url: &str) {
         file.write_all(format!("{url}\n").as_bytes())
     });
     if let Err(error) = written {
-        tracing::warn!(?path, %error, "cannot write the file of --url-file");
+        tracing::warn!(?path, %error, "cannot write the file given by --url-file");
     }
 }

@@ -51,7 +51,10 @@ impl Warnings {
         let mut found = self.missing_keys.warnings();
         match self.directory.check_seal().await {
             Err(identity::Error::OtherRootSecret) => {
-                found.push("this node has another root secret than the cluster (restart it with that one)".to_owned());
+                found.push(
+                    "this node's root secret differs from the cluster's (restart the node with the cluster's secret)"
+                        .to_owned(),
+                );
             }
             checked => checked?,
         }
@@ -62,11 +65,11 @@ impl Warnings {
         let identities = self.frontend.sites.failing_identities().await?;
         let buckets = self.frontend.sites.failures().await?;
         let identities = identities.into_iter().map(|(site, reason)| {
-            format!("replication of identities to the site {site} fails ({})", shortened(&reason))
+            format!("replication of identities to site {site} is failing ({})", shortened(&reason))
         });
         let buckets = buckets.into_iter().map(|failure| {
             let reason = shortened(&failure.reason);
-            format!("replication of {} to the site {} fails ({reason})", failure.bucket, failure.site)
+            format!("replication of {} to site {} is failing ({reason})", failure.bucket, failure.site)
         });
         Ok(identities.chain(buckets).collect())
     }
@@ -74,7 +77,7 @@ impl Warnings {
     async fn targets(&self) -> anyhow::Result<Vec<String>> {
         let failures = self.notifier.status().await?.into_iter().filter_map(|(name, status)| {
             let (reason, waiting) = (shortened(&status.backlog.error?), status.backlog.count);
-            (0 < waiting).then(|| format!("the notification target {name} fails ({reason})"))
+            (0 < waiting).then(|| format!("notification target {name} is failing ({reason})"))
         });
         Ok(failures.collect())
     }
@@ -96,11 +99,15 @@ impl Warnings {
             }
             has_backup |= newest.is_some();
             if let Some(age) = newest.filter(|age| limit < *age) {
-                overdue.push(format!("the backup of {} is overdue (the last is {} old)", bucket.name, span(age)));
+                overdue.push(format!(
+                    "the backup of {} is overdue (the last backup is {} old)",
+                    bucket.name,
+                    span(age)
+                ));
             }
         }
         if self.backup_age_max.is_some() && !has_backup && limit < ages.oldest_bucket {
-            overdue.push("a backup is overdue (no bucket has one)".to_owned());
+            overdue.push("a backup is overdue (no bucket has a backup)".to_owned());
         }
         Ok(overdue)
     }

@@ -7,12 +7,12 @@ use crate::terminal::{Column, Table, Tone};
 
 pub(super) fn of(activity: &Activity) -> String {
     let Requests { count, refused, failed, p99_milliseconds } = activity.hour;
-    let p99 = p99_milliseconds.map(|p99| format!("; p99 to the first byte {p99:.1} ms")).unwrap_or_default();
+    let p99 = p99_milliseconds.map(|p99| format!("; p99 time to first byte {p99:.1} ms")).unwrap_or_default();
     let growth = match activity.growth {
-        None => "not known until this node has seen all disks for ten minutes".to_owned(),
+        None => "unknown until this node has observed all disks for ten minutes".to_owned(),
         Some(Growth { measured_seconds, bytes_per_day, days_until_full }) => {
             let full = days_until_full.map(|days| format!("; full in {days} days")).unwrap_or_default();
-            format!("{} a day in the last {}{full}", bytes(bytes_per_day), span(measured_seconds))
+            format!("{} per day over the last {}{full}", bytes(bytes_per_day), span(measured_seconds))
         }
     };
     format!(
@@ -22,10 +22,10 @@ pub(super) fn of(activity: &Activity) -> String {
 }
 
 pub(super) fn certificates(Certificates { certificates }: &Certificates) -> String {
-    let mut table = Table::new([Column::Left("EXPIRES"), Column::Left("FROM"), Column::Left("NAMES")]);
+    let mut table = Table::new([Column::Left("EXPIRES"), Column::Left("SOURCE"), Column::Left("NAMES")]);
     for Certificate { names, expires, acme, .. } in certificates {
         let source = if *acme { "ACME" } else { "files" };
         table.row([day(*expires), source.to_owned(), names.join(" ")].map(|cell| (cell, Tone::Plain)));
     }
-    if certificates.is_empty() { "this node speaks plain HTTP\n".to_owned() } else { table.text() }
+    if certificates.is_empty() { "this node serves plain HTTP\n".to_owned() } else { table.text() }
 }

@@ -14,7 +14,7 @@ use crate::keys::read_text;
 
 /// The error message for missing credentials.
 const LACKING: &str =
-    "no credentials are given: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the root credentials";
+    "no credentials were given: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the root credentials";
 
 /// Reads the credentials file whose path the server reports. The server reports it only to local clients, and the
 /// file's permissions control access.
@@ -27,7 +27,7 @@ pub(super) async fn find(asking: &Session) -> anyhow::Result<KeyPair> {
     })?;
     let path = PathBuf::from(read::<CredentialsFile>(&answer)?.file);
     let text = read_text(asking.env.files.as_ref(), &path).with_context(lacking)?;
-    (ROOT.decode)(text.as_bytes()).with_context(|| format!("{path:?} is damaged")).with_context(lacking)
+    (ROOT.decode)(text.as_bytes()).with_context(|| format!("{path:?} is corrupt")).with_context(lacking)
 }
 
 /// Returns the root credentials from the server's environment variables, which are set in its container.

@@ -19,20 +19,20 @@ impl Iam<'_> {
     /// Calls `action` and returns the whole response document.
     pub(super) async fn call(self, action: &str, parameters: Parameters<'_>) -> anyhow::Result<Element> {
         // IAM takes an empty name to mean the caller, so `key create "$UNSET"` would create a key for the root user.
-        ensure!(!parameters.contains(&("UserName", "")), "the name of the user is empty");
+        ensure!(!parameters.contains(&("UserName", "")), "the user name is empty");
         let mut form = format!("Action={action}&Version=2010-05-08");
         form.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
         let called = async { Connection::open(&self.0.env, &self.0.endpoint).await?.call_iam(form).await };
         match self.0.in_time(called).await? {
             Ok(answer) => {
-                Element::parse(&answer.body, &format!("{action}Response")).ok().context("the answer is not understood")
+                Element::parse(&answer.body, &format!("{action}Response")).ok().context("cannot parse the response")
             }
             Err(Error::Refused { status, body, .. }) => match Element::parse(body.as_bytes(), "ErrorResponse") {
                 Ok(refusal) => {
                     bail!("{} ({})", plain(&text(&refusal, "Error/Message")), plain(&text(&refusal, "Error/Code")))
                 }
                 Err(_) if body.is_empty() => {
-                    bail!("{} has no IAM ({status}): give --endpoint the S3 address", self.0.url)
+                    bail!("{} does not serve the IAM API ({status}): set --endpoint to the S3 address", self.0.url)
                 }
                 Err(_) => bail!("{} ({status})", plain(&body)),
             },

@@ -72,7 +72,11 @@ async fn user(iam: Iam<'_>, action: &UserAction) -> anyhow::Result<Reply> {
     Ok(match action {
         UserAction::Create { name } => {
             iam.call("CreateUser", &[("UserName", name)]).await?;
-            Reply::done("user", name, &format!("is made: `stonecrop admin key create {name}` makes a key"))
+            Reply::done(
+                "user",
+                name,
+                &format!("was created: run `stonecrop admin key create {name}` to create an access key"),
+            )
         }
         UserAction::List => Reply::table(
             "users",
@@ -93,7 +97,7 @@ async fn user(iam: Iam<'_>, action: &UserAction) -> anyhow::Result<Reply> {
                 iam.call("RemoveUserFromGroup", &[("UserName", name), ("GroupName", &group)]).await?;
             }
             remove_holder(iam, "User", name).await?;
-            Reply::done("user", name, "is removed")
+            Reply::done("user", name, "was removed")
         }
     })
 }
@@ -103,7 +107,7 @@ async fn group(iam: Iam<'_>, action: &GroupAction) -> anyhow::Result<Reply> {
     Ok(match action {
         GroupAction::Create { name } => {
             iam.call("CreateGroup", &[("GroupName", name)]).await?;
-            Reply::done("group", name, "is made")
+            Reply::done("group", name, "was created")
         }
         GroupAction::List => Reply::table(
             "groups",
@@ -116,16 +120,16 @@ async fn group(iam: Iam<'_>, action: &GroupAction) -> anyhow::Result<Reply> {
         }
         GroupAction::AddUser { group, user } => {
             iam.call("AddUserToGroup", &[("GroupName", group), ("UserName", user)]).await?;
-            Reply::done("user", user, &format!("is in group {group}"))
+            Reply::done("user", user, &format!("was added to group {group}"))
         }
         GroupAction::RemoveUser { group, user } => {
             iam.call("RemoveUserFromGroup", &[("GroupName", group), ("UserName", user)]).await?;
-            Reply::done("user", user, &format!("has left group {group}"))
+            Reply::done("user", user, &format!("was removed from group {group}"))
         }
         GroupAction::Remove { name } => {
-            ensure!(members(name).await?.is_empty(), "the group has members: take them out with `remove-user` first");
+            ensure!(members(name).await?.is_empty(), "the group has members: remove them with `remove-user` first");
             remove_holder(iam, "Group", name).await?;
-            Reply::done("group", name, "is removed")
+            Reply::done("group", name, "was removed")
         }
     })
 }
@@ -155,14 +159,14 @@ async fn policy(iam: Iam<'_>, action: &PolicyAction) -> anyhow::Result<Reply> {
     Ok(match action {
         PolicyAction::Create { name, file } => {
             iam.call("CreatePolicy", &[("PolicyName", name), ("PolicyDocument", &read(file)?)]).await?;
-            Reply::done("policy", name, "is made")
+            Reply::done("policy", name, "was created")
         }
         PolicyAction::Update { name, file } => {
             let (document, arn) = (read(file)?, policy_arn(iam, name).await?);
             let parameters = [("PolicyArn", &*arn), ("PolicyDocument", &document), ("SetAsDefault", "true")];
             trim_versions(iam, &arn, VERSIONS_MAX - 2).await?;
             iam.call("CreatePolicyVersion", &parameters).await?;
-            Reply::done("policy", name, "has the new document")
+            Reply::done("policy", name, "was updated")
         }
         PolicyAction::List => Reply::table(
             "policies",
@@ -179,11 +183,11 @@ async fn policy(iam: Iam<'_>, action: &PolicyAction) -> anyhow::Result<Reply> {
         }
         PolicyAction::Attach { name, holder } => {
             change_attachment(iam, "Attach", name, holder).await?;
-            Reply::done("policy", name, "is attached")
+            Reply::done("policy", name, "was attached")
         }
         PolicyAction::Detach { name, holder } => {
             change_attachment(iam, "Detach", name, holder).await?;
-            Reply::done("policy", name, "is detached")
+            Reply::done("policy", name, "was detached")
         }
         PolicyAction::Remove { name } => {
             let arn = policy_arn(iam, name).await?;
@@ -192,7 +196,7 @@ async fn policy(iam: Iam<'_>, action: &PolicyAction) -> anyhow::Result<Reply> {
             ensure!(count == "0", "the policy is attached: detach it first");
             trim_versions(iam, &arn, 0).await?;
             iam.call("DeletePolicy", &[("PolicyArn", &arn)]).await?;
-            Reply::done("policy", name, "is removed")
+            Reply::done("policy", name, "was removed")
         }
     })
 }
@@ -202,7 +206,7 @@ async fn policy_arn(iam: Iam<'_>, name: &str) -> anyhow::Result<String> {
     let all = iam.list("ListPolicies", &[], "Policies", ["PolicyName", "Arn"]).await?;
     let named = all.into_iter().filter(|row| row.iter().any(|text| text == name)).map(|[_, arn]| arn);
     let found = named.min_by_key(|arn| arn.starts_with("arn:aws:iam::aws:"));
-    found.with_context(|| format!("there is no policy {name:?}: see `stonecrop admin policy list`"))
+    found.with_context(|| format!("the policy {name:?} does not exist: see `stonecrop admin policy list`"))
 }
 
 /// Deletes all versions of a policy except the default version and the `kept` newest others.
@@ -231,7 +235,7 @@ async fn key(iam: Iam<'_>, action: &AccessKeyAction) -> anyhow::Result<Reply> {
             let answer = iam.call("CreateAccessKey", &[("UserName", user)]).await?;
             let member = |name| text(&answer, &format!("CreateAccessKeyResult/AccessKey/{name}"));
             let (key, secret) = (member("AccessKeyId"), member("SecretAccessKey"));
-            let text = format!("access key  {key}\nsecret key  {secret}\nThe secret key is shown only now.\n");
+            let text = format!("access key  {key}\nsecret key  {secret}\nThe secret key is shown only once.\n");
             Reply { json: json!({ "user": user, "access_key": key, "secret_key": secret }), text }
         }
         AccessKeyAction::List { user } => {
@@ -246,7 +250,7 @@ async fn key(iam: Iam<'_>, action: &AccessKeyAction) -> anyhow::Result<Reply> {
         }
         AccessKeyAction::Remove { user, key } => {
             iam.call("DeleteAccessKey", &[("UserName", user), ("AccessKeyId", key)]).await?;
-            Reply::done("key", key, "is removed")
+            Reply::done("key", key, "was removed")
         }
     })
 }

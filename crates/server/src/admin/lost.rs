@@ -13,8 +13,8 @@ use crate::cli::AdminArguments;
 use crate::exit;
 use crate::terminal::{self, plain};
 
-const INCOMPLETE: &str = "The list is incomplete: repair has not examined all objects that cannot be read.\n\
-                          Bring back or replace the missing disks, and run `stonecrop admin heal start --wait`.";
+const INCOMPLETE: &str = "The list is incomplete: repair has not examined all unreadable objects.\n\
+                          Reconnect or replace the missing disks, and run `stonecrop admin heal start --wait`.";
 
 /// Prints one line for each version. The advice goes to standard error.
 pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
@@ -52,7 +52,9 @@ fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {
 pub(super) fn summary(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
     let mut out = names(unreadable)?;
     if unreadable.lost {
-        out.push_str("Copies that share this data are not counted. `stonecrop admin heal lost` lists every version.\n");
+        out.push_str(
+            "The count excludes copies that share this data. `stonecrop admin heal lost` lists every version.\n",
+        );
     }
     Ok(out + &advice(unreadable))
 }
@@ -60,7 +62,7 @@ pub(super) fn summary(unreadable: &Unreadable) -> Result<String, std::fmt::Error
 fn names(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     for object in &unreadable.objects {
-        writeln!(out, "  {}: {object}", if unreadable.lost { "lost" } else { "cannot be read now" })?;
+        writeln!(out, "  {}: {object}", if unreadable.lost { "lost" } else { "unavailable" })?;
     }
     Ok(out)
 }
@@ -72,7 +74,7 @@ fn advice(unreadable: &Unreadable) -> String {
             .to_owned();
     }
     format!(
-        "The missing shards may be on: {}.\nBring these disks back, or replace those that will not return.\n",
+        "The missing shards may be on: {}.\nReconnect these disks, or replace them if they have failed permanently.\n",
         unreadable.absent_disks.join(", ")
     )
 }

@@ -88,7 +88,8 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
         parity::confirm_another_disk(session, crate::shell::consent_on_terminal(*yes), "Add the disk?").await?;
     }
     if let AdminCommand::Token = command {
-        parity::confirm_another_disk(session, cli::Consent::AskOnTerminal, "Make a token for more nodes?").await?;
+        parity::confirm_another_disk(session, cli::Consent::AskOnTerminal, "Create a join token for more nodes?")
+            .await?;
     }
     let mut answer = session.ask(command).await?;
     if let AdminCommand::SafeToStop { node: None } = command {

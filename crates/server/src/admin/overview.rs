@@ -17,7 +17,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     match &seen.verdict {
         Some(verdict) => writeln!(out, "{}", judged(&verdict.sentence, &verdict.state))?,
-        None => writeln!(out, "survives the loss of {}", seen.survives)?,
+        None => writeln!(out, "tolerates the loss of {}", seen.survives)?,
     }
     if let Some(unreadable) = &seen.unreadable {
         out.push_str(&lost::summary(unreadable)?);
@@ -26,32 +26,38 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     for warning in seen.verdict.iter().flat_map(|verdict| verdict.warnings.iter().skip(1)) {
         writeln!(out, "{}: {warning}", Tone::Fair.paint("warning"))?;
     }
-    let leader = seen.leader.map_or("nobody leads".to_owned(), |node| format!("node {node} leads"));
-    writeln!(out, "cluster {}, {}; {leader}", seen.cluster, seen.profile)?;
+    let leader = seen.leader.map_or("no leader".to_owned(), |node| format!("leader: node {node}"));
+    writeln!(out, "cluster {}, erasure coding {}; {leader}", seen.cluster, seen.profile)?;
     if let Some(Capacity { used, available }) = seen.capacity {
-        writeln!(out, "objects have {}, and {} still fit", bytes(used), bytes(available))?;
+        writeln!(out, "objects have {} of data; {} of capacity is available", bytes(used), bytes(available))?;
     }
-    let groups = seen.groups;
-    let open = if seen.is_repair_blocked_by_loss() { "incomplete" } else { "being rebuilt" };
-    match (seen.slots_moving, seen.slots_rebuilding, seen.slots_vacant) {
-        (0, 0, 0) => writeln!(out, "{groups} groups, all where they belong")?,
-        (moving, rebuilding, vacant) => {
-            writeln!(out, "{groups} groups; slots: {moving} moving, {rebuilding} {open}, {vacant} without a disk")?
-        }
-    }
-    work(&mut out, "healing", "STOPPED by an operator", &seen.heal)?;
-    work(&mut out, "moving", "PAUSED by an operator", &seen.rebalance)?;
+    writeln!(out, "data placement: {}", placement(seen))?;
+    work(&mut out, "repair", "STOPPED by an operator", &seen.heal)?;
+    work(&mut out, "rebalancing", "PAUSED by an operator", &seen.rebalance)?;
     if let Some(seconds) = seen.unproven_seconds.filter(|seconds| CLOCK_ERROR_SECONDS < *seconds) {
-        writeln!(out, "time: nothing confirms the last {}: what became due then waits", span(seconds))?;
+        writeln!(
+            out,
+            "time: the last {} are not confirmed; retention and expiry that became due in this period are delayed",
+            span(seconds)
+        )?;
     }
     for node in &seen.silent_nodes {
-        writeln!(out, "node {node} does not say how its work stands")?;
+        writeln!(out, "node {node} did not report its repair and rebalancing progress")?;
     }
     for node in &seen.nodes {
         writeln!(out, "\n{}", title(node))?;
         out.push_str(&disks(seen, node.id));
     }
     Ok(out)
+}
+
+/// Lists the pending changes of data placement. `stonecrop admin table show` has the details.
+fn placement(seen: &Overview) -> String {
+    let rebuild = if seen.is_repair_blocked_by_loss() { "rebuild incomplete" } else { "rebuilding" };
+    let states =
+        [(seen.slots_moving, "moving data"), (seen.slots_rebuilding, rebuild), (seen.slots_vacant, "too few disks")];
+    let pending: Vec<&str> = states.into_iter().filter(|(slots, _)| 0 < *slots).map(|(_, state)| state).collect();
+    if pending.is_empty() { "stable".to_owned() } else { pending.join(", ") }
 }
 
 /// Colours the leading status word of `sentence` by health state.
@@ -75,7 +81,7 @@ fn title(node: &Node) -> String {
         NodeState::Leaving => Tone::Fair,
         NodeState::Other(_) => Tone::Plain,
     };
-    let role = if node.votes { "votes" } else { "follows" };
+    let role = if node.votes { "voter" } else { "non-voter" };
     let rack = match node.rack.as_str() {
         "" => String::new(),
         rack => format!(", rack {rack}"),
@@ -90,8 +96,7 @@ fn disks(seen: &Overview, node: u64) -> String {
     let columns = [
         Column::Left("DISK"),
         Column::Left("STATE"),
-        Column::Right("SLOTS"),
-        Column::Right("SHARE"),
+        Column::Right("WEIGHT"),
         Column::Left(""),
         Column::Left("DIRECTORY"),
     ];
@@ -109,7 +114,6 @@ fn disks(seen: &Overview, node: u64) -> String {
         table.row([
             (format!("{:.8}", disk.id), Tone::Plain),
             (disk.state.to_string(), tone),
-            (disk.slots.to_string(), Tone::Plain),
             (format!("{} GiB", disk.weight), Tone::Plain),
             (full.to_owned(), Tone::Bad),
             (disk.path.clone(), Tone::Plain),
@@ -135,7 +139,7 @@ fn work(out: &mut String, what: &str, paused: &str, progress: &Progress) -> Resu
     let left = match progress.left {
         Some(left) if left.shards == 0 && !progress.paused => return Ok(()),
         Some(left) => format!("{} left", tally(left)),
-        None => "what is left is not known yet".to_owned(),
+        None => "the remaining work is not known yet".to_owned(),
     };
     match progress.paused {
         true => writeln!(out, "{what} is {}; {left}", Tone::Bad.paint(paused)),

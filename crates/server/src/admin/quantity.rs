@@ -33,20 +33,20 @@ pub(crate) fn span(seconds: u64) -> String {
     }
 }
 
-/// Formats a shard count and size, such as `12 shards, 3.0 MiB`.
+/// Formats a size and a shard count, such as `3.0 MiB (12 shards)`.
 pub(super) fn tally(tally: Tally) -> String {
-    format!("{} shards, {}", tally.shards, bytes(tally.bytes))
+    format!("{} ({})", bytes(tally.bytes), s3_client::count(tally.shards, "shard"))
 }
 
 /// Formats a rate, such as `at 9.0 MiB/s`.
 pub(super) fn pace(rate: Option<u64>) -> String {
-    let idle = || "nothing done in the last half minute".to_owned();
+    let idle = || "no progress in the last 30 s".to_owned();
     rate.map_or_else(idle, |rate| format!("at {}/s", bytes(rate)))
 }
 
 /// Formats the estimated remaining time, such as `about 3 min 2 s`.
 pub(super) fn time_left(seconds: Option<u64>) -> String {
-    seconds.map_or("not known".to_owned(), |seconds| format!("about {}", span(seconds)))
+    seconds.map_or("unknown".to_owned(), |seconds| format!("about {}", span(seconds)))
 }
 
 #[cfg(test)]

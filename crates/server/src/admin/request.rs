@@ -83,7 +83,7 @@ impl Request {
             | AdminCommand::Notify(_)
             | AdminCommand::Identity(_)
             | AdminCommand::RotateRootSecret { .. } => {
-                unreachable!("they ask for themselves")
+                unreachable!("these commands build their own requests")
             }
             AdminCommand::SafeToStop { node: None } => Self::get("node"),
             AdminCommand::Table(TableAction::Show) => Self::get("table"),

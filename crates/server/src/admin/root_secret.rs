@@ -44,7 +44,7 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
     let advice = "the rotation is incomplete: repeat the command with this file, signed with the new secret";
     ensure!(nodes.iter().all(|node| node.error.is_none()), advice);
     if !arguments.json && !nodes.iter().any(|node| node.changed) {
-        terminal::print("All nodes had this secret already. Name a new file to get a new secret.\n");
+        terminal::print("All nodes already had this secret. Specify a new file to generate a new secret.\n");
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -65,9 +65,9 @@ fn describe(NodeRotation { node, configured, error, .. }: &NodeRotation, file: &
     match error {
         Some(error) => format!("node {node} has not confirmed the new secret: {error}\n"),
         None if *configured => format!(
-            "node {node} uses the secret in {file:?}. Its configuration names a root secret: change that before the node \
-             starts again\n"
+            "node {node} uses the secret in {file:?}. Its configuration sets a root secret: update that setting before \
+             the node restarts\n"
         ),
-        None => format!("node {node} uses the secret in {file:?}, and has stored it\n"),
+        None => format!("node {node} uses the secret in {file:?}, and has stored the secret\n"),
     }
 }

@@ -25,8 +25,8 @@ const REMOVAL_TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
 /// The error for an S3 address that was given in place of the admin address.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "this is an address for S3: the admin address is another one, http://127.0.0.1:9001 unless `stonecrop server \
-     --admin-address` says otherwise; got {url}"
+    "{url} is an S3 address, not an admin address: the admin address is http://127.0.0.1:9001 unless it was set with \
+     `stonecrop server --admin-address`"
 )]
 pub(super) struct S3Address {
     url: String,
@@ -94,7 +94,7 @@ impl Session {
         answered: impl Future<Output = s3_client::Result<Bytes>>,
     ) -> anyhow::Result<Value> {
         match self.within(limit, answered).await? {
-            Ok(answer) => serde_json::from_slice(&answer).context("the answer is not understood"),
+            Ok(answer) => serde_json::from_slice(&answer).context("cannot parse the response"),
             Err(Error::Refused { body, .. }) if is_s3(&body) => Err(S3Address { url: self.url.clone() }.into()),
             Err(Error::Refused { status, body, .. }) => bail!("{} ({status})", plain(&reason(status, &body))),
             Err(error) => Err(error.into()),
@@ -111,7 +111,7 @@ impl Session {
             answered = answered => Ok(answered),
             () = self.env.clock.sleep(limit) => {
                 let (node, seconds) = (&self.url, limit.as_secs());
-                bail!("the node at {node} has not answered within {seconds} seconds: ask another one with --endpoint")
+                bail!("the node at {node} timed out after {seconds} seconds: select another node with --endpoint")
             }
         }
     }

@@ -68,7 +68,7 @@ fn new_shadow(name: &str, from: &str, pace: ShadowPace) -> anyhow::Result<NewSha
         found => found?,
     };
     if keys.as_ref().is_some_and(|keys| keys.session_token.is_some()) {
-        return Err(config::Error::Together("a shadow needs keys that do not expire").into());
+        return Err(config::Error::Together("a shadow requires credentials that do not expire").into());
     }
     let (access_key, secret_key) = keys.map(|keys| (keys.access_key, keys.secret_key)).unzip();
     Ok(NewShadow { from: format!("{url}/{}", bucket.as_deref().unwrap_or(name)), region, access_key, secret_key, pace })
@@ -77,7 +77,7 @@ fn new_shadow(name: &str, from: &str, pace: ShadowPace) -> anyhow::Result<NewSha
 /// Formats the progress line for `--wait`.
 fn standing(Shadow { current, previous, error, .. }: &Shadow) -> String {
     let failed = current.failed.max(previous.as_ref().map_or(0, |pass| pass.failed));
-    let counts = || format!("{} keys looked at, {} copied, {failed} failed", current.keys, current.copied);
+    let counts = || format!("{} keys scanned, {} copied, {failed} failed", current.keys, current.copied);
     error.clone().unwrap_or_else(counts)
 }
 
@@ -85,16 +85,20 @@ fn text(Shadow { bucket, from, state, rate, current, previous, error }: &Shadow)
     let has_conflicts = previous.as_ref().is_some_and(|pass| 0 < pass.conflicts);
     let limit = rate.map(|rate| format!(", at most {}/s", bytes(rate))).unwrap_or_default();
     let mut text = match state {
-        ShadowState::Complete if has_conflicts => format!("{bucket} has all of {from} but what was written in both\n"),
-        ShadowState::Complete => format!("{bucket} has all of {from}: nothing is missing, and it is asked no more\n"),
-        ShadowState::Abandoned => format!("{bucket} shadows {from} no more: objects may be missing\n"),
+        ShadowState::Complete if has_conflicts => format!(
+            "{bucket} has all objects of {from}, except for conflicting keys that were written in both buckets\n"
+        ),
+        ShadowState::Complete => {
+            format!("{bucket} has all objects of {from}: the migration source is no longer queried\n")
+        }
+        ShadowState::Abandoned => format!("{bucket} no longer shadows {from}: objects may be missing\n"),
         state => format!("{bucket} shadows {from}: {state}{limit}\n"),
     };
     text.extend(error.iter().map(|error| format!("{}\n", Tone::Bad.paint(error))));
     let mut passes =
         Table::new(["PASS", "KEYS", "VERSIONS", "SIZE", "COPIED", "FAILED", "CONFLICTS"].map(Column::Right));
     let mut problems = Table::new(["PROBLEM", "KEY"].map(Column::Left));
-    for (name, pass) in [("last", previous.as_ref()), ("this", Some(current).filter(|pass| 0 < pass.keys))] {
+    for (name, pass) in [("last", previous.as_ref()), ("current", Some(current).filter(|pass| 0 < pass.keys))] {
         let Some(ShadowPass { keys, versions, bytes: size, copied, failed, conflicts, problems: named }) = pass else {
             continue;
         };

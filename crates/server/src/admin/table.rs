@@ -7,8 +7,11 @@ use admin_wire::cluster::{SlotState, Table};
 /// Formats one line per group: its number, its epoch, and the disk id prefix of each slot.
 pub(super) fn of(table: &Table) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
-    writeln!(out, "version {}, {}, {} groups", table.version, table.profile, table.groups.len())?;
-    writeln!(out, "> new shards go there, older ones are copied; + rebuilt there; - no disk")?;
+    writeln!(out, "version {}, {}, {} placement groups", table.version, table.profile, table.groups.len())?;
+    writeln!(
+        out,
+        "A>B: moving from disk A to disk B, which receives new shards; +A: rebuilding on disk A; -: no disk"
+    )?;
     for group in &table.groups {
         write!(out, "{:>5} epoch {:<5}", group.group, group.epoch)?;
         for slot in &group.slots {

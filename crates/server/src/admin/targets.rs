@@ -26,13 +26,13 @@ pub(super) async fn run(
         NotifyAction::Test { name } => {
             let answer = session.request(Request::post(&format!("notify/{name}/test"))).await?;
             match read(&terminal::plain_answer(&answer))? {
-                NotifyTest { error: None } => (answer, format!("{name} works\n"), true),
-                NotifyTest { error: Some(error) } => (answer, format!("{name} does not work: {error}\n"), false),
+                NotifyTest { error: None } => (answer, format!("{name}: test succeeded\n"), true),
+                NotifyTest { error: Some(error) } => (answer, format!("{name}: test failed: {error}\n"), false),
             }
         }
         NotifyAction::Discard { name, count } => {
             let count = discard(session, name, *count).await?;
-            (serde_json::to_value(Discard { count })?, format!("events of {name} discarded: {count}\n"), true)
+            (serde_json::to_value(Discard { count })?, format!("events discarded for {name}: {count}\n"), true)
         }
     };
     if arguments.json {
@@ -57,10 +57,10 @@ async fn discard(session: &Session, name: &str, wanted: usize) -> anyhow::Result
 
 fn status(targets: &[NotifyTarget]) -> String {
     if targets.is_empty() {
-        return "There are no targets: start the server with --notify NAME=URL.\n".to_owned();
+        return "There are no notification targets: start the server with --notify NAME=URL.\n".to_owned();
     }
     let mut table =
-        Table::new([Column::Left("ARN"), Column::Left("SERVER"), Column::Right("WAITING"), Column::Right("LAG")]);
+        Table::new([Column::Left("ARN"), Column::Left("SERVER"), Column::Right("QUEUED"), Column::Right("LAG")]);
     let mut errors = String::new();
     for NotifyTarget { name, arn, server, waiting, lag_seconds, error } in targets {
         let server = server.as_deref().unwrap_or("not configured").to_owned();

@@ -27,7 +27,7 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         | AdminCommand::Identity(_)
         | AdminCommand::RotateRootSecret { .. }
         | AdminCommand::Bucket(BucketAction::Shadow(_)) => {
-            unreachable!("they print for themselves")
+            unreachable!("these commands print their own output")
         }
         AdminCommand::Account(action) => account(action, answer)?,
         AdminCommand::Disk(action) => {
@@ -49,7 +49,7 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
 
 /// Deserializes a response into its admin API type.
 pub(super) fn read<T: DeserializeOwned>(answer: &Value) -> anyhow::Result<T> {
-    T::deserialize(answer).context("the answer is not understood")
+    T::deserialize(answer).context("cannot parse the response")
 }
 
 fn account(action: &AccountAction, answer: &Value) -> anyhow::Result<String> {
@@ -66,10 +66,10 @@ fn account(action: &AccountAction, answer: &Value) -> anyhow::Result<String> {
             ] {
                 writeln!(out, "{title:<13} {value}")?;
             }
-            writeln!(out, "The secret key is shown only now.")?;
+            writeln!(out, "The secret key is shown only once.")?;
         }
         AccountAction::List => {
-            let columns = ["NAME", "ACCOUNT ID", "MAIL", "CANONICAL ID"].map(Column::Left);
+            let columns = ["NAME", "ACCOUNT ID", "EMAIL", "CANONICAL ID"].map(Column::Left);
             let mut table = Table::new(columns);
             for Account { account_id, canonical_id, email, name, .. } in read::<Accounts>(answer)?.accounts {
                 let cells = [name, account_id, email.unwrap_or_default(), canonical_id];
@@ -77,21 +77,21 @@ fn account(action: &AccountAction, answer: &Value) -> anyhow::Result<String> {
             }
             out.push_str(&table.text());
         }
-        AccountAction::Remove { name } => writeln!(out, "account {name} is removed")?,
+        AccountAction::Remove { name } => writeln!(out, "account {name} was removed")?,
     }
     Ok(out)
 }
 
 fn disk_outcome(action: &DiskAction) -> &'static str {
     match action {
-        DiskAction::Add { .. } => "is added and gets its share: see `stonecrop admin info`",
-        DiskAction::Drain { .. } => "is being emptied: see `stonecrop admin info`",
-        DiskAction::Undrain { .. } => "gets its share again",
-        DiskAction::Offline { .. } => "is taken offline",
-        DiskAction::Online { .. } => "is taken into service",
+        DiskAction::Add { .. } => "was added and is receiving its share of the data: see `stonecrop admin info`",
+        DiskAction::Drain { .. } => "is being drained: see `stonecrop admin info`",
+        DiskAction::Undrain { .. } => "is no longer draining and receives its share of the data again",
+        DiskAction::Offline { .. } => "was taken offline",
+        DiskAction::Online { .. } => "was returned to service",
         DiskAction::Remove { .. } => {
-            "is removed: its directory is used no more. Wipe the disk before it leaves your hands: it can still hold \
-             the root secret, the master key and data"
+            "was removed: its directory is no longer used. Wipe the disk before you dispose of it: it may still \
+             contain the root secret, the master key and data"
         }
     }
 }
@@ -99,13 +99,15 @@ fn disk_outcome(action: &DiskAction) -> &'static str {
 fn node_outcome(action: &NodeAction) -> String {
     match action {
         NodeAction::Drain { node, .. } => {
-            format!("the disks of node {node} are being emptied: see `stonecrop admin info`\n")
+            format!("the disks of node {node} are being drained: see `stonecrop admin info`\n")
         }
-        NodeAction::Undrain { node, .. } => format!("node {node} stays, and its disks get their share again\n"),
+        NodeAction::Undrain { node, .. } => {
+            format!("node {node} stays in the cluster, and its disks receive their share of the data again\n")
+        }
         NodeAction::Remove { node, .. } => {
             format!(
-                "node {node} leaves once its disks are empty: see `stonecrop admin info`. Then wipe its disks: they \
-                 can still hold the root secret, the master key and data\n"
+                "node {node} will be removed when its disks are empty: see `stonecrop admin info`. Then wipe its \
+                 disks: they may still contain the root secret, the master key and data\n"
             )
         }
     }
@@ -113,9 +115,9 @@ fn node_outcome(action: &NodeAction) -> String {
 
 fn safety(Safety { node, reasons, .. }: &Safety) -> Result<String, std::fmt::Error> {
     if reasons.is_empty() {
-        return Ok(format!("node {node} can be stopped: clients use the others\n"));
+        return Ok(format!("node {node} can be stopped: the other nodes can serve all clients\n"));
     }
-    let mut out = format!("node {node} is needed:\n");
+    let mut out = format!("node {node} cannot be stopped safely:\n");
     for reason in reasons {
         writeln!(out, "  {reason}")?;
     }

@@ -45,7 +45,7 @@ pub(super) async fn run(arguments: &AdminArguments, wanted: &TraceArguments) -> 
             Err(error) => eprintln!("stonecrop: {error:#}"),
         }
     }
-    bail!("no node answers any more")
+    bail!("all traced nodes have stopped responding")
 }
 
 /// Returns the nodes to trace, each with its starting position. They are the node of `first` and those given with
@@ -78,7 +78,7 @@ async fn begin(
     }
     if !silent.is_empty() {
         let silent = silent.join(", ");
-        eprintln!("stonecrop: without the requests of node {silent}: name their admin addresses with --also");
+        eprintln!("stonecrop: some nodes are not traced ({silent}): specify their admin addresses with --also");
     }
     followed.push((first, begun));
     Ok(followed)
@@ -96,7 +96,7 @@ async fn follow(session: &Session, mut next: u64, query: &str, sender: &mpsc::Se
     loop {
         let answer = session.request(Request::get("trace").with_query(&format!("after={next}&{query}"))).await;
         let trace = answer.and_then(|answer| read::<Trace>(&answer));
-        let trace = trace.with_context(|| format!("{} is not traced any more", session.url));
+        let trace = trace.with_context(|| format!("tracing of {} has stopped", session.url));
         next = trace.as_ref().map_or(next, |trace| trace.next);
         let is_over = trace.is_err();
         if sender.send(trace).await.is_err() || is_over {
@@ -107,7 +107,7 @@ async fn follow(session: &Session, mut next: u64, query: &str, sender: &mpsc::Se
 
 fn show(Trace { node, missed, requests, .. }: &Trace, as_json: bool) -> anyhow::Result<()> {
     if 0 < *missed {
-        eprintln!("stonecrop: {missed} requests of node {node} came too fast to be shown");
+        eprintln!("stonecrop: the request rate of node {node} is too high for the trace; requests skipped: {missed}");
     }
     for request in requests {
         if as_json {

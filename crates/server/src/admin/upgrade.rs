@@ -8,17 +8,17 @@ use admin_wire::cluster::Upgrade;
 pub(super) fn of(upgrade: &Upgrade) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     let Upgrade { level, highest, nodes } = upgrade;
-    writeln!(out, "The cluster has level {level}. This release reaches level {highest}.")?;
+    writeln!(out, "The cluster is at feature level {level}. This release supports up to level {highest}.")?;
     for node in nodes {
         let number = node.node;
         write!(out, "node {number:<3} ")?;
         match node.highest {
             Some(reached) if reached < *highest => {
-                writeln!(out, "reaches level {reached}: start it with the new release")?;
+                writeln!(out, "supports level {reached}: restart it with the new release")?;
             }
-            Some(reached) => writeln!(out, "reaches level {reached}")?,
+            Some(reached) => writeln!(out, "supports level {reached}")?,
             None => {
-                writeln!(out, "does not answer: start it, or remove it with `stonecrop admin node remove {number}`")?;
+                writeln!(out, "does not respond: start it, or remove it with `stonecrop admin node remove {number}`")?;
             }
         }
     }
@@ -37,10 +37,10 @@ mod tests {
         let upgrade = json!({ "level": 1, "highest": 2, "nodes": nodes });
         let printed = of(&serde_json::from_value(upgrade).unwrap()).unwrap();
         let expected = "\
-The cluster has level 1. This release reaches level 2.
-node 1   reaches level 2
-node 2   reaches level 1: start it with the new release
-node 3   does not answer: start it, or remove it with `stonecrop admin node remove 3`
+The cluster is at feature level 1. This release supports up to level 2.
+node 1   supports level 2
+node 2   supports level 1: restart it with the new release
+node 3   does not respond: start it, or remove it with `stonecrop admin node remove 3`
 ";
         assert_eq!(printed, expected);
     }

@@ -29,7 +29,7 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         | AdminCommand::Notify(_)
         | AdminCommand::Identity(_)
         | AdminCommand::RotateRootSecret { .. } => {
-            unreachable!("they ask for themselves")
+            unreachable!("these commands build their own requests")
         }
         AdminCommand::Account(action) => account(action),
         AdminCommand::Disk(action) => (Method::POST, disk(action)),

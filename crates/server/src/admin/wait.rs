@@ -127,10 +127,13 @@ impl Goal {
     fn progress(&self, seen: &Overview) -> String {
         let is_repair = *self == Self::Healed;
         let Progress { paused, left, rate, seconds_left } = if is_repair { &seen.heal } else { &seen.rebalance };
-        let left = left.map_or("what is left is being counted".to_owned(), |left| format!("{} left", tally(left)));
+        let left =
+            left.map_or("the remaining work is being calculated".to_owned(), |left| format!("{} left", tally(left)));
         match (paused, is_repair) {
-            (true, true) => format!("repair is STOPPED: `stonecrop admin heal start` goes on; {left}"),
-            (true, false) => format!("moving is PAUSED: `stonecrop admin rebalance resume` goes on; {left}"),
+            (true, true) => format!("repair is STOPPED: resume it with `stonecrop admin heal start`; {left}"),
+            (true, false) => {
+                format!("rebalancing is PAUSED: resume it with `stonecrop admin rebalance resume`; {left}")
+            }
             (false, _) => format!("{left}, {}, time left: {}", pace(*rate), time_left(*seconds_left)),
         }
     }

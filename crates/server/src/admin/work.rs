@@ -17,37 +17,39 @@ use crate::terminal::{Column, Table, Tone};
 
 pub(super) fn heal(action: &HealAction, answer: &Value) -> anyhow::Result<String> {
     Ok(match action {
-        HealAction::Start(_) => ordered("looks for what is missing, and repairs it", &read(answer)?)?,
+        HealAction::Start(_) => ordered("is searching for missing shards and repairing them", &read(answer)?)?,
         HealAction::Stop => {
-            "nothing is repaired or rebuilt in the background until `stonecrop admin heal start`\n".to_owned()
+            "background repair and rebuilding are stopped: resume them with `stonecrop admin heal start`\n".to_owned()
         }
-        HealAction::Lost => unreachable!("it prints for itself"),
+        HealAction::Lost => unreachable!("this command prints its own output"),
         HealAction::Status(_) => heal_status(&read(answer)?)?,
     })
 }
 
 pub(super) fn rebalance(action: &RebalanceAction, answer: &Value) -> anyhow::Result<String> {
     Ok(match action {
-        RebalanceAction::Pause => "nothing is moved until `stonecrop admin rebalance resume`\n".to_owned(),
-        RebalanceAction::Resume(_) => "shards are moved again\n".to_owned(),
+        RebalanceAction::Pause => {
+            "rebalancing is paused: resume it with `stonecrop admin rebalance resume`\n".to_owned()
+        }
+        RebalanceAction::Resume(_) => "rebalancing has resumed\n".to_owned(),
         RebalanceAction::Status(_) => rebalance_status(&read(answer)?)?,
     })
 }
 
 pub(super) fn scrub(action: &ScrubAction, answer: &Value) -> anyhow::Result<String> {
     Ok(match action {
-        ScrubAction::Start => ordered("rereads its disks: see `stonecrop admin scrub status`", &read(answer)?)?,
+        ScrubAction::Start => ordered("is scrubbing its disks: see `stonecrop admin scrub status`", &read(answer)?)?,
         ScrubAction::Status(_) => scrub_status(&read(answer)?, Env::real().clock.now().0)?,
     })
 }
 
 pub(super) fn held(held: &Held) -> String {
     if held.snapshots.is_empty() {
-        return "no snapshot holds anything that its bucket does not\n".to_owned();
+        return "no snapshot retains data that its bucket no longer has\n".to_owned();
     }
     let mut table = Table::new([
-        Column::Right("HOLDS UP TO"),
-        Column::Left("TAKEN"),
+        Column::Right("RETAINS UP TO"),
+        Column::Left("CREATED"),
         Column::Left("LOCKED UNTIL"),
         Column::Left("SNAPSHOT"),
     ]);
@@ -59,7 +61,7 @@ pub(super) fn held(held: &Held) -> String {
         );
     }
     format!(
-        "{}up to {} in all; older snapshots of the same bucket may hold the same data\n",
+        "{}up to {} in total; older snapshots of the same bucket may retain the same data\n",
         table.text(),
         bytes(held.bytes)
     )
@@ -67,9 +69,11 @@ pub(super) fn held(held: &Held) -> String {
 
 pub(super) fn reclaimed(Reclaimed { writes }: &Reclaimed) -> String {
     match writes {
-        None => "the node looks for data that no object or snapshot has any more, and deletes it\n".to_owned(),
-        Some(0) => "all data belongs to an object or a snapshot: there is nothing to delete\n".to_owned(),
-        Some(writes) => format!("the data of {writes} former objects and parts is being deleted\n"),
+        None => {
+            "garbage collection is running: data that no object or snapshot references will be deleted\n".to_owned()
+        }
+        Some(0) => "garbage collection found no unreferenced data\n".to_owned(),
+        Some(writes) => format!("garbage collection is deleting unreferenced data (objects and parts: {writes})\n"),
     }
 }
 
@@ -84,52 +88,54 @@ fn ordered(what: &str, Ordered { silent }: &Ordered) -> Result<String, Error> {
 fn heal_status(status: &HealStatus) -> Result<String, Error> {
     let mut out = String::new();
     if status.stopped {
-        writeln!(out, "{} by an operator: `stonecrop admin heal start` goes on", Tone::Bad.paint("STOPPED"))?;
+        writeln!(out, "{} by an operator: resume with `stonecrop admin heal start`", Tone::Bad.paint("STOPPED"))?;
     }
     if status.complete {
-        writeln!(out, "{}: every shard is in its place, as all nodes have counted", Tone::Good.paint("complete"))?;
+        writeln!(out, "{}: the shard audits of all nodes found no missing shards", Tone::Good.paint("complete"))?;
     }
     let is_lost = status.unreadable.as_ref().is_some_and(|unreadable| unreadable.lost);
     for waiting in &status.queue {
         let spare = match waiting.spare_shards {
             ..0 if is_lost => "cannot be repaired".to_owned(),
-            ..0 => "cannot be read now".to_owned(),
-            spare => format!("can lose {spare} more"),
+            ..0 => "are unavailable".to_owned(),
+            0 => "cannot lose another shard".to_owned(),
+            1 => "can lose 1 more shard".to_owned(),
+            spare => format!("can lose {spare} more shards"),
         };
-        writeln!(out, "{} stripes that {spare} lack {}", waiting.stripes, tally(waiting.missing))?;
+        writeln!(out, "{} missing from objects that {spare}", tally(waiting.missing))?;
     }
     if status.queue_truncated {
-        writeln!(out, "and more stripes than are counted here")?;
+        writeln!(out, "the repair queue is longer than shown here")?;
     }
     if let Some(unreadable) = &status.unreadable {
         out.push_str(&lost::summary(unreadable)?);
     } else {
         // Releases up to 0.6.1 report only the names.
         for key in &status.unreadable_objects {
-            writeln!(out, "  cannot be read now: {key}")?;
+            writeln!(out, "  unavailable: {key}")?;
         }
     }
     if !status.queue.is_empty() {
-        work_line(&mut out, "waiting stripes", &status.repair)?;
+        work_line(&mut out, "repair queue", &status.repair)?;
     }
     let (rebuilding, vacant) = (status.slots_rebuilding, status.slots_vacant);
     if 0 < rebuilding + vacant {
-        work_line(&mut out, &format!("{rebuilding} slots being rebuilt"), &status.rebuild)?;
+        work_line(&mut out, "rebuilding", &status.rebuild)?;
     }
     if 0 < vacant {
-        writeln!(out, "{vacant} slots have no disk: add disks")?;
+        writeln!(out, "too few disks are available to store all shards: add disks")?;
     }
     if !status.complete {
         if !is_lost || status.seconds_left != Some(0) {
             writeln!(out, "time left: {}", time_left(status.seconds_left))?;
         }
         let (lost, unknown) = (status.lost_shards, status.unknown_shards);
-        writeln!(out, "the last censuses missed {lost} shards, and did not reach {unknown}")?;
+        writeln!(out, "shards in the last shard audits: {lost} lost, {unknown} unreachable")?;
     }
-    let columns = ["REPAIRED", "REBUILT", "SHARDS COUNTED", "LOST", "NOT REACHED"];
+    let columns = ["REPAIRED", "REBUILT", "SHARDS AUDITED", "LOST", "UNREACHABLE"];
     out.push_str(&nodes(&status.nodes, &columns, |report| {
         let counted =
-            |count: fn(Census) -> u64| report.census.map_or("not yet".to_owned(), |census| count(census).to_string());
+            |count: fn(Census) -> u64| report.census.map_or("pending".to_owned(), |census| count(census).to_string());
         let [repaired, rebuilt] = [report.repair, report.rebuild].map(|work| tally(work.done));
         vec![
             repaired,
@@ -145,23 +151,22 @@ fn heal_status(status: &HealStatus) -> Result<String, Error> {
 fn rebalance_status(status: &RebalanceStatus) -> Result<String, Error> {
     let mut out = String::new();
     if status.paused {
-        writeln!(out, "{} by an operator: `stonecrop admin rebalance resume` goes on", Tone::Bad.paint("PAUSED"))?;
+        writeln!(out, "{} by an operator: resume with `stonecrop admin rebalance resume`", Tone::Bad.paint("PAUSED"))?;
     }
-    match status.slots_moving {
-        0 => writeln!(out, "every shard is on the disk where it belongs")?,
-        moving => {
-            work_line(&mut out, &format!("{moving} slots move"), &status.moves)?;
-            writeln!(out, "time left: {}", time_left(status.seconds_left))?;
-        }
+    if status.slots_moving == 0 {
+        writeln!(out, "no rebalancing is pending")?;
+    } else {
+        work_line(&mut out, "rebalancing", &status.moves)?;
+        writeln!(out, "time left: {}", time_left(status.seconds_left))?;
     }
     out.push_str(&nodes(&status.nodes, &["MOVED", "LEFT"], |report| {
-        vec![tally(report.moves.done), report.moves.left.map_or("being counted".to_owned(), tally)]
+        vec![tally(report.moves.done), report.moves.left.map_or("calculating".to_owned(), tally)]
     })?);
     Ok(out)
 }
 
 fn work_line(out: &mut String, what: &str, work: &ShardWork) -> Result<(), Error> {
-    let left = work.left.map_or("being counted".to_owned(), |left| format!("{} left", tally(left)));
+    let left = work.left.map_or("calculating the remaining work".to_owned(), |left| format!("{} left", tally(left)));
     writeln!(out, "{what}: {left}, {}", pace(work.rate))
 }
 
@@ -178,7 +183,7 @@ fn nodes(
         match report {
             None => {
                 let error = error.as_deref().unwrap_or_default();
-                writeln!(silent, "node {node}: {}: {error}", Tone::Bad.paint("DID NOT ANSWER"))?;
+                writeln!(silent, "node {node}: {}: {error}", Tone::Bad.paint("NO RESPONSE"))?;
             }
             Some(report) => {
                 let cells = std::iter::once(node.to_string()).chain(said(report));
@@ -193,18 +198,18 @@ fn scrub_status(status: &ScrubStatus, now: u64) -> Result<String, Error> {
     let columns = [
         Column::Right("NODE"),
         Column::Left("DISK"),
-        Column::Left("NOW"),
+        Column::Left("STATUS"),
         Column::Left("LAST PASS"),
-        Column::Right("REREAD"),
-        Column::Right("FOUND"),
+        Column::Right("SCRUBBED"),
+        Column::Right("ERRORS"),
         Column::Left("DIRECTORY"),
     ];
     let mut table = Table::new(columns);
     for DiskScrub { node, scrub: Scrub { disk, path, size, under_way, last, due, damaged } } in &status.disks {
         let doing = match (under_way, due) {
-            (Some((_, pass)), _) => format!("rereads {} of {}", bytes(pass.bytes), bytes(*size)),
+            (Some((_, pass)), _) => format!("scrubbing {} of {}", bytes(pass.bytes), bytes(*size)),
             (None, Some(due)) if now < *due => format!("due in {}", span((due - now) / 1000)),
-            (None, _) => "next pass now".to_owned(),
+            (None, _) => "due now".to_owned(),
         };
         let ended =
             last.map_or("none yet".to_owned(), |(at, _)| format!("{} ago", span(now.saturating_sub(at) / 1000)));
@@ -212,7 +217,7 @@ fn scrub_status(status: &ScrubStatus, now: u64) -> Result<String, Error> {
         let found = [under_way, last].into_iter().flatten().next().map_or(0, |(_, pass)| pass.findings);
         let (found, tone) = match damaged {
             0 => (found.to_string(), if found == 0 { Tone::Plain } else { Tone::Fair }),
-            damaged => (format!("{found}, {damaged} NOT REPLACED"), Tone::Bad),
+            damaged => (format!("{found}, {damaged} NOT REPAIRED"), Tone::Bad),
         };
         table.row([
             (node.to_string(), Tone::Plain),
@@ -226,7 +231,7 @@ fn scrub_status(status: &ScrubStatus, now: u64) -> Result<String, Error> {
     }
     let mut out = table.text();
     for SilentNode { error, node } in &status.silent {
-        writeln!(out, "node {node}: {}: {error}", Tone::Bad.paint("DID NOT ANSWER"))?;
+        writeln!(out, "node {node}: {}: {error}", Tone::Bad.paint("NO RESPONSE"))?;
     }
     Ok(out)
 }
@@ -247,9 +252,12 @@ mod tests {
         });
         let printed = rebalance_status(&serde_json::from_value(status).unwrap()).unwrap();
         let printed = strip_str(&printed).to_string();
-        for expected in
-            ["PAUSED", "3 slots move: being counted", "time left: not known", "node 2: DID NOT ANSWER: it is down"]
-        {
+        for expected in [
+            "PAUSED",
+            "rebalancing: calculating the remaining work",
+            "time left: unknown",
+            "node 2: NO RESPONSE: it is down",
+        ] {
             assert!(printed.contains(expected), "{expected} is not in {printed}");
         }
     }
@@ -265,10 +273,13 @@ mod tests {
         let cases = [
             (
                 json!({ "under_way": pass, "last": null, "due": null }),
-                "rereads 1.0 KiB of 2.0 KiB  none yet       1  /a\n",
+                "scrubbing 1.0 KiB of 2.0 KiB  none yet        1  /a\n",
             ),
-            (json!({ "under_way": null, "last": pass, "due": 90_000 }), "due in 30 s  59 s ago   1.0 KiB      1  /a\n"),
-            (json!({ "under_way": null, "last": null, "due": 0 }), "next pass now  none yet       0  /a\n"),
+            (
+                json!({ "under_way": null, "last": pass, "due": 90_000 }),
+                "due in 30 s  59 s ago    1.0 KiB       1  /a\n",
+            ),
+            (json!({ "under_way": null, "last": null, "due": 0 }), "due now  none yet        0  /a\n"),
         ];
         for (more, expected) in cases {
             let printed = scrub_status(&serde_json::from_value(disk(more)).unwrap(), 60_000).unwrap();

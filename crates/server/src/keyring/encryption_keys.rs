@@ -50,8 +50,8 @@ impl Keyring {
             let cause = stored.absence(&MASTER, "a different key");
             bail!(
                 "the master key of this store (fingerprint {missing}) is missing: {cause}. Copy the saved file into a \
-                 storage directory. If no copy exists, start once with `--replace-lost-key {missing}`; objects that \
-                 the lost key encrypts stay unreadable"
+                 storage directory. If no copy exists, start once with `--replace-lost-key {missing}`; objects \
+                 encrypted with the lost key remain unreadable"
             );
         }
         let key = stored.copies.first().cloned().unwrap_or_else(|| (MASTER.generate)(&self.env));
@@ -59,7 +59,7 @@ impl Keyring {
         self.replace(&MASTER, &key).await?;
         tracing::warn!(
             lost = missing,
-            "the master key was replaced: objects that the lost key encrypts are unreadable"
+            "the master key was replaced: objects encrypted with the lost key are unreadable"
         );
         Ok(key)
     }
@@ -108,7 +108,7 @@ impl Keyring {
         for (name, lost) in &missing {
             self.record_loss(lost).await?;
             self.set_fingerprint(&named_document(name), &given[name]).await?;
-            tracing::warn!(name, lost, "a key is replaced: objects that the lost key encrypts are unreadable");
+            tracing::warn!(name, lost, "a key was replaced: objects encrypted with the lost key are unreadable");
         }
         Ok(())
     }
@@ -172,8 +172,8 @@ fn named_document(name: &str) -> String {
 
 fn explain_other_key(name: &str, missing: &str) -> String {
     format!(
-        "the key {name} of this store (fingerprint {missing}) is missing: the given key of that name is a different \
-         one. Start with the original key, or give the new key another name. If no copy exists, start once with \
-         `--replace-lost-key {missing}`; objects that the lost key encrypts stay unreadable"
+        "the key {name} of this store (fingerprint {missing}) is missing: the configured key with that name is a \
+         different key. Start with the original key, or give the new key another name. If no copy exists, start once \
+         with `--replace-lost-key {missing}`; objects encrypted with the lost key remain unreadable"
     )
 }

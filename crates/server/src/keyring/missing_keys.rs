@@ -22,7 +22,7 @@ pub(crate) struct MissingKeys(Arc<Mutex<BTreeSet<String>>>);
 impl MissingKeys {
     /// Returns one phrase for each missing key.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let advice = "`stonecrop key usage` lists them; start with the key, or use `stonecrop backup restore`";
+        let advice = "`stonecrop key usage` lists them; restart with the key, or use `stonecrop backup restore`";
         self.0.lock().iter().map(|key| format!("objects need the missing key {key} ({advice})")).collect()
     }
 
@@ -33,7 +33,7 @@ impl MissingKeys {
             match self.search(store).await {
                 Ok(()) if self.0.lock().is_empty() => return,
                 Ok(()) => {}
-                Err(error) => tracing::warn!(%error, "the search for missing keys failed, and will be repeated"),
+                Err(error) => tracing::warn!(%error, "the search for missing keys failed and will be retried"),
             }
             clock.sleep(PAUSE_MIN.max((clock.monotonic() - begun) * PAUSE_FACTOR)).await;
         }

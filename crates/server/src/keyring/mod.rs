@@ -149,10 +149,10 @@ impl Keyring {
         let write_all = move || directories.iter().filter_map(|directory| install(directory).err()).collect();
         let errors: Vec<_> = self.env.blocking(write_all).await;
         for error in &errors {
-            tracing::warn!(%error, "one copy of the {} is missing", kind.what);
+            tracing::warn!(%error, "cannot write one copy of the {}", kind.what);
         }
         // A node of a cluster whose disks are all full still has the copy in the metadata.
-        anyhow::ensure!(self.is_shared || errors.len() < count, "no disk holds the {}", kind.what);
+        anyhow::ensure!(self.is_shared || errors.len() < count, "cannot write the {} to any disk", kind.what);
         Ok(())
     }
 }
@@ -167,7 +167,7 @@ pub(crate) async fn stored_master_key(
 }
 
 fn decode<T>(kind: &SecretFile<T>, bytes: &[u8]) -> anyhow::Result<T> {
-    (kind.decode)(bytes).with_context(|| format!("the {} in the metadata cannot be read", kind.what))
+    (kind.decode)(bytes).with_context(|| format!("cannot read the {} in the metadata", kind.what))
 }
 
 fn text(bytes: Vec<u8>) -> String {

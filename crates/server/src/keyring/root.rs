@@ -48,7 +48,10 @@ impl Keyring {
                     && !is_rotated(current)
                     && stored.copies.iter().any(|it| is_same(it, &pair)) =>
             {
-                bail!("the configured root credentials were rotated on another node: set the new secret key, or none")
+                bail!(
+                    "the configured root credentials were rotated on another node: set the new secret key, or remove \
+                     the configured credentials"
+                )
             }
             (Some(pair), _) => (pair, Origin::Configured),
             (None, Some(pair)) if stored.fingerprint.is_none() => {
@@ -77,7 +80,9 @@ impl Keyring {
                 self.cluster.agree(&fingerprint_document(CONFIGURED), Some(b"configured".to_vec())).await?;
             } else if stored.fingerprint.as_deref() != Some(SUPERSEDED) {
                 self.set_fingerprint(ROOT.document, SUPERSEDED).await?;
-                tracing::warn!("the configured root credentials replace the stored ones: every later start needs them");
+                tracing::warn!(
+                    "the configured root credentials replace the stored ones: every later start requires them"
+                );
             }
         }
         Ok((pair, origin, directory))
@@ -100,9 +105,9 @@ impl Keyring {
             }
         }
         let advice = if is_stored {
-            format!("The current secret key is not lost: this store keeps it in {}", ROOT.file_name)
+            format!("The current secret key is not lost: it is stored in {}", ROOT.file_name)
         } else if let Some(node) = self.node_with_root_secret().await {
-            format!("Node {node} runs with the current secret key. If that is lost, stop all nodes first")
+            format!("Node {node} is running with the current secret key. If that key is lost, stop all nodes first")
         } else {
             match Directory::seal_fingerprint(&self.env, consensus.as_ref()).await? {
                 Some(seal) if config.keys.lost_keys.contains(&seal) => {
@@ -143,8 +148,8 @@ fn configured(config: &Config, stored: &Stored<KeyPair>) -> Result<Option<KeyPai
     // Release 0.1 ignored these variables, so they must not lock out somebody who knows the store's own credentials.
     if config.minio.give_credentials && !stored.is_blank() {
         tracing::warn!(
-            "the store has root credentials, which count before those of MINIO_ROOT_USER: to change them, set \
-             STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, and once STONECROP_PREVIOUS_SECRET_KEY"
+            "the store has root credentials, which take precedence over MINIO_ROOT_USER: to change them, set \
+             STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, and set STONECROP_PREVIOUS_SECRET_KEY for one start"
         );
         return Ok(None);
     }
@@ -174,7 +179,7 @@ fn explain_missing(stored: &Stored<KeyPair>, seal: Option<&str>) -> String {
             "configured root credentials have replaced those in {file}: set {VARIABLES} at every start. {loss}"
         );
     }
-    let cause = stored.absence(&ROOT, "former or foreign credentials");
+    let cause = stored.absence(&ROOT, "former credentials or those of another store");
     format!(
         "the root credentials of this store are missing: {cause}. Copy the saved file into a storage directory, or set \
          {VARIABLES}. {loss}"
@@ -192,13 +197,21 @@ fn explain_loss(seal: Option<&str>) -> String {
 
 /// New secrets go to standard output, as generated root credentials do. They never reach the log.
 fn report(ReplacedSeal { deleted_keys, account_keys }: &ReplacedSeal) {
-    tracing::warn!("the root secret was declared lost: give the secret keys of sites and shadows again");
+    tracing::warn!(
+        "the root secret was declared lost: set the secret keys of replication sites and migration sources again"
+    );
     for (holder, access_key) in deleted_keys {
         tracing::warn!(holder, access_key, "an access key was deleted, because its secret cannot be decrypted");
     }
     for (account, access_key, secret_key) in account_keys {
-        tracing::warn!(account, access_key, "the account has a new root key, whose secret is on standard output");
+        tracing::warn!(
+            account,
+            access_key,
+            "the account has a new root key, whose secret is printed to standard output"
+        );
         let account = terminal::plain(account);
-        terminal::print(&format!("New root key of the account {account}, shown only now: {access_key} {secret_key}\n"));
+        terminal::print(&format!(
+            "New root key of the account {account}, shown only once: {access_key} {secret_key}\n"
+        ));
     }
 }

@@ -101,7 +101,7 @@ impl Participant {
         let _turn = self.turn.lock().await;
         let is_new = self.directory.adopt_root_secret(secret).await?;
         if is_new {
-            tracing::warn!("the root secret was rotated: this node no longer accepts the former one");
+            tracing::warn!("the root secret was rotated: this node no longer accepts the former secret");
         }
         let pair = KeyPair { access_key: self.directory.root_key().clone(), secret_key: secret.clone() };
         self.keyring.update_root(&pair).await.context("the new secret is in use, but it was not stored")?;

@@ -101,6 +101,6 @@ mod tests {
         let document = serde_json::to_string_pretty(&answer).unwrap();
         let printed = printable_json(&document);
         assert!(!printed.contains('\u{9b}'));
-        assert_eq!(serde_json::from_str::<Value>(&printed).unwrap(), answer, "machines read the name as it is");
+        assert_eq!(serde_json::from_str::<Value>(&printed).unwrap(), answer, "JSON parsers read the original name");
     }
 }

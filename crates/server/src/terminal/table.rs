@@ -46,7 +46,7 @@ impl Table {
     /// Adds a row with a cell for each column.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = (String, Tone)>) {
         let row: Vec<_> = cells.into_iter().collect();
-        assert_eq!(row.len(), self.columns.len(), "a cell for each column");
+        assert_eq!(row.len(), self.columns.len(), "a row must have one cell for each column");
         self.rows.push(row);
     }
 

@@ -53,7 +53,7 @@ async fn nobody_else_may_do_anything_until_the_owner_says_so() {
         assert_eq!(call().anonymously().send().await.error(), (403, "AccessDenied"), "{method} {uri}");
     }
     assert_eq!(door.get("/bucket/key").send().await.text(), "content");
-    assert_eq!(door.get("/").by_other().send().await.elements("Name"), [""; 0], "it sees its own buckets only");
+    assert_eq!(door.get("/").by_other().send().await.elements("Name"), [""; 0], "an account sees only its own buckets");
     assert_eq!(door.put("/bucket").by_other().send().await.error(), (409, "BucketAlreadyExists"));
     assert_eq!(door.put("/other-bucket").by_other().send().await.status, StatusCode::OK);
     assert_eq!(door.get("/").by_other().send().await.elements("Name"), ["other-bucket"]);
@@ -61,7 +61,7 @@ async fn nobody_else_may_do_anything_until_the_owner_says_so() {
     assert_eq!(
         door.get("/other-bucket").send().await.error(),
         (403, "AccessDenied"),
-        "nor does root see those of others"
+        "root does not see the buckets of other accounts"
     );
 }
 
@@ -180,7 +180,7 @@ async fn lists_and_the_public_access_block_decide_about_the_public() {
     assert_eq!(block("IgnorePublicAcls").await.status, StatusCode::OK);
     assert!(!status().await && !listed().await);
     block("BlockPublicAcls").await;
-    assert!(listed().await, "what is there stays");
+    assert!(listed().await, "the existing grant remains in effect");
     for acl in ["public-read", "public-read-write", "authenticated-read"] {
         assert_eq!(
             door.put("/bucket?acl").header("x-amz-acl", acl).send().await.error(),

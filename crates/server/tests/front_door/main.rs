@@ -1,6 +1,6 @@
 //! Tests the S3 frontend over the real storage stack in temporary directories, without sockets.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 #![expect(unreachable_pub, reason = "one crate of several modules")]
 
 mod access;

@@ -47,7 +47,7 @@ async fn parts_become_an_object() {
     let etag = completed.element("ETag").unwrap().replace("&quot;", "\"");
     assert!(etag.ends_with("-2\""), "{etag}");
     let again = door.post(&format!("/bucket/key?uploadId={id}")).body(body).send().await;
-    assert_eq!(again.element("ETag"), completed.element("ETag"), "completing again answers the same");
+    assert_eq!(again.element("ETag"), completed.element("ETag"), "a repeated completion returns the same ETag");
 
     let head = door.head("/bucket/key").send().await;
     assert_eq!(head.header("etag"), Some(etag.as_str()));

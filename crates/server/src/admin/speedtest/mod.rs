@@ -52,7 +52,7 @@ pub(super) async fn run(
 async fn measure_disks(session: &Session, seen: &Overview, node: u64, status: &StatusLine) -> Vec<Disk> {
     let mut disks = Vec::new();
     for disk in seen.disks.iter().filter(|disk| disk.node == node && disk.state != DiskState::Removed) {
-        status.set(format!("measuring {} of node {node}", terminal::plain(&disk.path)));
+        status.set(format!("measuring {} on node {node}", terminal::plain(&disk.path)));
         let outcome = ask(session, &format!("disks/{}/speedtest", disk.id)).await;
         disks.push(Disk { disk: disk.id.clone(), node, path: disk.path.clone(), outcome });
     }

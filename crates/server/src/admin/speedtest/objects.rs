@@ -46,7 +46,7 @@ pub(super) async fn measure(
     let service = Service::new(&session.env, endpoints[0].clone());
     let bucket = &format!("stonecrop-speedtest-{:08x}", session.env.random_u128() >> 96);
     let is_interrupted = exit::end_on_second_interrupt()?;
-    let elsewhere = || format!("cannot use {}: name this cluster's S3 address with --s3", urls[0]);
+    let elsewhere = || format!("cannot use {}: specify this cluster's S3 address with --s3", urls[0]);
     service.create_bucket(bucket, HeaderMap::new()).await.with_context(elsewhere)?;
     let test = Test { session, wanted, endpoints, service, bucket };
     let measured = async {
@@ -56,7 +56,7 @@ pub(super) async fn measure(
     };
     let measured = measured.await;
     let removed = test.remove().await;
-    let left = || format!("the test's bucket is left: `stonecrop rb --force s3://{bucket}` removes it");
+    let left = || format!("the test bucket was not deleted: remove it with `stonecrop rb --force s3://{bucket}`");
     if removed.is_ok() { measured } else { measured.and(removed).with_context(left) }
 }
 
@@ -95,7 +95,7 @@ impl Test<'_> {
             let seen: Overview = read(&self.session.request(Request::get("cluster")).await?)?;
             let written = steps.last().map_or(0, |step| step.put.bytes_per_second * self.wanted.seconds);
             let fits = seen.capacity.is_none_or(|capacity| FREE_SIZE_MIN.max(4 * written) <= capacity.available);
-            ensure!(fits, "there is too little free space to go on");
+            ensure!(fits, "not enough free space to continue");
             status.set(format!("measuring objects, {} at a time", connections * self.endpoints.len()));
             steps.push(self.step(connections).await?);
             ensure!(!is_interrupted.load(Ordering::Relaxed), "interrupted");
@@ -145,7 +145,7 @@ impl Test<'_> {
             .map(async |(index, endpoint)| load::run(env, endpoint, &load(index)).await);
         tokio::select! {
             reports = try_join_all(loads) => Ok(reports?),
-            () = env.clock.sleep(LOAD_TIME_MAX) => bail!("a step has not ended within {} seconds", LOAD_TIME_MAX.as_secs()),
+            () = env.clock.sleep(LOAD_TIME_MAX) => bail!("a step timed out after {} seconds", LOAD_TIME_MAX.as_secs()),
         }
     }
 
@@ -161,7 +161,7 @@ impl Test<'_> {
             if names.is_empty() {
                 return Ok(());
             }
-            ensure!(self.service.delete_all(self.bucket, &names).await?.is_empty(), "objects cannot be deleted");
+            ensure!(self.service.delete_all(self.bucket, &names).await?.is_empty(), "cannot delete the test objects");
         }
     }
 }

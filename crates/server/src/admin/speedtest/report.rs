@@ -42,7 +42,7 @@ impl Disk {
     }
 
     fn name(&self) -> String {
-        format!("{:.8} of node {}", plain(&self.disk), self.node)
+        format!("{:.8} on node {}", plain(&self.disk), self.node)
     }
 }
 
@@ -82,7 +82,7 @@ pub(super) struct Speed {
 
 impl Speed {
     /// Aggregates the reports of loads that started together.
-    #[expect(clippy::cast_possible_truncation, reason = "fractions of a byte")]
+    #[expect(clippy::cast_possible_truncation, reason = "fractions of a byte are irrelevant")]
     pub(super) fn of(loads: &[load::Report]) -> Self {
         let seconds = loads.iter().map(|load| load.seconds).fold(f64::EPSILON, f64::max);
         Self {
