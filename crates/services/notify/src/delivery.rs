@@ -54,7 +54,7 @@ impl<'a> Delivery<'a> {
                 None => PAUSE_FIRST,
                 Some(index) if self.drained_at == Some(index) => LOOK_PERIOD,
                 Some(index) => self.step(index).await.unwrap_or_else(|error| {
-                    tracing::debug!(%error, name = self.target.id(), "a queue of events is not available");
+                    tracing::debug!(%error, name = self.target.id(), "an event queue is unavailable");
                     self.back_off()
                 }),
             };
@@ -93,7 +93,7 @@ impl<'a> Delivery<'a> {
         let delivered = metrics::counter!("stonecrop_notify_delivered_total", "target" => id.to_owned());
         delivered.increment(messages.len() as u64);
         if 0 < std::mem::take(&mut self.failures) {
-            tracing::info!(name = id, "a notification target takes events again");
+            tracing::info!(name = id, "a notification target accepts events again");
         }
         let requested = self.sink.as_ref().map_or(Duration::ZERO, |(sink, _)| sink.pause().min(REQUESTED_PAUSE_MAX));
         Ok(requested.max(if is_full { Duration::ZERO } else { LOOK_PERIOD }))
@@ -114,7 +114,7 @@ impl<'a> Delivery<'a> {
         let id = self.target.id();
         metrics::counter!("stonecrop_notify_failures_total", "target" => id.to_owned()).increment(1);
         if self.failures == 0 {
-            tracing::warn!(name = id, reason, "a notification target takes no events: they wait for it");
+            tracing::warn!(name = id, reason, "delivery to a notification target failed: its events remain queued");
         }
         self.events.set_error(id, reason).await?;
         Ok(self.back_off())

@@ -4,7 +4,7 @@
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The setting is not `NAME=URL` with a valid name. The input is not quoted, because it may contain a secret.
-    #[error("a target is NAME=URL, with a name of 1 to 64 letters, digits, `-`, `_` and `.`")]
+    #[error("a target must be NAME=URL, with a name of 1 to 64 letters, digits, `-`, `_` and `.`")]
     Name,
     /// The URL is invalid. Correct it.
     #[error("the URL of {name} {fault}")]
@@ -15,7 +15,7 @@ pub enum Error {
         fault: String,
     },
     /// The name is unknown or ambiguous. Use another name, or `NAME:kind`.
-    #[error("no target, or more than one, has this name")]
+    #[error("the target name is unknown or ambiguous")]
     NoSuchTarget,
     /// A test delivery failed. Check the target.
     #[error("{reason}")]

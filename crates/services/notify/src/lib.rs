@@ -8,7 +8,7 @@
 //! of one key are sent in order. A slow target blocks neither requests nor other targets. No error contains a secret.
 //! This crate stores no state of its own, and does not evaluate the notification rules of buckets.
 
-#![cfg_attr(not(feature = "all"), allow(dead_code, reason = "some sinks are left out"))]
+#![cfg_attr(not(feature = "all"), allow(dead_code, reason = "some sinks are not compiled"))]
 
 mod delivery;
 mod dial;

@@ -115,7 +115,7 @@ impl Notifier {
             events.acknowledge(id, *last).await?;
             discarded += waiting.len();
         }
-        tracing::warn!(name = id, discarded, "an operator has discarded events");
+        tracing::warn!(name = id, discarded, "an operator discarded events");
         Ok(discarded)
     }
 
@@ -123,7 +123,8 @@ impl Notifier {
     async fn repeat<F: Future<Output = store::Result<bool>>>(&self, period: Duration, step: impl Fn() -> F) {
         loop {
             let done = if self.store.events().leader_index().is_some() { step().await } else { Ok(false) };
-            let done = done.inspect_err(|error| tracing::warn!(%error, "the work on queues of events is interrupted"));
+            let done =
+                done.inspect_err(|error| tracing::warn!(%error, "event queue maintenance failed and will be retried"));
             let pause = done.map_or(SWEEP_PERIOD, |has_more| if has_more { REST } else { period });
             self.dialer.env.clock.sleep(pause).await;
         }
@@ -132,7 +133,7 @@ impl Notifier {
     async fn report_unconfigured(&self) -> store::Result<bool> {
         for (id, backlog) in self.store.events().backlogs().await? {
             if self.targets.iter().all(|target| target.id() != id) && backlog.error.as_deref() != Some(UNCONFIGURED) {
-                tracing::warn!(name = id, "events wait, but {UNCONFIGURED}");
+                tracing::warn!(name = id, "events are queued, but {UNCONFIGURED}");
                 self.store.events().set_error(&id, UNCONFIGURED.to_owned()).await?;
             }
         }

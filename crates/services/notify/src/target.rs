@@ -48,35 +48,35 @@ impl Target {
     }
 
     fn from_url(name: &str, url: &str) -> std::result::Result<Self, String> {
-        let url = Url::parse(url).map_err(|error| format!("cannot be read: {error}"))?;
+        let url = Url::parse(url).map_err(|error| format!("cannot be parsed: {error}"))?;
         let schemes = || sink::KINDS.iter().flat_map(|kind| kind.schemes.map(|(scheme, _)| scheme));
         let kind = sink::KINDS.iter().find(|kind| kind.schemes.iter().any(|(scheme, _)| *scheme == url.scheme()));
-        let kind = kind.ok_or_else(|| format!("must begin with one of: {}", Vec::from_iter(schemes()).join(", ")))?;
+        let kind = kind.ok_or_else(|| format!("must start with one of: {}", Vec::from_iter(schemes()).join(", ")))?;
         if url.host_str().is_none_or(str::is_empty) || url.fragment().is_some() {
-            return Err("needs a host, and `#` written as %23".to_owned());
+            return Err("must have a host, and must encode `#` as %23".to_owned());
         }
-        let decoded = |text: &str| decode(text).map_err(|_| "needs `%` written as %25");
+        let decoded = |text: &str| decode(text).map_err(|_| "must encode `%` as %25");
         let (user, password) = (decoded(url.username())?, decoded(url.password().unwrap_or_default())?);
         let path = decoded(url.path().strip_prefix('/').unwrap_or_default())?;
         let target = Self { id: format!("{name}:{}", kind.name), kind, url, user, password, path };
         kind.parameters.map_or(Ok(()), |known| target.check_parameters(known))?;
-        if (kind.is_complete)(&target) { Ok(target) } else { Err(format!("must be like {}", kind.form)) }
+        if (kind.is_complete)(&target) { Ok(target) } else { Err(format!("must have the form {}", kind.form)) }
     }
 
     fn check_parameters(&self, known: &[Parameter]) -> std::result::Result<(), String> {
         for (name, value) in self.url.query_pairs() {
             let Some((name, values)) = known.iter().find(|(known, _)| *known == name) else {
                 let names: Vec<_> = known.iter().map(|(name, _)| *name).collect();
-                return Err(format!("has an unknown parameter; known are [{}]", names.join(", ")));
+                return Err(format!("has an unknown parameter; the supported parameters are [{}]", names.join(", ")));
             };
             if !values.is_empty() && !values.contains(&value.as_ref()) {
-                return Err(format!("takes for `{name}` one of: {}", values.join(", ")));
+                return Err(format!("must set `{name}` to one of: {}", values.join(", ")));
             }
             if VALUE_SIZE_MAX < value.len() {
-                return Err(format!("takes for `{name}` at most {VALUE_SIZE_MAX} bytes"));
+                return Err(format!("has a value for `{name}` that is longer than {VALUE_SIZE_MAX} bytes"));
             }
         }
-        if VALUE_SIZE_MAX < self.path.len() { Err("has too long a path".to_owned()) } else { Ok(()) }
+        if VALUE_SIZE_MAX < self.path.len() { Err("has a path that is too long".to_owned()) } else { Ok(()) }
     }
 
     /// Returns `NAME:kind`, which is the end of the target's ARN and the name of its queue.

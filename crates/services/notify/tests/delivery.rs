@@ -117,14 +117,14 @@ async fn names_of_link_local_addresses_are_refused() {
 fn a_bad_target_is_explained_and_not_repeated() {
     for (text, expected) in [
         ("https://hush@h.test/?a=b", "NAME=URL"),
-        ("a=hush", "cannot be read"),
+        ("a=hush", "cannot be parsed"),
         ("a=https://u:hush/@h.test", "invalid port"),
         ("a=https://u:hush%@h.test", "%25"),
         ("a=ftp://hush@h.test", "one of: http, https"),
         ("a=kafka://u:hush@h.test", "/TOPIC"),
         ("a=kafka://u:hush@h.test/t?broker=other", "broker=HOST:PORT"),
         ("a=mqtt://u:hush@h.test/a/+", "without wildcards"),
-        ("a=redis://h.test?hush", "known are [key, format]"),
+        ("a=redis://h.test?hush", "the supported parameters are [key, format]"),
         ("a=redis://h.test?key=k&format=hush", "namespace, access"),
     ] {
         let error = Target::parse(text).unwrap_err().to_string();

@@ -50,7 +50,10 @@ impl Plan {
                 place.withdraw_policy(&bucket.name).await?;
             } else if !has_policy && place.planned_opening(&bucket.name).await?.is_some() {
                 let name = &bucket.name;
-                left.push(format!("the bucket {name} keeps the public access of an earlier plan: `private` ends it"));
+                left.push(format!(
+                    "the bucket {name} keeps the public access of an earlier plan: declare it `private` to revoke the \
+                     access"
+                ));
             }
         }
         Ok(left)

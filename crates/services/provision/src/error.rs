@@ -7,15 +7,15 @@ pub type Result<T> = std::result::Result<T, Error>;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Identities cannot be read or changed.
-    #[error("cannot make the identities of the plan")]
+    #[error("cannot provision the identities of the plan")]
     Identities(#[from] identity::Error),
     /// Buckets cannot be read or changed.
-    #[error("cannot make the buckets of the plan")]
+    #[error("cannot provision the buckets of the plan")]
     Buckets(#[from] store::Error),
     /// A provisioning record cannot be read or written.
-    #[error("cannot note what was made")]
+    #[error("cannot read or write the provisioning records")]
     Notes(#[from] meta::Error),
     /// The retry limit was reached because other nodes kept changing the same entry.
-    #[error("other nodes carry out plans at the same time")]
+    #[error("other nodes are applying provisioning plans concurrently")]
     Contended,
 }

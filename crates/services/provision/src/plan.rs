@@ -75,7 +75,7 @@ impl Plan {
         let Some(content) = read_text(bytes) else {
             let good = std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len);
             let line = bytes[..good].iter().filter(|byte| **byte == b'\n').count() + 1;
-            return Err(Faults::one(line, "this is not UTF-8: save the file as UTF-8"));
+            return Err(Faults::one(line, "invalid UTF-8: save the file as UTF-8"));
         };
         // Text that is copied from a web page may contain non-breaking spaces, which look like ordinary ones.
         let content = content.replace('\u{a0}', " ").replace("\r\n", "\n").replace('\r', "\n");
@@ -149,7 +149,7 @@ impl Reader<'_> {
         let mut names = BTreeSet::new();
         for item in self.items(table, name) {
             if let Some(found) = read(self, item).filter(|found| !names.insert(found.clone())) {
-                self.faults.add(item.line, format!("`{found}` is there twice"));
+                self.faults.add(item.line, format!("`{found}` appears twice"));
             }
         }
         names
@@ -166,7 +166,7 @@ impl Reader<'_> {
 
     fn table<'a>(&mut self, node: &'a Node, what: &str, known: &[&str]) -> Option<Table<'a>> {
         let Value::Map(members) = &node.value else {
-            self.faults.add(node.line, format!("{what} needs keys and values: `{}: …`", known[0]));
+            self.faults.add(node.line, format!("{what} must be a table of keys and values: `{}: …`", known[0]));
             return None;
         };
         let members: Vec<_> =
@@ -182,7 +182,7 @@ impl Reader<'_> {
         let found = table.get(name).map(|node| (node.line, text(node).filter(|text| !text.is_empty())));
         match found {
             Some((_, Some(text))) => return Some(text),
-            Some((line, None)) => self.faults.add(line, format!("`{name}` takes a text")),
+            Some((line, None)) => self.faults.add(line, format!("`{name}` must be a non-empty string")),
             None => self.faults.add(table.line, format!("`{name}` is missing")),
         }
         None
@@ -205,7 +205,7 @@ impl Reader<'_> {
         };
         let name = name?;
         if NewIdentity::builtin_policies().any(|own| own.eq_ignore_ascii_case(&name)) {
-            self.faults.add(table.line, format!("the server has a policy `{name}` of its own"));
+            self.faults.add(table.line, format!("`{name}` is the name of a built-in policy"));
         }
         let document = if let Value::Text(text) = &policy.value { text.clone() } else { policy.to_json() };
         self.add(policy.line, NewIdentity::Policy { name: name.clone(), document });
@@ -226,7 +226,10 @@ impl Reader<'_> {
             let is_known = name.starts_with("arn:aws:iam::") || policies.contains(&name);
             if !is_known && !NewIdentity::builtin_policies().any(|own| own == name) {
                 let own = NewIdentity::builtin_policies().collect::<Vec<_>>().join("`, `");
-                self.faults.add(item.line, format!("there is no policy `{name}` in the file; the server has `{own}`"));
+                self.faults.add(
+                    item.line,
+                    format!("there is no policy `{name}` in the file; the built-in policies are `{own}`"),
+                );
                 continue;
             }
             let policy = if name.starts_with("arn:") { name } else { NewIdentity::policy_arn(&name) };
@@ -265,7 +268,7 @@ impl Reader<'_> {
                     _ => None,
                 });
                 if keys.any(|given| *given == access_key) {
-                    self.faults.add(table.line, "this access key is there twice");
+                    self.faults.add(table.line, "this access key appears twice");
                 }
                 self.add(table.line, NewIdentity::Key { user: user.to_owned(), access_key, secret_key });
             }
@@ -291,7 +294,7 @@ impl Reader<'_> {
         let table = self.table(node, "a bucket", &known)?;
         let name = self.required(&table, "name")?;
         if !is_valid_bucket_name(&name) {
-            self.faults.add(table.line, format!("no bucket can be called `{name}`"));
+            self.faults.add(table.line, format!("invalid bucket name `{name}`"));
             return Some(name);
         }
         let mut settings = Vec::new();
@@ -310,7 +313,7 @@ impl Reader<'_> {
     /// Checks the settings that require or exclude each other.
     fn check_together(&mut self, table: &Table<'_>, settings: &mut Vec<Setting>) {
         if table.get("access").is_some() && table.get("policy").is_some() {
-            self.faults.add(table.line, "a bucket has `access` or `policy`, not both");
+            self.faults.add(table.line, "a bucket can have `access` or `policy`, but not both");
         }
         let has = |wanted: fn(&Setting) -> bool| settings.iter().any(wanted);
         let is_versioned = has(|setting| matches!(setting, Setting::Versioning(Versioning::Enabled)));
@@ -319,7 +322,9 @@ impl Reader<'_> {
         }
         match table.get("versioning") {
             None => settings.insert(0, Setting::versioned()),
-            Some(node) => self.faults.add(node.line, "only versions can be locked: leave `versioning` out, or true"),
+            Some(node) => {
+                self.faults.add(node.line, "object lock requires versioning: omit `versioning`, or set it to true")
+            }
         }
     }
 }

@@ -154,7 +154,7 @@ pub(crate) fn kind<D: Document>() -> ConfigurationKind {
 
 fn refusal(error: s3_wire::Error) -> Refused {
     match error.code() {
-        ErrorCode::MalformedXml => "S3 does not take this: write it as the aws CLI takes it".to_owned(),
+        ErrorCode::MalformedXml => "invalid S3 configuration: use the structure that the aws CLI accepts".to_owned(),
         _ => error.message().to_owned(),
     }
 }
@@ -192,7 +192,7 @@ fn switch(node: &Node) -> Result<bool, Refused> {
     match word(node).as_deref() {
         Some("true" | "yes" | "on" | "enabled") => Ok(true),
         Some("false" | "no" | "off" | "disabled") => Ok(false),
-        _ => Err("true or false is expected".to_owned()),
+        _ => Err("expected true or false".to_owned()),
     }
 }
 
@@ -232,7 +232,7 @@ fn read_quota(node: &Node, conventions: &Conventions) -> Result<Quota, Refused> 
 }
 
 fn tags(node: &Node) -> Result<Tags, Refused> {
-    let takes = "`tags` takes names with a text each";
+    let takes = "`tags` takes a table of names and string values";
     let Value::Map(members) = &node.value else { return Err(takes.to_owned()) };
     let tags = members.iter().map(|(key, member)| Ok((key.clone(), text(member).ok_or(takes)?)));
     Ok(Tags(tags.collect::<Result<BTreeMap<_, _>, Refused>>()?))

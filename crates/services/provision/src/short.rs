@@ -10,7 +10,7 @@ use crate::settings::Setting;
 pub(crate) fn read(text: &str) -> Result<PlannedBucket, String> {
     let (name, options) = text.trim().split_once(':').unwrap_or((text.trim(), ""));
     if !is_valid_bucket_name(name) {
-        return Err(format!("no bucket can be called `{name}`"));
+        return Err(format!("invalid bucket name `{name}`"));
     }
     let (mut settings, mut is_private) = (Vec::new(), false);
     for option in options.split(',').map(str::trim).filter(|option| !option.is_empty()) {
@@ -21,13 +21,13 @@ pub(crate) fn read(text: &str) -> Result<PlannedBucket, String> {
             (_, Some(None)) => is_private = true,
             (_, Some(Some(policy))) => settings.push(Setting::policy(policy.as_bytes(), name)?),
             (_, None) => {
-                let takes = "a bucket may be private, download, upload, public, versioned and locked";
+                let takes = "the bucket options are private, download, upload, public, versioned and locked";
                 return Err(format!("{takes}; got `{option}`"));
             }
         }
     }
     if is_private && settings.iter().any(|setting| setting.name() == "policy") {
-        return Err(format!("the bucket `{name}` cannot be both private and open"));
+        return Err(format!("the bucket `{name}` cannot be both private and open to anonymous access"));
     }
     Ok(PlannedBucket { name: name.to_owned(), settings, is_private })
 }

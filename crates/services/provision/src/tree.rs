@@ -48,7 +48,7 @@ impl Node {
                 let mut seen = BTreeSet::new();
                 for (key, member) in members {
                     if !seen.insert(key) {
-                        faults.add(member.line, format!("`{key}` is there twice"));
+                        faults.add(member.line, format!("`{key}` appears twice"));
                     }
                     member.find_repeated_keys(faults);
                 }
@@ -190,7 +190,7 @@ impl Json<'_> {
         });
         let quoted = &rest[..end.map_or(rest.len(), |end| end + 2)];
         self.at += quoted.len();
-        serde_json::from_str(quoted).expect("the text is JSON")
+        serde_json::from_str(quoted).expect("the text was validated as JSON")
     }
 }
 
@@ -202,7 +202,7 @@ fn read_yaml(text: &str) -> Result<Node, Faults> {
     }
     let documents = events.iter().filter(|(event, _)| matches!(event, Event::DocumentStart(_))).count();
     if 1 < documents {
-        return Err(Faults::one(1, "the file has several documents (`---`): one is expected"));
+        return Err(Faults::one(1, "the file has several documents (`---`): only one is allowed"));
     }
     let is_content = |event: &Event<'_>| {
         !matches!(event, Event::Nothing | Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd)
@@ -226,7 +226,7 @@ fn yaml_node<'a>(
 ) -> Result<Node, Faults> {
     let line = span.start.line();
     if depth == DEPTH_MAX {
-        return Err(Faults::one(line, "this is nested too deeply"));
+        return Err(Faults::one(line, "the value is nested too deeply"));
     }
     let value = match event {
         Event::Scalar(text, ScalarStyle::Plain, _, _) => plain(&text),
@@ -242,12 +242,14 @@ fn yaml_node<'a>(
             let mut members = Vec::new();
             while let Some((event, span)) = events.next().filter(|(event, _)| *event != Event::MappingEnd) {
                 let line = span.start.line();
-                let Event::Scalar(key, ..) = event else { return Err(Faults::one(line, "a key must be text")) };
+                let Event::Scalar(key, ..) = event else { return Err(Faults::one(line, "a key must be a string")) };
                 members.push((key.into_owned(), Node { line, ..yaml_value(events, depth + 1)? }));
             }
             Value::Map(members)
         }
-        Event::Alias(_) => return Err(Faults::one(line, "aliases (`*name`) are not understood: write it out")),
+        Event::Alias(_) => {
+            return Err(Faults::one(line, "aliases (`*name`) are not supported: repeat the value instead"));
+        }
         _ => Value::Empty,
     };
     Ok(Node { line, value })
@@ -300,7 +302,7 @@ mod tests {
     fn faults_name_their_line() {
         for (text, format, expected) in [
             ("{\n\"a\": 1,\n}", Format::Json, "line 3: "),
-            ("{\"a\": 1,\n\"a\": 2}", Format::Json, "line 2: `a` is there twice"),
+            ("{\"a\": 1,\n\"a\": 2}", Format::Json, "line 2: `a` appears twice"),
             ("a: 1\nb: [", Format::Yaml, "line "),
             ("a: 1\na: 2", Format::Yaml, "line 2: "),
             ("a: &x 1\nb: *x", Format::Yaml, "line 2: aliases"),

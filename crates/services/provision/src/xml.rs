@@ -19,13 +19,13 @@ fn write_element(document: &mut String, name: &str, node: &Node) {
         let singular = name.strip_suffix('s').unwrap_or(&name);
         return items.iter().for_each(|item| write_element(document, singular, item));
     }
-    write!(document, "<{name}>").expect("a string takes everything");
+    write!(document, "<{name}>").expect("writing to a string cannot fail");
     match &node.value {
         Value::Map(members) => members.iter().for_each(|(name, member)| write_element(document, name, member)),
         Value::Text(text) | Value::Bare(text) => document.push_str(&escape(text)),
         Value::Empty | Value::List(_) => {}
     }
-    write!(document, "</{name}>").expect("a string takes everything");
+    write!(document, "</{name}>").expect("writing to a string cannot fail");
 }
 
 fn escape(text: &str) -> String {

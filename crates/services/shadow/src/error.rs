@@ -4,13 +4,13 @@
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The bucket name is invalid. Choose another.
-    #[error("no bucket can be called {name:?}")]
+    #[error("invalid bucket name {name:?}")]
     BucketName {
         /// The given name.
         name: String,
     },
     /// The bucket already shadows a different source bucket. End that shadow first.
-    #[error("the bucket shadows another one already, {bucket:?}")]
+    #[error("the bucket already shadows a different source bucket, {bucket:?}")]
     OtherSource {
         /// The name of that source bucket.
         bucket: String,

@@ -155,9 +155,9 @@ async fn find_fit(store: &Store, name: &str, source: &Source) -> Result<Option<B
 
 /// Returns the default encryption of a bucket.
 async fn protection(store: &Store, bucket: &Bucket) -> store::Result<Option<Protection>> {
-    const KIND: ConfigurationKind = ConfigurationKind::new(BucketEncryption::KIND).expect("not zero");
+    const KIND: ConfigurationKind = ConfigurationKind::new(BucketEncryption::KIND).expect("the kind is not zero");
     let Some(document) = store.buckets().configuration(bucket, KIND).await? else { return Ok(None) };
-    let unreadable = |_| store::Error::Unavailable { reason: "the default encryption cannot be read".to_owned() };
+    let unreadable = |_| store::Error::Unavailable { reason: "cannot read the bucket's default encryption".to_owned() };
     Ok(BucketEncryption::parse(&document, &bucket.name).map_err(unreadable)?.protection())
 }
 

@@ -21,8 +21,8 @@ use crate::error::failure;
 const PATIENCE: Duration = Duration::from_secs(25);
 /// A page ends after the key with which it reaches this many versions.
 const PAGE_VERSIONS_MAX: usize = 10_000;
-const MISMATCH: &str = "an object does not match its checksum or ETag. If the ETags of the old store are not MD5 \
-                        digests, start the server with --shadow-opaque-etags";
+const MISMATCH: &str = "an object does not match its checksum or ETag. If the ETags of the migration source are not \
+                        MD5 digests, start the server with --shadow-opaque-etags";
 
 /// The source bucket of a shadow, in an S3 service.
 pub(crate) struct RemoteBucket {
@@ -64,7 +64,7 @@ impl OldBucket for RemoteBucket {
             let get = self.service.get(name, (!is_whole).then_some(asked.clone()), etag.as_deref());
             let (found, download) = in_time(&self.env, get).await?;
             if found.size != asked.end - asked.start || Some(&found.etag) != etag.as_ref() {
-                return Err(Error::OldStore("an object is not as it was listed".to_owned()));
+                return Err(Error::OldStore("an object's size or ETag differs from the listing".to_owned()));
             }
             let details = in_time(&self.env, self.service.details(name, &found)).await?;
             let mut request = self.put_request(&details);
@@ -159,7 +159,7 @@ fn range(request: &ListRequest) -> KeyRange {
 }
 
 fn old_version(object: &Object) -> Result<OldVersion> {
-    let parse = || Etag::parse(&object.etag).ok_or_else(|| Error::OldStore("an object has no entity tag".to_owned()));
+    let parse = || Etag::parse(&object.etag).ok_or_else(|| Error::OldStore("an object has no valid ETag".to_owned()));
     let (id, etag) = (object.version_id().map(str::to_owned), (!object.is_marker()).then(parse).transpose()?);
     Ok(OldVersion { id, modified: object.modified, size: object.size, etag })
 }

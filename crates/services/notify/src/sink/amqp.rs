@@ -79,7 +79,7 @@ impl Sink for Amqp {
                 match confirmation.await? {
                     Confirmation::Ack(None) => {}
                     Confirmation::Ack(Some(_)) => return Err("no queue is bound to this routing key".into()),
-                    _ => return Err("the broker refuses a message".into()),
+                    _ => return Err("the broker refused a message".into()),
                 }
             }
             Ok(())

@@ -75,5 +75,5 @@ fn check_items(answer: &Value) -> Attempt<()> {
     let mut results =
         answer["items"].as_array().into_iter().flatten().flat_map(|item| [&item["index"], &item["delete"]]);
     let reason = results.find_map(|result| result["error"]["reason"].as_str());
-    if answer["errors"] == false { Ok(()) } else { Err(reason.unwrap_or("not an answer of the bulk API").into()) }
+    if answer["errors"] == false { Ok(()) } else { Err(reason.unwrap_or("invalid response from the bulk API").into()) }
 }

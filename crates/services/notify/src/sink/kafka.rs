@@ -88,7 +88,7 @@ fn brokers(target: &Target) -> Option<Vec<(String, u16)>> {
 
 /// Connects to the first configured broker that responds.
 async fn bootstrap(dialer: &Dialer, target: &Target) -> Attempt<Broker> {
-    let mut opened = Err("no broker is named".into());
+    let mut opened = Err("no broker is configured".into());
     for (host, port) in brokers(target).unwrap_or_default() {
         opened = tokio::select! {
             opened = open(dialer, target, &host, port) => opened,
@@ -133,7 +133,7 @@ async fn describe_topic(dialer: &Dialer, target: &Target, broker: &Broker) -> At
         };
         dialer.env.clock.sleep(METADATA_PAUSE).await;
     }
-    Err(format!("the topic is not available: {reason}").into())
+    Err(format!("the topic is unavailable: {reason}").into())
 }
 
 impl Sink for Kafka {

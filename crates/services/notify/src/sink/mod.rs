@@ -91,7 +91,7 @@ pub(crate) async fn within(dialer: &Dialer, time: Duration, work: impl Future<Ou
     tokio::select! {
         biased;
         done = work => done,
-        () = dialer.env.clock.sleep(time) => Err(format!("no answer within {} s", time.as_secs()).into()),
+        () = dialer.env.clock.sleep(time) => Err(format!("no response within {} s", time.as_secs()).into()),
     }
 }
 

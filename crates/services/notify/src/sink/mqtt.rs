@@ -41,8 +41,8 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     sink.write(vec![Packet::Connect(Connect { keep_alive: KEEP_ALIVE_SECONDS, login, ..plain })]).await?;
     match sink.read().await? {
         Packet::ConnAck(answer) if answer.code == ConnectReturnCode::Success => Ok(Box::new(sink)),
-        Packet::ConnAck(answer) => Err(format!("the broker refuses the connection: {:?}", answer.code).into()),
-        _ => Err("not an answer of a broker".into()),
+        Packet::ConnAck(answer) => Err(format!("the broker refused the connection: {:?}", answer.code).into()),
+        _ => Err("invalid response from the broker".into()),
     }
 }
 
@@ -63,7 +63,7 @@ impl Mqtt {
                 read => return Ok(read?),
             }
             if self.stream.read_buf(&mut self.received).await? == 0 {
-                return Err("the broker has closed the connection".into());
+                return Err("the broker closed the connection".into());
             }
         }
     }
@@ -80,7 +80,9 @@ impl Sink for Mqtt {
             for window in messages.chunks(WINDOW) {
                 self.write(self.packets(window)).await?;
                 for _ in window {
-                    let Packet::PubAck(_) = self.read().await? else { return Err("a message is not confirmed".into()) };
+                    let Packet::PubAck(_) = self.read().await? else {
+                        return Err("the broker did not acknowledge a message".into());
+                    };
                 }
             }
             Ok(())

@@ -71,7 +71,10 @@ impl Nats {
             let answer = self.client.request_with_headers(self.subject.clone(), headers, body.clone().into()).await?;
             let answer: Value = serde_json::from_slice(&answer.payload)?;
             if !answer["error"].is_null() || !answer["seq"].is_u64() {
-                return Err(answer["error"]["description"].as_str().unwrap_or("not an answer of JetStream").into());
+                return Err(answer["error"]["description"]
+                    .as_str()
+                    .unwrap_or("invalid response from JetStream")
+                    .into());
             }
         }
         Ok(())
@@ -93,7 +96,7 @@ impl Nats {
         let mut echo = self.client.subscribe(inbox.clone()).await?;
         self.client.publish(inbox, Bytes::new()).await?;
         let is_read = echo.next().await.is_some() && self.client.statistics().connects.load(Ordering::Relaxed) == 1;
-        if is_read { Ok(()) } else { Err("the connection broke".into()) }
+        if is_read { Ok(()) } else { Err("the connection was lost".into()) }
     }
 }
 

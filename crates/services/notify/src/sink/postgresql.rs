@@ -50,7 +50,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     if target.has_tls() {
         stream.write_all(&TLS_REQUEST).await?;
         if stream.read_u8().await? != b'S' {
-            return Err("the server has no TLS".into());
+            return Err("the server does not support TLS".into());
         }
         stream = dialer.start_tls(target.host(), stream).await?;
     }

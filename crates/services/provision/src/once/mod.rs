@@ -67,9 +67,9 @@ enum Step {
     Note(Given, Option<&'static str>),
 }
 
-const GONE: &str = "what it belongs to is gone";
-const CHANGED: &str = "somebody has changed it since";
-const DOUBTFUL: &str = "a start was interrupted before it was done, and something has been changed since";
+const GONE: &str = "its bucket no longer exists";
+const CHANGED: &str = "it was changed outside the plan";
+const DOUBTFUL: &str = "an earlier start was interrupted while applying it, and the store has changed since";
 
 /// Chooses the next action of the server start `me` for an entry whose desired value is `value`. `has_waited` is true
 /// if it has already waited for the start that began the entry.
